@@ -13,6 +13,7 @@ use crate::numbers::grouped;
 use crate::reproduce::{seed, typed};
 use crate::text::wrapped_list;
 use crate::violation::format_message;
+use crate::visible;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::fingerprint::EnsemblePhase;
@@ -139,6 +140,10 @@ pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
             summary.commit.contains(','),
             &mut out,
         );
+        for other in insights::unlisted_failures(insights, summary, failure) {
+            line!(out, "   Later     {}", visible(&other.message));
+            line!(out, "             {}", typed(&other.run.reproduce));
+        }
     }
     shown(&out)
 }

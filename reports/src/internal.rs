@@ -22,7 +22,7 @@ pub use crate::sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};
 pub use crate::stored::upgrade;
 pub use crate::text::{RECORD, render, render_without_hints};
 pub use crate::timeline::excerpt::timeline_excerpt;
-pub use crate::violation::{facts, in_words, reason};
+pub use crate::violation::{facts, failed_check_command, in_words, reason};
 pub use zabsim_types::visible::{shown, visible};
 
 pub use crate::BUGS;

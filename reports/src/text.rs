@@ -3,7 +3,7 @@
 use crate::detail::Detail;
 use crate::numbers::{counted, grouped};
 use crate::reproduce::{seed, typed};
-use crate::violation::{cause, failed_process, sentence, timed_out, waits};
+use crate::violation::{cause, failed_check_command, failed_process, sentence, timed_out, waits};
 use crate::{timeline, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
@@ -371,7 +371,7 @@ fn describe_verdict(report: &RunReport) -> String {
         return "FAIL: the run is not what this scenario expects".to_string();
     }
     let headline = match report.verdict {
-        Verdict::Crashed if is_program_failure && has_failed_check_command(report) => {
+        Verdict::Crashed if failed_check_command(report).is_some() => {
             "FAIL: a check command failed"
         }
         Verdict::Crashed if is_program_failure => "CRASHED: a program failed",
@@ -406,14 +406,6 @@ fn describe_verdict(report: &RunReport) -> String {
         text += &format!("; liveness was {}", liveness.detail);
     }
     text
-}
-
-/// Whether the failed program has the kind `check`, so that its exit reports a violated property.
-fn has_failed_check_command(report: &RunReport) -> bool {
-    report
-        .checks
-        .iter()
-        .any(|it| !it.ok && it.name.starts_with("check:"))
 }
 
 /// Describes the simulation speed, the only output that differs between two runs of a seed.

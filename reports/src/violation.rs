@@ -38,6 +38,13 @@ pub(crate) fn failed_process(report: &RunReport) -> Option<String> {
     cause(report).context.remove("process")
 }
 
+/// Returns the name of the violated property, if the run failed because a check command did.
+pub fn failed_check_command(report: &RunReport) -> Option<&str> {
+    let mut failed = report.checks.iter().filter(|it| !it.ok);
+    let check = failed.find(|it| it.name.starts_with("check:"))?;
+    (report.verdict == Verdict::Crashed).then_some(&check.name)
+}
+
 /// Returns the lines that explain a stuck run.
 pub(crate) fn waits(report: &RunReport, message: &str) -> Vec<String> {
     match report.cause() {
@@ -93,7 +100,10 @@ pub fn reason(report: &RunReport) -> String {
             };
             format!("{} {}{others}", first.who, first.what)
         }
-        Some(violation) => format!("{}: {}", violation.check, sentence(report, violation)),
+        Some(violation) => {
+            let check = failed_check_command(report).unwrap_or(&violation.check);
+            format!("{check}: {}", sentence(report, violation))
+        }
         None => report.unmet.join("; "),
     }
 }

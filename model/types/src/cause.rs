@@ -135,7 +135,11 @@ impl Cause {
         others.remove(&self.shape());
         match others.is_empty() {
             true => self,
-            false => self.with("others", digest(others.iter().map(String::as_str))),
+            false => {
+                let digest = digest(others.iter().map(String::as_str));
+                self.facts.get_or_insert_default().other_shapes = Vec::from_iter(others);
+                self.with(OTHERS, digest)
+            }
         }
     }
 
@@ -334,6 +338,9 @@ impl Diagnosis {
         })
     }
 }
+
+/// The field that [`Cause::with_other_causes`] adds.
+pub(crate) const OTHERS: &str = "others";
 
 /// The context key for the ensemble's phase at the time of the violation.
 pub(crate) const PHASE: &str = "phase";

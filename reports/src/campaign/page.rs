@@ -48,7 +48,7 @@ pub fn campaign_page_with(
             body {
                 main {
                     (heading(page, warnings))
-                    (failures_section(page))
+                    (failures_section(page, insights))
                     (super::insights::sections(insights))
                     (super::fault_coverage::section(&insights.coverage))
                     (availability_section(summary))
@@ -146,19 +146,19 @@ fn verdict_class(verdict: &str) -> &'static str {
         .unwrap_or("undecided")
 }
 
-fn failures_section(page: &CampaignPage<'_>) -> Markup {
+fn failures_section(page: &CampaignPage<'_>, insights: &Insights) -> Markup {
     let summary = page.summary;
     html! {
         @if !summary.failures.is_empty() {
             h2 { "Failures" }
-            p.soft { "One entry per fingerprint, most frequent first. Click a command to select it." }
-            @for failure in &summary.failures { (failure_entry(failure, page)) }
+            p.soft { "Most frequent first. Click a command to select it." }
+            @for failure in &summary.failures { (failure_entry(failure, page, insights)) }
         }
     }
 }
 
 /// Renders one failure with the commands that reproduce it and, if available, its shrunk scenario.
-fn failure_entry(failure: &Failure, page: &CampaignPage<'_>) -> Markup {
+fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights) -> Markup {
     let minimal = page.minimal.get(&failure.fingerprint);
     let runs = match failure.runs {
         1 => "one run".to_string(),
@@ -185,6 +185,10 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>) -> Markup {
                     summary { "Other seeds" }
                     @for run in other_runs { pre.command { (visible(&typed(&run.reproduce))) } }
                 }
+            }
+            @for other in super::insights::unlisted_failures(insights, page.summary, failure) {
+                p.theirs { b { "Later in some runs: " } (visible(&other.message)) }
+                pre.command { (visible(&typed(&other.run.reproduce))) }
             }
             @if let Some(scenario) = minimal {
                 details open[is_open] {

@@ -96,14 +96,15 @@ impl Campaign {
                 unsaved.merge(std::mem::take(&mut run.coverage));
                 let (line, warnings) = (&run.line, &run.warnings);
                 let (name, seed) = (&self.spec.scenarios[line.scenario].name, line.seed);
-                for warning in warnings.iter().filter(|warning| reported.insert(warning)) {
-                    let file = run
-                        .extras
-                        .derived
-                        .map(|it| save_derived(dir, it, &run.derived_toml));
-                    let file = file
-                        .transpose()?
-                        .map_or(String::new(), |it| format!(" (in the run of {it})"));
+                let new = Vec::from_iter(warnings.iter().filter(|it| reported.insert(it)));
+                let file = match run.extras.derived.filter(|_| !new.is_empty()) {
+                    Some(it) => format!(
+                        " (in the run of {})",
+                        save_derived(dir, it, &run.derived_toml)?
+                    ),
+                    None => String::new(),
+                };
+                for warning in new {
                     self.warnings
                         .push(format!("{name}, seed {seed}: {}{file}", warning.message));
                 }
@@ -129,9 +130,11 @@ impl Campaign {
         let (mut line, extras) = (run.line, &run.extras);
         // Write the scenario first, so that a killed campaign can reproduce each journaled failure.
         if let Some(derived) = extras.derived
-            && self
-                .totals
-                .is_notable_failure(&self.spec.scenarios[line.scenario].name, &line)
+            && self.totals.groups.is_notable(
+                &self.spec.scenarios[line.scenario].name,
+                &line,
+                extras,
+            )
         {
             save_derived(dir, derived, &run.derived_toml)?;
         }

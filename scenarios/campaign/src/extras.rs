@@ -34,6 +34,12 @@ pub struct Extras {
     /// The run's longest time between two holders of each claimed resource, in milliseconds.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) downtime_ms: BTreeMap<String, u64>,
+    /// The property that the run's failed program checks, if it is a check command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) failed_property: Option<String>,
+    /// The messages of the failures after the run's first one, by symptom.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) other_failures: BTreeMap<String, String>,
 }
 
 /// Identifies the scenario of a derived run.

@@ -2,8 +2,8 @@
 //! the one with the fewest events, called the *smallest* run.
 
 use super::files::{Directory, WHY, is_saved, write_summary};
+use super::groups::ToSave;
 use super::pool;
-use super::totals::ToSave;
 use super::worker_process::WorkerConfig;
 use super::{Campaign, CampaignScenario, Ended, MINIMAL, ShrinkRuns, Stop};
 use std::fs;

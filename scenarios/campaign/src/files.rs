@@ -4,7 +4,7 @@
 //! `summary.txt` and `junit.xml`. `failures/` has one saved run per distinct failure. The running
 //! process holds a lock on `campaign.lock`.
 
-use super::insights::{COVERAGE, INSIGHTS, read_insights, render_summary};
+use super::insights::{COVERAGE, INSIGHTS, read_insights, render_summary, shown_summary};
 use super::journal::JOURNAL;
 use super::warnings::Warnings;
 use std::fs::{self, File, TryLockError};
@@ -191,13 +191,14 @@ pub(super) fn write_summary_with(dir: &Path, summary: &Summary, notes: &str) -> 
     let notes = warnings.fold(notes.to_owned(), |text, it| {
         text + "\nwarning: " + &it + "\n"
     });
+    let insights = read_insights(dir)?;
     for (name, text) in [
         (SUMMARY, visible_json(&json) + "\n"),
         (
             SUMMARY_TEXT,
-            render_summary(summary, &read_insights(dir)?) + &shown(&notes),
+            render_summary(summary, &insights) + &shown(&notes),
         ),
-        (JUNIT, junit(summary)?),
+        (JUNIT, junit(&shown_summary(summary, &insights))?),
     ] {
         replace(&dir.join(name), &text)?;
     }

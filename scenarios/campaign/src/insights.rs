@@ -17,6 +17,7 @@ use zabsim_support::internal::require_contained;
 use zabsim_types::campaign::Summary;
 use zabsim_types::internal::fault_coverage::FaultCoverage;
 use zabsim_types::internal::insights::Insights;
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::visible_json;
 
 pub(super) const COVERAGE: &str = "coverage.json";
@@ -131,10 +132,22 @@ pub(super) fn add_coverage(dir: &Path, mut more: FaultCoverage) -> Result<(), St
 }
 
 /// Returns the summary to show. A campaign that aims at programs keeps only their own marks,
-/// because those of zabsim's servers say nothing about an application.
-pub fn shown_summary(summary: &Summary, coverage: &FaultCoverage) -> Summary {
+/// because those of zabsim's servers say nothing about an application. A failed check command appears
+/// as a failed property, although its verdict and exit code are those of a crashed program.
+pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
     let mut shown = summary.clone();
-    if coverage.has_programs() {
+    for failure in &mut shown.failures {
+        let details = insights.failures.get(&failure.fingerprint);
+        if let Some(property) = details.and_then(|it| it.property.clone())
+            && let Some(runs) = shown.verdicts.get_mut(&failure.verdict)
+        {
+            *runs = runs.saturating_sub(failure.runs);
+            (failure.check, failure.verdict) = (property, Verdict::Fail.word().into());
+            *shown.verdicts.entry(failure.verdict.clone()).or_default() += failure.runs;
+        }
+    }
+    shown.verdicts.retain(|_, runs| *runs > 0);
+    if insights.coverage.has_programs() {
         for (mark, _) in zabsim_simulator::internal::marks() {
             shown.probes.remove(mark);
             shown.never_reached.retain(|it| it != mark);
@@ -145,5 +158,5 @@ pub fn shown_summary(summary: &Summary, coverage: &FaultCoverage) -> Summary {
 
 /// Renders a campaign's results as text.
 pub fn render_summary(summary: &Summary, insights: &Insights) -> String {
-    render_campaign_with(&shown_summary(summary, &insights.coverage), insights)
+    render_campaign_with(&shown_summary(summary, insights), insights)
 }

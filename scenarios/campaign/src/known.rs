@@ -1,11 +1,12 @@
 //! Decides which failures of a campaign are new, by comparing it with earlier campaigns.
 //!
-//! A failure is identified by its fingerprint. Campaigns of earlier releases computed fingerprints
-//! differently, so this module recomputes the fingerprints of their failures. An old failure whose
+//! A group of failed runs is new if any of its symptoms is. Campaigns of earlier releases described
+//! failures differently, so this module recomputes their fingerprints. An old failure whose
 //! fingerprint cannot be recomputed is called *coarse*. A current failure that resembles a coarse
 //! one gets a note, but still counts as new.
 
 use super::files::{SUMMARY, journal_in, write_summary_with};
+use super::insights::read_insights;
 use super::journal::FailureLine;
 use super::merge::merge;
 use super::merge::upgrade::SavedRuns;
@@ -16,6 +17,8 @@ use zabsim_runner::internal::stored;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::EnsemblePhase;
+use zabsim_types::internal::insights::Insights;
+use zabsim_types::internal::symptom::{has_other_failures, symptom};
 
 /// The maximum size of a summary, which needs a few kilobytes per failure.
 const BYTES_MAX: u64 = 64 << 20;
@@ -23,6 +26,7 @@ const BYTES_MAX: u64 = 64 << 20;
 /// The failures that earlier campaigns had.
 pub struct Known {
     fingerprints: BTreeSet<String>,
+    symptoms: BTreeSet<String>,
     /// The old failures whose fingerprints could not be recomputed.
     coarse: Vec<Failure>,
 }
@@ -35,6 +39,7 @@ impl Known {
     pub fn read(campaigns: &[PathBuf]) -> Result<Option<Known>, String> {
         let mut known = Known {
             fingerprints: BTreeSet::new(),
+            symptoms: BTreeSet::new(),
             coarse: Vec::new(),
         };
         for campaign in campaigns {
@@ -58,7 +63,12 @@ impl Known {
                 failures.extend(merged.summary.failures);
             }
             let saved = SavedRuns::of(file.parent());
+            let insights = read_insights(file.parent().unwrap_or(campaign))?;
             for failure in failures {
+                let others = insights.other_failures(&failure.fingerprint);
+                known
+                    .symptoms
+                    .extend(others.map(|(symptom, _)| symptom.clone()));
                 known.add(failure, &saved);
             }
         }
@@ -76,22 +86,49 @@ impl Known {
             message: failure.message.clone(),
         };
         let first = failure.seeds.first();
-        match first.and_then(|run| saved.upgrade(&line, &run.seed, &run.of)) {
-            Some(line) => {
-                self.fingerprints.insert(line.fingerprint);
-            }
-            None if failure.is_coarse() => self.coarse.push(failure),
-            None => _ = self.fingerprints.insert(failure.fingerprint),
-        }
+        let line = match first.and_then(|run| saved.upgrade(&line, &run.seed, &run.of)) {
+            Some(upgraded) => upgraded,
+            None if failure.is_coarse() => return self.coarse.push(failure),
+            None => line,
+        };
+        self.symptoms
+            .extend(symptom(&line.check, &line.shape, &line.phase));
+        self.fingerprints.insert(line.fingerprint);
     }
 
-    fn is_new(&self, failure: &Failure) -> bool {
-        !self.fingerprints.contains(&failure.fingerprint)
+    fn is_new(&self, failure: &Failure, insights: &Insights) -> bool {
+        // A known fingerprint implies that all failures of its run are known.
+        let is_known = |symptom: Option<&String>, fingerprint: &String| {
+            self.fingerprints.contains(fingerprint)
+                || symptom.is_some_and(|it| self.symptoms.contains(it))
+        };
+        let mut others = insights.other_failures(&failure.fingerprint).peekable();
+        let are_all_listed = others.peek().is_some() || !has_other_failures(&failure.shape);
+        let first = symptom(&failure.check, &failure.shape, &failure.phase);
+        !is_known(
+            first.as_ref().filter(|_| are_all_listed),
+            &failure.fingerprint,
+        ) || others.any(|(symptom, it)| !is_known(Some(symptom), &it.fingerprint))
     }
 
     /// Sets `new_failures` in the summary, and rewrites the summary files if `dir` is given.
     pub fn mark(&self, summary: &mut Summary, dir: Option<&Path>) -> Result<(), String> {
-        let new = summary.failures.iter().filter(|one| self.is_new(one));
+        let insights = dir.map(read_insights).transpose()?.unwrap_or_default();
+        self.mark_with(summary, &insights, dir)
+    }
+
+    /// Like [`Known::mark`], for a campaign whose insights may not be stored.
+    #[doc(hidden)]
+    pub fn mark_with(
+        &self,
+        summary: &mut Summary,
+        insights: &Insights,
+        dir: Option<&Path>,
+    ) -> Result<(), String> {
+        let new = summary
+            .failures
+            .iter()
+            .filter(|one| self.is_new(one, insights));
         summary.new_failures = Some(new.map(|one| one.fingerprint.clone()).collect());
         dir.map_or(Ok(()), |dir| {
             write_summary_with(dir, summary, &self.notes(summary))
@@ -101,7 +138,13 @@ impl Known {
     /// Returns a paragraph for each new failure that resembles a coarse failure, or an empty
     /// string.
     pub fn notes(&self, summary: &Summary) -> String {
-        let new = summary.failures.iter().filter(|one| self.is_new(one));
+        let new = summary
+            .failures
+            .iter()
+            .filter(|one| match &summary.new_failures {
+                Some(new) => new.contains(&one.fingerprint),
+                None => self.is_new(one, &Insights::default()),
+            });
         let notes = new.filter_map(|new| {
             let old = self.coarse.iter().find(|old| resembles(new, old))?;
             Some(format!(

@@ -34,6 +34,7 @@ mod execution;
 mod extras;
 mod failures;
 mod files;
+mod groups;
 mod guide;
 mod header_index;
 mod hunt;
@@ -466,7 +467,7 @@ impl Campaign {
             broken: None,
         };
         let written = self.write_warnings(&dir.path);
-        let insights = written.and_then(|()| self.totals.insights.finish([&*dir.path]));
+        let insights = written.and_then(|()| self.totals.insights([&*dir.path]));
         let written = insights.and_then(|insights| write_insights(&dir.path, &insights));
         let written = written.and_then(|()| write_summary(&dir.path, &ended.summary));
         let saved = written.and_then(|()| self.save_failures(dir, config, stop));

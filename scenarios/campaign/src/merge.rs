@@ -8,12 +8,13 @@ pub(super) mod upgrade;
 
 use super::extras::{DERIVED, Extras};
 use super::files::{Directory, is_saved, journal_in, require_contained_campaign, write_summary};
+use super::groups::ToSave;
 use super::header_index::HeaderIndex;
 use super::insights::write_insights;
 use super::journal::{self, JOURNAL, Journal, Line, RunLine};
 use super::seeds::Intervals;
 use super::spec::CampaignSpec;
-use super::totals::{ToSave, Totals};
+use super::totals::Totals;
 use super::warnings::Warnings;
 use super::worker::failure_of;
 use super::{DISCOVERIES, corpus_snapshot};
@@ -66,7 +67,7 @@ pub fn merge_with_insights(
         let merger = Merger::read(&journals, &resolved, None)?;
         let summary = merger.totals.summary(merger.wall_ms, Path::new(""));
         let dirs = journals.iter().filter_map(|journal| journal.parent());
-        let insights = merger.totals.insights.finish(dirs.clone())?;
+        let insights = merger.totals.insights(dirs.clone())?;
         remarks.extend(Warnings::combine(merger.totals.warnings(), dirs)?.messages());
         return Ok((Merged { summary, remarks }, insights));
     };
@@ -126,7 +127,7 @@ fn write_campaign(
     let warnings = Warnings::combine(merger.totals.warnings(), campaign_dirs())?;
     remarks.extend(warnings.messages());
     warnings.write(&dir.path)?;
-    let insights = merger.totals.insights.finish(campaign_dirs())?;
+    let insights = merger.totals.insights(campaign_dirs())?;
     write_insights(&dir.path, &insights)?;
     write_summary(&dir.path, &summary)?;
     // Rename the journal last, because its presence marks the directory as a campaign.

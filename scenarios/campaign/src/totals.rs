@@ -1,16 +1,13 @@
 //! Aggregates the runs of a campaign.
 //!
 //! The totals depend only on the set of runs, not on their order or sharding. The totals do not
-//! grow with the number of runs: they keep seed ranges, counts, and example runs of each distinct
-//! failure (four overall, and at least one per affected scenario). The examples are the runs with
-//! the fewest events. Choosing them by wall-clock time would make the totals depend on the machine.
+//! grow with the number of runs: they keep seed ranges, counts, and a few runs of each failure.
 
-use super::MINIMAL;
-use super::extras::{Derived, Extras};
-use super::files::is_saved;
+use super::extras::Extras;
+use super::groups::{Groups, ToSave};
 use super::header_index::HeaderIndex;
 use super::insights::InsightTotals;
-use super::journal::{FailureLine, RunLine};
+use super::journal::RunLine;
 use super::run_metrics::Measures;
 use super::spec::CampaignSpec;
 use super::subject_marks::is_subject_mark;
@@ -20,17 +17,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zabsim_format::internal::corpus::Corpus;
-use zabsim_reports::internal::typed;
-use zabsim_runner::internal::shrink::is_minimal;
-use zabsim_simulator::internal::{parse_seed, seed_text};
+use zabsim_simulator::internal::seed_text;
 use zabsim_types::campaign::{
-    CAMPAIGN_SCHEMA, FailedRun, Failure, SEEDS_KEPT, SLOWEST_KEPT, ScenarioSummary, SlowRun,
-    Spread, Summary,
+    CAMPAIGN_SCHEMA, SLOWEST_KEPT, ScenarioSummary, SlowRun, Spread, Summary,
 };
-
-/// The number of runs with one fingerprint whose scenarios are kept, apart from the examples. One
-/// fingerprint can have several causes.
-pub(super) const FIRST_FAILURES_KEPT: u64 = 50;
+use zabsim_types::internal::insights::Insights;
 
 /// Two coverage marks that one run reached, sorted by name. A single mark is paired with itself.
 type MarkPair = (Arc<str>, Arc<str>);
@@ -38,15 +29,14 @@ type MarkPair = (Arc<str>, Arc<str>);
 /// The aggregate of a set of runs.
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
-    pub(super) insights: InsightTotals,
+    insights: InsightTotals,
     commits: BTreeSet<String>,
     runs: u64,
     verdicts: BTreeMap<String, u64>,
     rechecked: u64,
     /// Keyed by the scenario's name and its injected bugs.
     scenarios: BTreeMap<(String, Vec<String>), ScenarioTotals>,
-    /// Keyed by fingerprint.
-    failures: BTreeMap<String, FailureTotals>,
+    pub(super) groups: Groups,
     /// The parts of each scenario that no run has exercised.
     unexercised: Unexercised,
     /// How often each coverage mark was reached.
@@ -75,41 +65,6 @@ struct ScenarioTotals {
     runs: u64,
     lowest_seed: u64,
     highest_seed: u64,
-}
-
-/// The aggregate of the runs that failed with one fingerprint.
-#[derive(Clone, Debug)]
-struct FailureTotals {
-    /// The failure of the first run that was added.
-    line: FailureLine,
-    /// The verdict of the first run that was added.
-    verdict: String,
-    runs: u64,
-    /// The example runs, smallest first. The first one represents the failure.
-    examples: BTreeMap<FailedRun, ExampleResult>,
-}
-
-/// How an example run failed. Runs with the same fingerprint can differ in all fields.
-#[derive(Clone, Debug)]
-struct ExampleResult {
-    message: String,
-    verdict: String,
-    derived: Option<Derived>,
-}
-
-/// A failed run to save.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ToSave {
-    /// The name of the scenario.
-    pub scenario: String,
-    /// The seed of the run.
-    pub seed: u64,
-    /// The destination, relative to the campaign's directory.
-    pub dir: String,
-    /// The content of `why.txt` if the run hung or aborted, in which case it is not executed again.
-    pub abort_reason: Option<String>,
-    /// The file with the scenario of a derived run, relative to the campaign's directory.
-    pub derived_file: Option<String>,
 }
 
 /// A candidate for the corpus. Candidates are ordered by their number of events, and the smallest
@@ -212,7 +167,7 @@ impl Totals {
             .add(&header_index.subjects, identity, line, describe);
         if let Some(failure) = &line.failure {
             let run = header_index.describe(line, extras, &self.campaign_dir);
-            self.add_failure(run, (line, extras), failure);
+            self.groups.add(run, failure, &line.verdict, extras);
         }
         let is_slower = |last: &Reverse<SlowRun>| line.wall_ms >= last.0.wall_ms;
         let is_slow =
@@ -238,15 +193,14 @@ impl Totals {
         Ok(())
     }
 
-    /// Whether a run of `scenario` that is about to be added is one of the first with its failure,
-    /// or may become an example.
-    pub(super) fn is_notable_failure(&self, scenario: &str, line: &RunLine) -> bool {
-        line.failure.as_ref().is_some_and(|failure| {
-            self.failures.get(&failure.fingerprint).is_none_or(|known| {
-                let examples = known.examples.keys().filter(|it| it.scenario == scenario);
-                let smaller = examples.filter(|it| it.events < line.events);
-                known.runs < FIRST_FAILURES_KEPT || smaller.count() < SEEDS_KEPT
-            })
+    /// Returns the insights of the runs, which belong to the campaigns in `dirs`.
+    pub(super) fn insights<'a>(
+        &self,
+        dirs: impl IntoIterator<Item = &'a Path>,
+    ) -> Result<Insights, String> {
+        Ok(Insights {
+            failures: self.groups.details(),
+            ..self.insights.finish(dirs)?
         })
     }
 
@@ -328,41 +282,6 @@ impl Totals {
         Ok(())
     }
 
-    /// Counts a failed run under its fingerprint, and keeps it as an example if it is among the
-    /// smallest.
-    fn add_failure(
-        &mut self,
-        run: FailedRun,
-        (line, extras): (&RunLine, &Extras),
-        failure: &FailureLine,
-    ) {
-        let failure_totals = self
-            .failures
-            .entry(failure.fingerprint.clone())
-            .or_insert_with(|| FailureTotals {
-                line: failure.clone(),
-                verdict: line.verdict.clone(),
-                runs: 0,
-                examples: BTreeMap::new(),
-            });
-        failure_totals.runs += 1;
-        let result = ExampleResult {
-            derived: extras.derived,
-            message: failure.message.clone(),
-            verdict: line.verdict.clone(),
-        };
-        failure_totals.examples.insert(run, result);
-        // Keep each scenario's smallest run too, because reports use the examples to determine
-        // which scenarios failed. `retain` visits the runs in ascending order.
-        let mut scenarios = BTreeSet::new();
-        let mut rank = 0;
-        failure_totals.examples.retain(|run, _| {
-            rank += 1;
-            let is_smallest_of_scenario = scenarios.insert(run.scenario.clone());
-            is_smallest_of_scenario || rank <= SEEDS_KEPT
-        });
-    }
-
     /// Returns the number of runs.
     pub fn runs(&self) -> u64 {
         self.runs
@@ -370,7 +289,7 @@ impl Totals {
 
     /// Returns the number of distinct failures.
     pub fn failures(&self) -> usize {
-        self.failures.len()
+        self.groups.count()
     }
 
     /// Returns the number of coverage marks reached, and the total number of marks.
@@ -391,33 +310,7 @@ impl Totals {
 
     /// Returns the run with the fewest events for each failure.
     pub fn to_save(&self) -> Vec<ToSave> {
-        let failures = self.failures.iter();
-        failures
-            .filter_map(|(fingerprint, failure_totals)| {
-                let (
-                    run,
-                    ExampleResult {
-                        message,
-                        verdict,
-                        derived,
-                    },
-                ) = failure_totals.examples.first_key_value()?;
-                let abort_reason = (run.events == 0).then(|| {
-                    format!(
-                        "{} ({verdict}): {message}\nReproduce: {}",
-                        failure_totals.line.check,
-                        typed(&run.reproduce)
-                    )
-                });
-                Some(ToSave {
-                    scenario: run.scenario.clone(),
-                    seed: parse_seed(&run.seed).ok()?,
-                    dir: saved_run_dir(fingerprint, run),
-                    abort_reason,
-                    derived_file: derived.map(Derived::file),
-                })
-            })
-            .collect()
+        self.groups.to_save()
     }
 
     /// Builds the summary. It refers to the saved runs and minimal scenarios that exist in
@@ -431,10 +324,7 @@ impl Totals {
             first: seed_text(seen.lowest_seed),
             last: seed_text(seen.highest_seed),
         });
-        let failures = self.failures.values();
-        let mut failures: Vec<Failure> = failures
-            .map(|failure_totals| failure_totals.summarize(campaign_dir))
-            .collect();
+        let mut failures = self.groups.summarize(campaign_dir);
         failures.extend(self.unexercised.failures());
         failures.sort_by(|a, b| (b.runs, &a.fingerprint).cmp(&(a.runs, &b.fingerprint)));
         let marks = self.marks.iter();
@@ -481,56 +371,12 @@ fn pairs(reached: &[Arc<str>]) -> impl Iterator<Item = MarkPair> {
     })
 }
 
-/// The number of hexadecimal digits of a campaign's identity in the directory name of a saved run.
-pub(crate) const IDENTITY_DIGITS: usize = 8;
-
-/// Returns the relative directory of a saved run. It includes [`CampaignSpec::identity`] because
-/// the same seed gives a different run with another scenario or build.
-fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
-    // The fingerprint may come from an untrusted journal, so it must not add path components.
-    let fingerprint = fingerprint.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-    format!(
-        "failures/{fingerprint}-{}-{}",
-        run.seed,
-        &run.of[..IDENTITY_DIGITS]
-    )
-}
-
-impl FailureTotals {
-    /// Builds the summary's entry for this failure. It refers to the saved run and the shrunk
-    /// scenario only if they exist in `campaign_dir`.
-    fn summarize(&self, campaign_dir: &Path) -> Failure {
-        let first = self.examples.first_key_value();
-        let (message, verdict) = match first {
-            Some((_, result)) => (result.message.clone(), result.verdict.clone()),
-            None => (self.line.message.clone(), self.verdict.clone()),
-        };
-        let saved = first.map(|(run, _)| saved_run_dir(&self.line.fingerprint, run));
-        let minimal = saved.as_ref().map(|dir| format!("{dir}/{MINIMAL}"));
-        let minimal = minimal.filter(|file| campaign_dir.join(file).exists());
-        Failure {
-            fingerprint: self.line.fingerprint.clone(),
-            check: self.line.check.clone(),
-            shape: self.line.shape.clone(),
-            phase: self.line.phase.clone(),
-            verdict,
-            runs: self.runs,
-            seeds: self.examples.keys().cloned().collect(),
-            message,
-            saved: saved.filter(|dir| is_saved(&campaign_dir.join(dir))),
-            is_minimal: minimal
-                .as_ref()
-                .is_some_and(|file| is_minimal(&campaign_dir.join(file))),
-            minimal,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::journal::tests::{passed, spec};
     use super::super::seeds::Shard;
     use super::*;
+    use crate::journal::FailureLine;
 
     fn failed_run(seed: u64, events: u64, fingerprint: &str) -> RunLine {
         let failure = FailureLine {

@@ -39,7 +39,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         insights,
     ) = merge_with_insights(&arguments.dirs, out)?;
     if let Some(known) = &known {
-        known.mark(&mut summary, out)?;
+        known.mark_with(&mut summary, &insights, out)?;
     }
     for remark in &remarks {
         output.warning(remark);

@@ -30,6 +30,9 @@ pub struct Facts {
     /// The sessions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sessions: Vec<SessionId>,
+    /// The shapes of the run's other causes. They are not stored.
+    #[serde(skip)]
+    pub other_shapes: Vec<String>,
 }
 
 impl Facts {

@@ -1,7 +1,7 @@
 //! The results of a campaign that its released summary has no fields for.
 
 use super::fault_coverage::FaultCoverage;
-use crate::campaign::Spread;
+use crate::campaign::{FailedRun, Spread};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -16,7 +16,43 @@ pub struct Insights {
     pub states: u64,
     /// The number of those states that first appeared in the last quarter of the campaign's time.
     pub late_states: u64,
+    /// Further facts about the summary's failures, by fingerprint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub failures: BTreeMap<String, FailureDetails>,
     /// The faults that were aimed at programs. They have their own file.
     #[serde(skip)]
     pub coverage: FaultCoverage,
+}
+
+impl Insights {
+    /// Returns what else went wrong in the runs of a failure, each with its symptom.
+    pub fn other_failures(
+        &self,
+        fingerprint: &str,
+    ) -> impl Iterator<Item = (&String, &OtherFailure)> {
+        self.failures
+            .get(fingerprint)
+            .into_iter()
+            .flat_map(|it| &it.others)
+    }
+}
+
+/// Further facts about a group of failed runs.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct FailureDetails {
+    /// The property that the failed program checks, if it is a check command.
+    pub property: Option<String>,
+    /// The other failures in these runs, by symptom.
+    pub others: BTreeMap<String, OtherFailure>,
+}
+
+/// A failure that followed the first one of its run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct OtherFailure {
+    /// The run with the fewest events that had both failures.
+    pub run: FailedRun,
+    /// That run's fingerprint.
+    pub fingerprint: String,
+    /// The failure in one line.
+    pub message: String,
 }

@@ -7,6 +7,7 @@ pub mod facts;
 pub mod fault_coverage;
 pub mod insights;
 pub mod released;
+pub mod symptom;
 pub mod write_error;
 
 pub use crate::cause::normalization::normalized;

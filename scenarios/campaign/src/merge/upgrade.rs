@@ -10,8 +10,8 @@
 //! `SEED-IDENTITY`. It identifies the run even if the fingerprint changes.
 
 use crate::files::is_saved;
+use crate::groups::IDENTITY_DIGITS;
 use crate::journal::FailureLine;
-use crate::totals::IDENTITY_DIGITS;
 use crate::worker::failure_of;
 use std::collections::BTreeMap;
 use std::fs;

@@ -2,9 +2,9 @@
 
 use super::{SearchFailure, SearchOptions, SearchSummary, Strategy};
 use crate::files::{Directory, PASSED_CAMPAIGN_FILES};
+use crate::groups::FIRST_FAILURES_KEPT;
 use crate::journal::{JOURNAL, Line, read_with_extras};
 use crate::spec::parse_scenario;
-use crate::totals::FIRST_FAILURES_KEPT;
 use crate::{Campaign, CampaignOptions, Ended, Mode, Seeds, guide, run_with};
 use std::collections::BTreeMap;
 use std::fs;
@@ -110,16 +110,17 @@ fn summarize(campaign: &Campaign, ended: &Ended) -> Result<SearchSummary, String
         let strategy = extras.derived.map_or(Strategy::Generate, |it| it.strategy);
         summary.count_run(strategy, extras.new_states.len() as u64, &run);
         summary.states += extras.new_states.len();
-        let Some(failure) = run.failure else {
+        let groups = &campaign.totals.groups;
+        let Some(fingerprint) = run.failure.and_then(|it| groups.fingerprint(&it, &extras)) else {
             return Ok(());
         };
         let (runs, _) = found
-            .entry(failure.fingerprint.clone())
+            .entry(fingerprint)
             .or_insert((0, (summary.runs, strategy)));
         *runs += 1;
         if *runs <= FIRST_FAILURES_KEPT {
             let _ = fs::create_dir(dir.join(FAILED_RUNS));
-            let file = format!("{FAILED_RUNS}/{}-{runs}.toml", failure.fingerprint);
+            let file = format!("{FAILED_RUNS}/{fingerprint}-{runs}.toml");
             write_scenario(
                 &dir.join(file),
                 extras.derived.map(|it| it.file()),
@@ -142,7 +143,7 @@ fn summarize(campaign: &Campaign, ended: &Ended) -> Result<SearchSummary, String
             seed,
         )?;
         // A part of the scenario that no run exercised is a failure without a failed run.
-        let first = found.get(&failure.fingerprint).map(|(_, first)| *first);
+        let first = found.get(&*failure.fingerprint).map(|(_, first)| *first);
         let (found_after_runs, found_by) = first.unwrap_or((summary.runs, Strategy::Generate));
         summary.failures.push(SearchFailure {
             fingerprint: failure.fingerprint,

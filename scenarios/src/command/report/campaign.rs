@@ -88,7 +88,6 @@ fn render_page(
         true => write_run_reports(campaign_dir, &summary, execution, remarks),
         false => BTreeSet::new(),
     };
-    let coverage = &insights.coverage;
     let page = CampaignPage {
         name: &name(&canonical_dir),
         minimal: &minimal.collect(),
@@ -96,9 +95,9 @@ fn render_page(
         earlier: &earlier_campaigns(&canonical_dir)
             .iter()
             .filter_map(|dir| Some((name(dir), read_summary(&dir.join(SUMMARY)).ok()?)))
-            .map(|(name, earlier)| (name, shown_summary(&earlier, coverage)))
+            .map(|(name, earlier)| (name, shown_summary(&earlier, &insights)))
             .collect::<Vec<_>>(),
-        summary: &shown_summary(&summary, coverage),
+        summary: &shown_summary(&summary, &insights),
     };
     Ok(campaign_page_with(&page, &warnings, &insights))
 }

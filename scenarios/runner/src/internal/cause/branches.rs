@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::spec::BranchPoint;
 use zabsim_support::parallel::spread;
+use zabsim_types::internal::symptom::has_same_first_failure;
 
 /// Returns a scenario whose runs equal the run of `scenario` with `seed` until `at_us`, and then
 /// follow their own seed. The time counts from when the faults begin.
@@ -149,7 +150,11 @@ impl<'a> Branches<'a> {
                     break;
                 };
                 let outcome = match runner.attempt(*worker, &scenarios[moment], seed, None) {
-                    Attempt::Shows(run) if run.fingerprint == *fingerprint => Counts::new(1, 1, 0),
+                    Attempt::Shows(run)
+                        if has_same_first_failure(&run.fingerprint, fingerprint) =>
+                    {
+                        Counts::new(1, 1, 0)
+                    }
                     Attempt::Shows(_) => Counts::new(1, 0, 1),
                     Attempt::Otherwise(_) => Counts::new(1, 0, 0),
                     Attempt::NoRun => break,

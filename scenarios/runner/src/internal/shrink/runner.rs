@@ -10,6 +10,7 @@ use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::spec::Aim;
 use zabsim_simulator::internal::{NOT_EXERCISED, RecordedInputs, RunContext};
 use zabsim_types::internal::run::{Verdict, Violation};
+use zabsim_types::internal::symptom::has_same_first_failure;
 use zabsim_types::timeline::Preemption;
 use zabsim_types::{HistoryEvent, Time};
 
@@ -108,7 +109,7 @@ pub fn attempt(
         let unmet = (!report.unmet.is_empty()).then(|| report.unmet.join("; "));
         return Attempt::Otherwise(unmet);
     };
-    if target.is_some_and(|target| *target != fingerprint) {
+    if target.is_some_and(|target| !has_same_first_failure(target, &fingerprint)) {
         return Attempt::Otherwise(None);
     }
     let entries = (report.timeline.iter()).filter(|it| it.at.as_ms() <= violation.at_ms);

@@ -13,6 +13,7 @@ use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::internal::normalized;
 use zabsim_types::internal::run::{RunReport, Topic};
+use zabsim_types::internal::symptom::has_same_first_failure;
 
 /// The name of the check that reports a failed program. The fingerprint of such a failure depends
 /// on the program's output as well as on the message.
@@ -188,8 +189,12 @@ pub fn legacy_header_describes(scenario: &str, fingerprint: &Fingerprint) -> boo
         // Earlier releases included the phase, and selected a program's error by other rules.
         let old = Cause::parse(shape)
             .filter(|it| has_program_error(&fingerprint.check, it) || it.code == "forbidden-line");
+        let labeled = Fingerprint {
+            shape: shape.into(),
+            ..fingerprint.clone()
+        };
         return fingerprint.ignores_phase()
-            && (shape == fingerprint.shape || old.map(|it| it.code) == code);
+            && (has_same_first_failure(&labeled, fingerprint) || old.map(|it| it.code) == code);
     }
     let Some(shows) = remarks(scenario).find_map(|line| OLD_HEADER.captures(line)) else {
         return false;

@@ -18,7 +18,9 @@ use zabsim_reports::internal::reason;
 use zabsim_simulator::internal::{Checkpoints, NOT_EXERCISED, RecordedInputs, RunContext};
 use zabsim_support::parallel::spread;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::Verdict;
+use zabsim_types::internal::symptom::essential;
 
 /// The number of variations between two decisions to continue. It is fixed, so that the result does
 /// not depend on the number of threads.
@@ -78,12 +80,22 @@ impl KnownFailure {
         })
     }
 
-    /// Whether `cause` is this failure, whatever else failed in the same run.
+    /// Whether a run that failed with `cause` had this failure, whatever else went wrong.
     fn matches(&self, cause: &Cause) -> bool {
-        self.cause.as_ref().is_none_or(|known| {
-            let mut fields = known.fields.iter().filter(|(name, _)| *name != "others");
-            known.code == cause.code
-                && fields.all(|(name, value)| cause.fields.get(name) == Some(value))
+        let others = facts_of(cause)
+            .other_shapes
+            .iter()
+            .filter_map(|it| Cause::parse(it));
+        let mut found = others.chain([cause.clone()]).map(essential);
+        // A cause of an earlier release may lack fields.
+        self.cause.clone().map(essential).is_none_or(|known| {
+            found.any(|it| {
+                known.code == it.code
+                    && known
+                        .fields
+                        .iter()
+                        .all(|(name, value)| it.fields.get(name) == Some(value))
+            })
         })
     }
 

@@ -119,6 +119,61 @@ fn only_new_failures_fail_a_campaign_that_allows_known_ones() {
 }
 
 #[test]
+fn later_failures_neither_split_a_group_nor_hide_in_it() {
+    let test_dir = TestDir::new();
+    let keys = "expect = [{ never_prints = 'lock' }, { never_prints = 'queue' }]";
+    let after = |earlier| format!("--after {earlier} --allow-known");
+    let code = |script, out, options: &str| {
+        test_dir
+            .campaign_of(script, keys, out, options)
+            .status
+            .code()
+    };
+    assert_eq!(code("echo lock", "one", ""), Some(1));
+    assert_eq!(
+        code("echo lock; sleep 1; echo queue", "both", &after("one")),
+        Some(1)
+    );
+    let text = test_dir.printed(1, &format!("merge one both {}", after("one")));
+    assert!(
+        text.contains("One failure:") && text.contains("in 6 runs"),
+        "{text}"
+    );
+    assert!(
+        text.contains("Later     never-prints:app:2: app printed \"queue\""),
+        "{text}"
+    );
+    test_dir.assert_exit(1, "merge one both --out all");
+    assert_eq!(
+        code("echo queue; sleep 1; echo lock", "swapped", &after("all")),
+        Some(0)
+    );
+    let text = test_dir.printed(1, "merge all swapped");
+    assert!(
+        text.contains("2 distinct failures") && !text.contains("Later"),
+        "{text}"
+    );
+}
+
+#[test]
+fn an_overlap_is_one_failure_whoever_came_first_and_however_it_ended() {
+    let test_dir = TestDir::new();
+    let claims = "claims = { what = 'lock', from = '^own', until = '^free' }";
+    let keys = format!(
+        "{claims}\n[[program]]\nname = 'other'\nrun = ['sh', '-c', 'sleep 0.5; echo own; sleep 999']\n{claims}"
+    );
+    test_dir.campaign_of("echo own; sleep 999", &keys, "first", "");
+    test_dir.campaign_of(
+        "sleep 1; echo own; sleep 0.5; echo free",
+        &keys,
+        "second",
+        "",
+    );
+    let text = test_dir.printed(1, "merge first second");
+    assert!(text.contains("one-holder (fail), in 6 runs"), "{text}");
+}
+
+#[test]
 fn failures_of_a_released_campaign_are_recognized() {
     let test_dir = TestDir::new();
     test_dir.link_released();

@@ -153,3 +153,20 @@ fn logs_merges_whole_lines_in_virtual_time_and_renders_them_safely() {
     assert_eq!([lines("").len(), lines("db").len()], [4, 2]);
     test_dir.assert_rejected("logs saved web", "hint: use app, db-1, db-2");
 }
+
+#[test]
+fn a_campaign_reports_a_check_command_as_a_failed_property() {
+    let test_dir = with_scenario(&program("audit", "echo lost; exit 1", "kind = 'check'"));
+    for command in [
+        "campaign app.toml --seeds 1..2 --no-shrink --out night",
+        "merge night",
+        "run app.toml --seeds 1..2",
+    ] {
+        let text = test_dir.printed(5, command);
+        assert!(text.contains("check:audit"), "{text}");
+        assert!(
+            command.starts_with("run") || !text.contains("crashed"),
+            "{text}"
+        );
+    }
+}

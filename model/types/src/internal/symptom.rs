@@ -1,0 +1,49 @@
+//! Compares failures by the first thing that went wrong.
+//!
+//! A fingerprint also covers a run's other failures, and details that keep the shrinker from
+//! drifting to a different failure. Both vary between the runs of one bug. A *symptom* omits them.
+
+use crate::cause::{Cause, OTHERS};
+use crate::fingerprint::Fingerprint;
+
+/// The fields that depend on when a fault fired, by the code of their cause.
+const INCIDENTAL_FIELDS: [(&str, &str); 3] = [
+    ("no-progress", "printed"),
+    ("overlapping-claims", "overlap"),
+    ("vacant", "held"),
+];
+
+/// Returns the symptom of a violation of `check`, or `None` if `shape` is not a cause.
+pub fn symptom(check: &str, shape: &str, phase: &str) -> Option<String> {
+    Some(format!(
+        "{check} {phase} {}",
+        essential(Cause::parse(shape)?).shape()
+    ))
+}
+
+/// Returns `cause` with only the fields that belong to its symptom.
+pub fn essential(mut cause: Cause) -> Cause {
+    let code = &*cause.code;
+    (cause.fields).retain(|name, _| name != OTHERS && !INCIDENTAL_FIELDS.contains(&(code, name)));
+    if code == "overlapping-claims" {
+        let mut holders = ["first", "second"].map(|it| cause.fields.remove(it).unwrap_or_default());
+        holders.sort();
+        cause = cause.with("holders", holders.join(" "));
+    }
+    cause
+}
+
+/// Whether a run that failed with `shape` had other failures too.
+pub fn has_other_failures(shape: &str) -> bool {
+    Cause::parse(shape).is_some_and(|it| it.fields.contains_key(OTHERS))
+}
+
+/// Whether two fingerprints are equal, apart from an application's other failures.
+pub fn has_same_first_failure(one: &Fingerprint, other: &Fingerprint) -> bool {
+    let first = |it: &Fingerprint| {
+        let mut cause = Cause::parse(&it.shape).filter(|_| it.ignores_phase())?;
+        cause.fields.remove(OTHERS);
+        Some((it.check.clone(), cause))
+    };
+    one == other || first(one).is_some_and(|it| Some(it) == first(other))
+}
