@@ -6,7 +6,7 @@
 //! missing timers and messages, because the next request makes up for them. Here, each burst
 //! coincides with a fault or with the servers' own work: a snapshot, a sweep or a session's expiry.
 
-use super::{focused, logarithmic_us};
+use super::{focused, incidents, logarithmic_us};
 use crate::internal::format::Scenario;
 use std::collections::BTreeSet;
 use zabsim_simulator::internal::Stream;
@@ -34,6 +34,9 @@ const NAMES: [&str; 12] = [
 /// The sizes of values in bytes, around the limits of short length fields.
 const VALUE_BYTES: [(u64, usize); 6] = [(8, 0), (40, 1), (8, 7), (2, 128), (2, 256), (1, 4_097)];
 
+/// The sizes in some runs, with which a few unsynced records span several disk sectors.
+const LARGE_VALUE_BYTES: [(u64, usize); 3] = [(1, 1), (2, 400), (1, 1_100)];
+
 /// The maximum number of components of a path.
 const DEPTH_MAX: usize = 5;
 
@@ -45,8 +48,17 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
     let session_us = u64::from(plan.session_timeout_ms) * 1_000;
     plan.ensemble.sweep_interval_ms = *stream.pick(&[20, 200, 2_000]);
     plan.leave_broken = stream.per_mille(300);
+    // A short burst must be able to exceed the servers' limits.
+    if stream.per_mille(300) {
+        plan.ensemble.rules.outstanding_max = stream.range((1, 4)) as u32;
+    }
+    if stream.per_mille(300) {
+        plan.ensemble.snap_count = stream.range((2, 8)) as u32;
+    }
+    let has_incidents = stream.per_mille(500);
     plan.faults.retain(|it| {
-        !it.generated || stream.per_mille(if it.lasts_us.is_some() { 400 } else { 100 })
+        !it.generated
+            || !has_incidents && stream.per_mille(if it.lasts_us.is_some() { 400 } else { 100 })
     });
     let mut bursts_us = vec![stream.range((0, session_us))];
     for fault in plan.faults.iter_mut().filter(|it| it.generated) {
@@ -57,6 +69,9 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
         }
     }
     bursts_us.push(stream.range((session_us, 2 * plan.safety_us)));
+    if has_incidents {
+        bursts_us.extend((1..=2 * plan.safety_us / session_us).map(|it| it * session_us));
+    }
     bursts_us.sort_unstable();
     // The last fault can outlast all requests, so that the servers must recover while idle.
     if let Some(last) = plan
@@ -69,14 +84,19 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
     }
     let names = Vec::from_iter((0..stream.range((2, 4))).map(|_| *stream.pick(&NAMES)));
     let mut tree = Tree {
+        value_bytes: match stream.per_mille(250) {
+            true => &LARGE_VALUE_BYTES,
+            false => &VALUE_BYTES,
+        },
         stream,
         names,
         nodes: BTreeSet::new(),
         latest: String::new(),
     };
-    let (mut at_us, mut client) = (0, 1);
+    let (mut at_us, mut client, mut bursts) = (0, 1, Vec::new());
     for start_us in bursts_us {
         at_us = at_us.max(start_us);
+        let first = plan.ops.len();
         let gap_us_max = *tree.stream.pick(&[200, 5_000, 40_000]);
         for _ in 0..tree.stream.range((1, 30)) {
             if tree.stream.per_mille(250) {
@@ -89,8 +109,17 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
                 op: tree.sample_op(),
             });
         }
+        bursts.push(first..plan.ops.len());
     }
-    plan.safety_us = at_us.max(2 * plan.safety_us) + tree.stream.range((1, 3 * session_us));
+    if has_incidents {
+        incidents::add(plan, &bursts, &mut tree.stream);
+    }
+    let starts_us = plan
+        .faults
+        .iter()
+        .filter_map(|it| Some(it.trigger.start_time()?.0));
+    let last_us = starts_us.fold(at_us.max(2 * plan.safety_us), u64::max);
+    plan.safety_us = last_us + tree.stream.range((1, 3 * session_us));
     scenario.expect.outcomes = vec![Vec::new(); plan.ops.len()];
     scenario.workloads.clear();
     scenario
@@ -100,6 +129,8 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
 struct Tree {
     stream: Stream,
     names: Vec<&'static str>,
+    /// The sizes of values in bytes, with their weights.
+    value_bytes: &'static [(u64, usize)],
     /// The nodes that would exist if all operations had succeeded.
     nodes: BTreeSet<String>,
     /// The path of the latest operation. Empty for the root.
@@ -155,7 +186,7 @@ impl Tree {
 
     fn sample_write(&mut self) -> Op {
         let mut path = self.nearby_path();
-        let value = vec![*self.stream.pick(b"xy"); self.stream.pick_weighted(&VALUE_BYTES)];
+        let value = vec![*self.stream.pick(b"xy"); self.stream.pick_weighted(self.value_bytes)];
         let (data, version) = (
             Some(value.into()),
             *self.stream.pick(&[-1, -1, -1, -1, 0, 1]),

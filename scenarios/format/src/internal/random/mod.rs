@@ -14,6 +14,7 @@
 pub(crate) mod bursty;
 mod ensemble;
 pub(crate) mod focused;
+mod incidents;
 mod operations;
 mod workloads;
 
