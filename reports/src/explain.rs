@@ -4,7 +4,7 @@
 
 use crate::causes::{HOLDER_CHECKS, likely_cause};
 use crate::hosts::lanes::client_name;
-use crate::lead_up::{ClientHistory, lead_up, names_error, relevant_faults};
+use crate::lead_up::{ClientHistory, LeadUp, lead_up, names_error};
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
 use crate::text::{PROGRAM, unexercised_parts};
@@ -64,8 +64,7 @@ pub fn explain_with_history(
             let message = visible(&by_name(&violation.message));
             push_line(&mut out, &format!("At {violation_time}, {message}."));
             list_last_output(report, violation, &mut out);
-            out += &lead_up(report, violation, recording, history);
-            describe_context(report, violation, recording, &mut out);
+            describe_context(report, violation, recording, history, &mut out);
         }
         Some(violation) => {
             describe_violation(report, violation, &mut out);
@@ -78,8 +77,7 @@ pub fn explain_with_history(
             if let Some(cause) = likely_cause(report, violation) {
                 push_line(&mut out, &format!("Likely cause: {}", visible(&cause)));
             }
-            out += &lead_up(report, violation, recording, history);
-            describe_context(report, violation, recording, &mut out);
+            describe_context(report, violation, recording, history, &mut out);
         }
         None if report.as_expected => {
             out.push_str("All checks passed, and the run met the expectations of its scenario.\n");
@@ -247,8 +245,11 @@ fn describe_context(
     report: &RunReport,
     violation: &Violation,
     recording: &Recording,
+    history: ClientHistory<'_>,
     out: &mut String,
 ) {
+    let LeadUp { text, hosts, faults } = lead_up(report, violation, recording, history);
+    *out += &text;
     // A violation's time is rounded down to a millisecond, so include every event in that
     // millisecond.
     let at = Time::from_ms(violation.at_ms + 1);
@@ -265,11 +266,11 @@ fn describe_context(
     if let Some(cut) = cut_links(recording, at) {
         push_line(out, &cut);
     }
-    match relevant_faults(report, violation, recording) {
-        (_, faults) if faults.is_empty() => list_recent_faults(recording, at, out),
-        (hosts, faults) => list_relevant_faults(&hosts, &faults, at, out),
+    match faults.is_empty() {
+        true => list_recent_faults(recording, at, out),
+        false => list_relevant_faults(&hosts, &faults, at, out),
     }
-    list_preemptions(report, at, out);
+    list_preemptions(report, &hosts, at, out);
     // `evidence` lists the conflicting client events that a check found. It already includes the
     // holders and writes, so list those separately only if it is empty.
     if recording.evidence.is_empty() {
@@ -409,7 +410,7 @@ fn cut_links(recording: &Recording, at: Time) -> Option<String> {
 }
 
 /// Lists the last of the `faults` that reached `hosts` by `at`.
-fn list_relevant_faults(hosts: &[String], faults: &[&FaultSpan], at: Time, out: &mut String) {
+fn list_relevant_faults(hosts: &[String], faults: &[FaultSpan], at: Time, out: &mut String) {
     push_line(
         out,
         &visible(&format!("Faults that reached {}:", hosts.join(", "))),
@@ -454,8 +455,9 @@ fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
     }
     for fault in last {
         let suffix = match fault.until {
-            until if until > at => " (still active)",
-            _ => "",
+            until if until > at => " (still active)".into(),
+            until if until > fault.since && !recording.programs.is_empty() => format!(", until {until}"),
+            _ => String::new(),
         };
         push_line(
             out,
@@ -464,10 +466,13 @@ fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
     }
 }
 
-/// Lists the last preemptions before `at`.
-fn list_preemptions(report: &RunReport, at: Time, out: &mut String) {
+/// Lists the last preemptions before `at`. Of many, only those on `hosts` count, if any are given.
+fn list_preemptions(report: &RunReport, hosts: &[String], at: Time, out: &mut String) {
     let entries = report.timeline.iter().filter(|entry| entry.at <= at);
-    let all = Vec::from_iter(entries.filter_map(|entry| Some((entry, entry.preemption()?))));
+    let mut all = Vec::from_iter(entries.filter_map(|entry| Some((entry, entry.preemption()?))));
+    if all.len() > PREEMPTIONS_MAX && !hosts.is_empty() {
+        all.retain(|(entry, _)| hosts.contains(&entry.who));
+    }
     let omitted = all.len().saturating_sub(PREEMPTIONS_MAX);
     match omitted {
         _ if all.is_empty() => {}

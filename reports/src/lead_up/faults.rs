@@ -2,32 +2,46 @@
 
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
-use zabsim_types::recording::{FaultSpan, Lane};
+use zabsim_types::Time;
+use zabsim_types::recording::{FaultSpan, Lane, Liveness};
 
 /// The time after a server's fault in which a lost connection is attributed to it, in microseconds.
 const FAILOVER_US: u64 = 1_000_000;
 
-/// Whether `fault` targeted the subject or its server, cost it a connection by a failover, or may
-/// still keep it from connecting.
-pub(super) fn reached(run: &Run<'_>, fault: &FaultSpan, subject: &Subject<'_>) -> bool {
-    if run.targets(fault, program_lane(subject.host)) {
-        return true;
-    }
+/// Returns the faults before the violation that reached any of `subjects`.
+pub(super) fn relevant(run: &Run<'_>, subjects: &[Subject<'_>]) -> Vec<FaultSpan> {
+    let earlier = run.recording.faults.iter().filter(|it| it.since <= run.at);
+    let spans = earlier.map(|fault| FaultSpan {
+        until: end_of_effect(run, fault),
+        ..fault.clone()
+    });
+    spans.filter(|fault| subjects.iter().any(|it| reached(run, fault, it))).collect()
+}
+
+/// Returns when a fault ended. A crash lasts until its servers have restarted.
+fn end_of_effect(run: &Run<'_>, fault: &FaultSpan) -> Time {
+    let servers = fault.lanes.iter().filter(|it| matches!(it, Lane::Server(_)));
+    let restarts = servers.filter_map(|lane| {
+        let lives = run.recording.lives.iter();
+        let mut changes = lives.filter(|it| it.lane == *lane && it.at >= fault.since);
+        changes.next().filter(|it| (it.at, it.state) == (fault.since, Liveness::Down))?;
+        Some(changes.next().map_or(run.at.plus(FAILOVER_US), |it| it.at))
+    });
+    restarts.fold(fault.until, Time::max)
+}
+
+/// Whether `fault` reached the subject. A server's fault spares only the clients that stay connected
+/// to another server throughout.
+fn reached(run: &Run<'_>, fault: &FaultSpan, subject: &Subject<'_>) -> bool {
     // A partition between another program and the servers does not affect the subject.
     let is_among_servers = fault.lanes.iter().all(|it| matches!(it, Lane::Server(_)));
-    let sessions = run.hosts[subject.host].sessions.iter();
-    let mut connections = sessions
-        .flat_map(|it| &it.connections)
-        .filter(|it| it.since <= run.at);
-    let last_connected = connections.clone().map(|it| it.until).max();
-    let may_block =
-        last_connected.is_some_and(|at| at.as_ms() < run.at.as_ms() && run.at < fault.until);
-    is_among_servers
-        && (may_block
-            || connections.any(|open| {
-                open.since <= fault.until
-                    && fault.since <= open.until
-                    && (fault.lanes.contains(&Lane::Server(open.server))
-                        || open.until <= fault.until.plus(FAILOVER_US))
-            }))
+    let sessions = &run.hosts[subject.host].sessions;
+    let end_ms = fault.until.plus(FAILOVER_US).min(run.at).as_ms();
+    let is_spared = sessions.iter().flat_map(|it| &it.connections).any(|open| {
+        open.since <= fault.since
+            && end_ms <= open.until.as_ms()
+            && !fault.lanes.contains(&Lane::Server(open.server))
+    });
+    run.targets(fault, program_lane(subject.host))
+        || is_among_servers && !sessions.is_empty() && !is_spared
 }

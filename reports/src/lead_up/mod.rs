@@ -24,36 +24,32 @@ use run::Run;
 use zabsim_types::internal::run::{RunReport, Violation};
 use zabsim_types::recording::{FaultSpan, Recording};
 
-/// Renders the timeline and the state, each after an empty line. Returns an empty string if no
-/// recorded fact qualifies.
+/// The facts that led up to a violation.
+pub(crate) struct LeadUp {
+    /// The timeline and the state, each after an empty line. Empty if no recorded fact qualifies.
+    pub(crate) text: String,
+    /// The programs that the violation concerns.
+    pub(crate) hosts: Vec<String>,
+    /// The earlier faults that reached them.
+    pub(crate) faults: Vec<FaultSpan>,
+}
+
+/// Selects the facts that led up to `violation`.
 pub(crate) fn lead_up(
     report: &RunReport,
     violation: &Violation,
     recording: &Recording,
     history: ClientHistory<'_>,
-) -> String {
+) -> LeadUp {
     let run = Run::new(report, violation, recording, history);
     let subjects = subjects::subjects(&run);
     let mut facts = Facts::until(run.at);
     host_events::add(&run, &subjects, &mut facts);
     nodes::add(&run, &subjects, &mut facts);
     replicas::add(&run, &subjects, &mut facts);
-    facts.render()
-}
-
-/// Returns the programs that the violation concerns, and the earlier faults that reached them.
-pub(crate) fn relevant_faults<'a>(
-    report: &RunReport,
-    violation: &Violation,
-    recording: &'a Recording,
-) -> (Vec<String>, Vec<&'a FaultSpan>) {
-    let run = Run::new(report, violation, recording, ClientHistory::default());
-    let subjects = subjects::subjects(&run);
-    let faults = recording.faults.iter().filter(|fault| {
-        fault.since <= run.at && subjects.iter().any(|it| faults::reached(&run, fault, it))
-    });
-    (
-        subjects.iter().map(|it| it.name.into()).collect(),
-        faults.collect(),
-    )
+    LeadUp {
+        text: facts.render(),
+        hosts: subjects.iter().map(|it| it.name.into()).collect(),
+        faults: faults::relevant(&run, &subjects),
+    }
 }

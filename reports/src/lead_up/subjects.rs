@@ -2,6 +2,7 @@
 //! matter. The selection starts with the hosts in [`Focus`], which the HTML report highlights, and
 //! adds others, such as the hosts of a failed application property.
 
+use super::nodes::creators_of_surplus;
 use super::run::Run;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
 use crate::hosts::lanes::Claim;
@@ -83,6 +84,8 @@ fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
     let mut hosts = focus.hosts.clone();
     hosts.retain(|host| *host < programs.len());
     hosts.extend(all().filter(is_cited));
+    let creators = creators_of_surplus(run);
+    hosts.extend(all().filter(|host| creators.contains(&programs[*host].name)));
     if hosts.is_empty() {
         // The check of a program's property is named `property:program`.
         let program = run.violation.check.split(':').nth(1);

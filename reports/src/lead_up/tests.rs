@@ -6,7 +6,7 @@ use super::{ClientHistory, lead_up};
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Violation};
-use zabsim_types::recording::{Connection, FaultSpan, Lane, ProgramLane};
+use zabsim_types::recording::{Connection, FaultSpan, Lane, Life, Liveness, ProgramLane};
 use zabsim_types::recording::{Recording, RoleChange, Znode};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult};
@@ -172,7 +172,7 @@ impl Run {
         self.report.violation = Some(violation.clone());
         self.report.set_cause(cause);
         let history = ClientHistory::new(&self.events, Some(&self.log));
-        let text = lead_up(&self.report, &violation, &self.recording, history);
+        let text = lead_up(&self.report, &violation, &self.recording, history).text;
         let lines = text.lines().filter(|line| line.starts_with(' '));
         lines.map(|line| line.trim().to_string()).collect()
     }
@@ -320,4 +320,21 @@ fn the_output_is_bounded_and_escaped_and_keeps_key_events() {
     assert_eq!(text.lines().count(), 18, "{text}");
     assert!(text.len() < 6_000 && !text.contains('\u{1b}'), "{text}");
     assert!(text.ends_with("0.500s  key\n"), "{text}");
+}
+
+#[test]
+fn a_crash_reaches_the_programs_that_are_disconnected_until_the_restart() {
+    let (mut run, lane) = (Run::new(), Lane::Server(ServerId(3)));
+    run.fault(5_000, 5_000, lane, "crashes s3");
+    for (ms, state) in [(5_000, Liveness::Down), (20_000, Liveness::Up)] {
+        let at = Time::from_ms(ms);
+        run.recording.lives.push(Life { at, lane, state });
+    }
+    run.recording.connections[0].until = Some(Time::from_ms(10_000));
+    for (host, ends_ms) in [("app-1", &[20_000][..]), ("app-2", &[])] {
+        run.fail(30_000, diagnosis("forbidden-line").about_host(host).cause);
+        let violation = run.report.violation.as_ref().expect("a violation");
+        let found = lead_up(&run.report, violation, &run.recording, ClientHistory::default());
+        assert_eq!(Vec::from_iter(found.faults.iter().map(|it| it.until.as_ms())), ends_ms);
+    }
 }
