@@ -401,6 +401,7 @@ impl Shrinker<'_> {
         if self.accept_first(candidates.clone(), 1)
             || self.accept_first(candidates, SEEDS_FOR_SIMPLER)
         {
+            self.remove_late_preemptions();
             // Few of them matter, and the same seed is the most likely to fail again.
             self.remove_chunks(|_| 1, preemptions::count, preemptions::without);
         }

@@ -1,6 +1,7 @@
 //! Replaces a run's random preemptions with `preempt` faults, which the shrinker can remove one by
 //! one.
 
+use super::Shrinker;
 use std::ops::Range;
 use zabsim_format::internal::edit::remove;
 use zabsim_format::internal::format::Scenario;
@@ -52,4 +53,21 @@ pub(super) fn count(scenario: &Scenario) -> usize {
 pub(super) fn without(scenario: &Scenario, range: Range<usize>) -> Scenario {
     let first = scenario.plan.faults.len() - count(scenario);
     remove::without_faults(scenario, first + range.start..first + range.end)
+}
+
+impl Shrinker<'_> {
+    /// Finds the last listed preemption that the failure needs, and tries to keep only that one. As
+    /// with aimed faults, removing the late ones leaves the beginning of the run unchanged.
+    pub(super) fn remove_late_preemptions(&mut self) {
+        let (mut min, mut all) = (1, count(&self.best.scenario));
+        while min < all {
+            let kept = (min + all) / 2;
+            match self.accept_first(vec![without(&self.best.scenario, kept..all)], 1) {
+                true => all = kept,
+                false => min = kept + 1,
+            }
+        }
+        let only_last = without(&self.best.scenario, 0..all.saturating_sub(1));
+        self.accept_first(vec![only_last], 1);
+    }
 }
