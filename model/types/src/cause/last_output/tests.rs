@@ -53,6 +53,34 @@ fn the_error_is_found_in_the_stack_traces_of_common_languages() {
             "WARN socket error\njava.io.IOException: reset\nlost 7\nINFO closed",
             "lost #",
         ),
+        (
+            "Exception in thread \"main\" java.lang.AssertionError: \nExpected: no error\n     but: was <4>\n\tat J.b(J.java:1)",
+            "Exception in thread \"main\" java.lang.AssertionError: @ J.b(J.java:#)",
+        ),
+        (
+            "--- FAIL: TestQ (0.00s)\n    q_test.go:40: \n        Error Trace:\t/src/q_test.go:40\n        Error:\tShould be empty\n        Test:\tTestQ\nFAIL",
+            "FAIL: TestQ at q_test.go:#: Should be empty",
+        ),
+        (
+            "AssertionError [ERR_ASSERTION]: unequal:\n\n3 !== 4\n    at put (n.js:3:25)\n    at node:main:28:49 {\n  code: 'ERR_ASSERTION',\n}\n\nNode.js v20.20.2",
+            "AssertionError [ERR_ASSERTION]: unequal: @ put (n.js:#)",
+        ),
+        (
+            "FAIL: test_a (T.test_a)\n---\nTraceback:\n  File \"u.py\", line 3, in test_a\nAssertionError: lost\nERROR: test_b (T.test_b)\nFAILED (failures=2)",
+            "FAIL: test_a: AssertionError: lost @ test_a | ERROR: test_b",
+        ),
+        (
+            "FAILED t.py::test_a - lost\nFAILED t.py::test_b - KeyError\n= 2 failed =",
+            "FAILED t.py::test_a - lost | FAILED t.py::test_b - KeyError",
+        ),
+        (
+            "  | ExceptionGroup: errors\n  +-+--- 1 ---\n    | Traceback:\n    |   File \"g.py\", line 3, in b\n    | AssertionError\n    +---",
+            "AssertionError @ b",
+        ),
+        (
+            "Traceback:\n  File \"c.py\", line 3, in b\nKeyError\n\nThe above exception was the direct cause of the following exception:\nTraceback:\n  File \"c.py\", line 5, in main\nRuntimeError: failed",
+            "RuntimeError: failed from KeyError @ b",
+        ),
         ("starting\nno owner", "no owner"),
         ("", ""),
     ] {
