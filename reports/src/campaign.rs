@@ -140,8 +140,8 @@ pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
             summary.commit.contains(','),
             &mut out,
         );
-        for other in insights::unlisted_failures(insights, summary, failure) {
-            line!(out, "   Later     {}", visible(&other.message));
+        for other in insights.unlisted_failures(summary, failure) {
+            line!(out, "   With      {}", visible(&other.message));
             line!(out, "             {}", typed(&other.run.reproduce));
         }
     }

@@ -248,7 +248,11 @@ fn describe_context(
     history: ClientHistory<'_>,
     out: &mut String,
 ) {
-    let LeadUp { text, hosts, faults } = lead_up(report, violation, recording, history);
+    let LeadUp {
+        text,
+        hosts,
+        faults,
+    } = lead_up(report, violation, recording, history);
     *out += &text;
     // A violation's time is rounded down to a millisecond, so include every event in that
     // millisecond.
@@ -456,7 +460,9 @@ fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
     for fault in last {
         let suffix = match fault.until {
             until if until > at => " (still active)".into(),
-            until if until > fault.since && !recording.programs.is_empty() => format!(", until {until}"),
+            until if until > fault.since && !recording.programs.is_empty() => {
+                format!(", until {until}")
+            }
             _ => String::new(),
         };
         push_line(

@@ -135,11 +135,7 @@ impl Cause {
         others.remove(&self.shape());
         match others.is_empty() {
             true => self,
-            false => {
-                let digest = digest(others.iter().map(String::as_str));
-                self.facts.get_or_insert_default().other_shapes = Vec::from_iter(others);
-                self.with(OTHERS, digest)
-            }
+            false => self.with(OTHERS, digest(others.iter().map(String::as_str))),
         }
     }
 

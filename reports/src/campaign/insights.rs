@@ -1,12 +1,10 @@
-//! Describes the results of a campaign that its summary has no fields for.
+//! Describes the downtime of a campaign's programs, and the progress of its search.
 
 use super::charts::{Unit, histogram};
 use crate::numbers::grouped;
 use crate::visible;
 use maud::{Markup, html};
-use zabsim_types::campaign::{Failure, Summary};
-use zabsim_types::internal::insights::{Insights, OtherFailure};
-use zabsim_types::internal::symptom::symptom;
+use zabsim_types::internal::insights::Insights;
 use zabsim_types::text::quoted;
 
 /// Returns the lines of the text summary, each with its label.
@@ -21,23 +19,6 @@ pub(super) fn lines(insights: &Insights) -> Vec<(&'static str, String)> {
         )
     });
     downtime.chain(search_lines(insights)).collect()
-}
-
-/// Returns what else failed in the runs of `failure`, unless the summary lists it separately.
-pub(super) fn unlisted_failures<'a>(
-    insights: &'a Insights,
-    summary: &Summary,
-    failure: &'a Failure,
-) -> Vec<&'a OtherFailure> {
-    let listed = || {
-        summary
-            .failures
-            .iter()
-            .filter_map(|it| symptom(&it.check, &it.shape, &it.phase))
-    };
-    let others = insights.other_failures(&failure.fingerprint);
-    let unlisted = others.filter(|(symptom, _)| !listed().any(|it| it == **symptom));
-    unlisted.map(|(_, other)| other).collect()
 }
 
 fn search_lines(insights: &Insights) -> Vec<(&'static str, String)> {

@@ -186,8 +186,8 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
                     @for run in other_runs { pre.command { (visible(&typed(&run.reproduce))) } }
                 }
             }
-            @for other in super::insights::unlisted_failures(insights, page.summary, failure) {
-                p.theirs { b { "Later in some runs: " } (visible(&other.message)) }
+            @for other in insights.unlisted_failures(page.summary, failure) {
+                p.theirs { b { "In some runs, together with: " } (visible(&other.message)) }
                 pre.command { (visible(&typed(&other.run.reproduce))) }
             }
             @if let Some(scenario) = minimal {

@@ -15,16 +15,23 @@ pub(super) fn relevant(run: &Run<'_>, subjects: &[Subject<'_>]) -> Vec<FaultSpan
         until: end_of_effect(run, fault),
         ..fault.clone()
     });
-    spans.filter(|fault| subjects.iter().any(|it| reached(run, fault, it))).collect()
+    spans
+        .filter(|fault| subjects.iter().any(|it| reached(run, fault, it)))
+        .collect()
 }
 
 /// Returns when a fault ended. A crash lasts until its servers have restarted.
 fn end_of_effect(run: &Run<'_>, fault: &FaultSpan) -> Time {
-    let servers = fault.lanes.iter().filter(|it| matches!(it, Lane::Server(_)));
+    let servers = fault
+        .lanes
+        .iter()
+        .filter(|it| matches!(it, Lane::Server(_)));
     let restarts = servers.filter_map(|lane| {
         let lives = run.recording.lives.iter();
         let mut changes = lives.filter(|it| it.lane == *lane && it.at >= fault.since);
-        changes.next().filter(|it| (it.at, it.state) == (fault.since, Liveness::Down))?;
+        changes
+            .next()
+            .filter(|it| (it.at, it.state) == (fault.since, Liveness::Down))?;
         Some(changes.next().map_or(run.at.plus(FAILOVER_US), |it| it.at))
     });
     restarts.fold(fault.until, Time::max)

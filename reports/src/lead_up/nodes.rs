@@ -47,13 +47,21 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
 
 /// Returns the oldest children of the znode that has too many, if that is the violation.
 fn surplus_children<'a>(run: &'a Run<'_>) -> impl Iterator<Item = &'a Znode> {
-    let path = run.shown.paths.first().filter(|_| run.cause.code == "too-many-children");
-    path.into_iter().flat_map(|it| children(run, it)).take(CHILDREN_MAX)
+    let path = run
+        .shown
+        .paths
+        .first()
+        .filter(|_| run.cause.code == "too-many-children");
+    path.into_iter()
+        .flat_map(|it| children(run, it))
+        .take(CHILDREN_MAX)
 }
 
 /// Returns the names of the programs that created the [`surplus_children`].
 pub(super) fn creators_of_surplus(run: &Run<'_>) -> Vec<String> {
-    surplus_children(run).filter_map(|it| author(run, created(it)?)).collect()
+    surplus_children(run)
+        .filter_map(|it| author(run, created(it)?))
+        .collect()
 }
 
 /// Returns the latest incarnation of each znode that the violation concerns. The candidates are the

@@ -334,7 +334,15 @@ fn a_crash_reaches_the_programs_that_are_disconnected_until_the_restart() {
     for (host, ends_ms) in [("app-1", &[20_000][..]), ("app-2", &[])] {
         run.fail(30_000, diagnosis("forbidden-line").about_host(host).cause);
         let violation = run.report.violation.as_ref().expect("a violation");
-        let found = lead_up(&run.report, violation, &run.recording, ClientHistory::default());
-        assert_eq!(Vec::from_iter(found.faults.iter().map(|it| it.until.as_ms())), ends_ms);
+        let found = lead_up(
+            &run.report,
+            violation,
+            &run.recording,
+            ClientHistory::default(),
+        );
+        assert_eq!(
+            Vec::from_iter(found.faults.iter().map(|it| it.until.as_ms())),
+            ends_ms
+        );
     }
 }

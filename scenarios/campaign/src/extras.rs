@@ -37,7 +37,7 @@ pub struct Extras {
     /// The property that the run's failed program checks, if it is a check command.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) failed_property: Option<String>,
-    /// The messages of the failures after the run's first one, by symptom.
+    /// The messages of the run's other failures, by symptom.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) other_failures: BTreeMap<String, String>,
 }

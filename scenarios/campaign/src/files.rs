@@ -4,14 +4,13 @@
 //! `summary.txt` and `junit.xml`. `failures/` has one saved run per distinct failure. The running
 //! process holds a lock on `campaign.lock`.
 
-use super::insights::{COVERAGE, INSIGHTS, read_insights, render_summary, shown_summary};
+use super::insights::{COVERAGE, INSIGHTS, read_insights, render_junit, render_summary};
 use super::journal::JOURNAL;
 use super::warnings::Warnings;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
-use zabsim_reports::internal::junit;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::campaign::{CAMPAIGN_SCHEMA, Summary};
 use zabsim_types::visible::{shown, visible_json};
@@ -198,7 +197,7 @@ pub(super) fn write_summary_with(dir: &Path, summary: &Summary, notes: &str) -> 
             SUMMARY_TEXT,
             render_summary(summary, &insights) + &shown(&notes),
         ),
-        (JUNIT, junit(&shown_summary(summary, &insights))?),
+        (JUNIT, render_junit(summary, &insights)?),
     ] {
         replace(&dir.join(name), &text)?;
     }

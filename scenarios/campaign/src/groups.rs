@@ -14,8 +14,7 @@ use zabsim_reports::internal::typed;
 use zabsim_runner::internal::shrink::is_minimal;
 use zabsim_simulator::internal::parse_seed;
 use zabsim_types::campaign::{FailedRun, Failure, SEEDS_KEPT};
-use zabsim_types::cause::Cause;
-use zabsim_types::internal::facts::facts_of;
+use zabsim_types::fingerprint::EnsemblePhase;
 use zabsim_types::internal::insights::{FailureDetails, OtherFailure};
 use zabsim_types::internal::run::RunReport;
 use zabsim_types::internal::symptom::{has_other_failures, symptom};
@@ -40,7 +39,10 @@ struct Group {
     runs: u64,
     /// The example runs, smallest first. The first one represents the group.
     examples: BTreeMap<FailedRun, Example>,
-    details: FailureDetails,
+    /// See [`FailureDetails::property`].
+    property: Option<String>,
+    /// The runs' other failures, by symptom.
+    others: BTreeMap<String, (OtherFailure, Example)>,
 }
 
 /// How an example run failed.
@@ -74,43 +76,48 @@ fn group_key(failure: &FailureLine, extras: &Extras) -> String {
         .unwrap_or_else(|| failure.fingerprint.clone())
 }
 
-/// Returns the messages of the failures that followed `first` in a run, by symptom. Returns none if
-/// there are too many.
-pub(super) fn other_failures(report: &RunReport, first: &FailureLine) -> BTreeMap<String, String> {
-    let cause = report.cause().unwrap_or_default();
-    let shapes = &facts_of(&cause).other_shapes;
-    let describe = |shape: &String| {
-        let mut cause = Cause::parse(shape)?;
-        let check = cause.fields.remove("check");
-        let detail = report
-            .checks
-            .iter()
-            .find(|it| Some(&it.name) == check.as_ref());
-        let (check, shape) = (check.as_ref().unwrap_or(&first.check), cause.shape());
-        let message = format!("{check}: {}", detail.map_or(&shape, |it| &it.detail));
-        Some((
-            symptom(check, &shape, &first.phase)?,
-            message.chars().take(OTHER_CHARS_MAX).collect(),
-        ))
-    };
-    match shapes.len() <= OTHERS_MAX {
-        true => shapes.iter().filter_map(describe).collect(),
-        false => BTreeMap::new(),
+/// Returns the messages of a run's failures other than the one that it reports, by symptom.
+pub(super) fn other_failures(report: &RunReport) -> BTreeMap<String, String> {
+    let mut others = BTreeMap::new();
+    let mut failures = report
+        .failures()
+        .into_iter()
+        .filter_map(|(violation, cause)| {
+            let phase = EnsemblePhase::Unknown.word();
+            Some((
+                symptom(&violation.check, &cause.shape(), phase)?,
+                violation.message,
+            ))
+        });
+    let first = failures.next().map(|(symptom, _)| symptom);
+    for (symptom, message) in failures.filter(|(it, _)| Some(it) != first.as_ref()) {
+        if others.len() < OTHERS_MAX {
+            others
+                .entry(symptom)
+                .or_insert_with(|| message.chars().take(OTHER_CHARS_MAX).collect());
+        }
     }
+    others
+}
+
+/// Returns the directory of a saved run, relative to the campaign's. It includes the run's identity,
+/// because the same seed gives a different run with another scenario or build.
+pub fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
+    let identity = String::from_iter(run.of.chars().take(IDENTITY_DIGITS));
+    // The parts may come from an untrusted file, so they must not add path components.
+    let parts = [fingerprint, &run.seed, &identity]
+        .map(|it| it.replace(|c: char| !c.is_ascii_alphanumeric(), "_"));
+    format!("failures/{}", parts.join("-"))
 }
 
 impl Group {
     /// Returns the run that represents the group, and its directory relative to the campaign's.
     fn representative(&self) -> (&FailedRun, &Example, String) {
         let (run, example) = self.examples.first_key_value().expect("a group has a run");
-        // The fingerprint may come from an untrusted journal, so it must not add path components.
-        let id = (example.failure.fingerprint).replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-        // The same seed gives a different run with another scenario or build.
-        let identity = &run.of[..IDENTITY_DIGITS];
         (
             run,
             example,
-            format!("failures/{id}-{}-{identity}", run.seed),
+            saved_run_dir(&example.failure.fingerprint, run),
         )
     }
 }
@@ -127,11 +134,10 @@ impl Groups {
             self.0.get(&group_key(failure, extras)).is_none_or(|group| {
                 let examples = group.examples.keys().filter(|it| it.scenario == scenario);
                 let smaller = examples.filter(|it| it.events < line.events);
-                let mut others =
-                    (extras.other_failures.keys()).map(|it| group.details.others.get(it));
+                let mut others = (extras.other_failures.keys()).map(|it| group.others.get(it));
                 group.runs < FIRST_FAILURES_KEPT
                     || smaller.count() < SEEDS_KEPT
-                    || others.any(|kept| kept.is_none_or(|it| line.events <= it.run.events))
+                    || others.any(|kept| kept.is_none_or(|(it, _)| line.events <= it.run.events))
             })
         })
     }
@@ -144,26 +150,26 @@ impl Groups {
         verdict: &str,
         extras: &Extras,
     ) {
-        let key = group_key(failure, extras);
-        let group = self.0.entry(key.clone()).or_default();
+        let group = self.0.entry(group_key(failure, extras)).or_default();
         group.runs += 1;
-        let FailureDetails { property, others } = &mut group.details;
-        *property = property.take().max(extras.failed_property.clone());
-        for (symptom, message) in &extras.other_failures {
-            if *symptom != key && others.get(symptom).is_none_or(|it| run < it.run) {
-                let other = OtherFailure {
-                    run: run.clone(),
-                    fingerprint: failure.fingerprint.clone(),
-                    message: message.clone(),
-                };
-                others.insert(symptom.clone(), other);
-            }
-        }
+        group.property = group.property.take().max(extras.failed_property.clone());
         let example = Example {
             failure: failure.clone(),
             verdict: verdict.into(),
             derived: extras.derived,
         };
+        for (symptom, message) in &extras.other_failures {
+            if group.others.get(symptom).is_none_or(|(it, _)| run < it.run) {
+                let other = OtherFailure {
+                    run: run.clone(),
+                    fingerprint: failure.fingerprint.clone(),
+                    message: message.clone(),
+                };
+                group
+                    .others
+                    .insert(symptom.clone(), (other, example.clone()));
+            }
+        }
         group.examples.insert(run, example);
         // Reports use the examples to determine which scenarios failed. `retain` visits the runs in
         // ascending order.
@@ -174,23 +180,32 @@ impl Groups {
         });
     }
 
-    /// Returns the run that represents each group.
+    /// Returns the run that represents each group, and one for each failure without its own group.
     pub(super) fn to_save(&self) -> Vec<ToSave> {
-        let to_save = |group: &Group| {
-            let (run, example, dir) = group.representative();
+        let to_save = |(run, example): (&FailedRun, &Example)| {
             let (FailureLine { check, message, .. }, verdict) =
                 (&example.failure, &example.verdict);
             let reproduce = typed(&run.reproduce);
             Some(ToSave {
                 scenario: run.scenario.clone(),
                 seed: parse_seed(&run.seed).ok()?,
-                dir,
+                dir: saved_run_dir(&example.failure.fingerprint, run),
                 abort_reason: (run.events == 0)
                     .then(|| format!("{check} ({verdict}): {message}\nReproduce: {reproduce}")),
                 derived_file: example.derived.map(Derived::file),
             })
         };
-        self.0.values().filter_map(to_save).collect()
+        let first = self
+            .0
+            .values()
+            .filter_map(|it| it.examples.first_key_value());
+        let others = self.0.values().flat_map(|it| &it.others);
+        let others = others.filter(|(symptom, _)| !self.0.contains_key(*symptom));
+        let runs = first.chain(others.map(|(_, (other, example))| (&other.run, example)));
+        let mut dirs = BTreeSet::new();
+        runs.filter_map(to_save)
+            .filter(|it| dirs.insert(it.dir.clone()))
+            .collect()
     }
 
     /// Returns the summary's entries. They refer to the saved runs and shrunk scenarios that exist in
@@ -230,17 +245,22 @@ impl Groups {
 
     /// Returns the details of the groups that have any, by fingerprint.
     pub(super) fn details(&self) -> BTreeMap<String, FailureDetails> {
-        let groups = self
-            .0
-            .values()
-            .filter(|it| it.details != FailureDetails::default());
-        groups
-            .map(|it| {
-                (
-                    it.representative().1.failure.fingerprint.clone(),
-                    it.details.clone(),
-                )
-            })
+        let details = self.0.values().map(|group| {
+            let others = group
+                .others
+                .iter()
+                .map(|(symptom, (it, _))| (symptom.clone(), it.clone()));
+            let details = FailureDetails {
+                property: group.property.clone(),
+                others: others.collect(),
+            };
+            (
+                group.representative().1.failure.fingerprint.clone(),
+                details,
+            )
+        });
+        details
+            .filter(|(_, it)| *it != FailureDetails::default())
             .collect()
     }
 }

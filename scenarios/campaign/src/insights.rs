@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_format::internal::library::read_bounded;
-use zabsim_reports::internal::render_campaign_with;
+use zabsim_reports::internal::{junit, render_campaign_with, typed};
 use zabsim_support::atomic_file::replace;
 use zabsim_support::internal::require_contained;
 use zabsim_types::campaign::Summary;
@@ -159,4 +159,16 @@ pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
 /// Renders a campaign's results as text.
 pub fn render_summary(summary: &Summary, insights: &Insights) -> String {
     render_campaign_with(&shown_summary(summary, insights), insights)
+}
+
+/// Renders a campaign's results as JUnit XML.
+pub(super) fn render_junit(summary: &Summary, insights: &Insights) -> Result<String, String> {
+    let mut shown = shown_summary(summary, insights);
+    for failure in &mut shown.failures {
+        for other in insights.unlisted_failures(summary, failure) {
+            let (message, command) = (&other.message, typed(&other.run.reproduce));
+            failure.message += &format!("\nTogether with: {message} ({command})");
+        }
+    }
+    junit(&shown)
 }

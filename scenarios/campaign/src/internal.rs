@@ -3,6 +3,7 @@
 
 pub use crate::extras::Extras;
 pub use crate::files::require_contained_campaign;
+pub use crate::groups::saved_run_dir;
 pub use crate::insights::{read_insights, render_summary, shown_summary};
 pub use crate::journal::read_with_extras;
 pub use crate::merge::merge_with_insights;

@@ -17,14 +17,17 @@ use zabsim_runner::internal::stored;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::insights::Insights;
+use zabsim_types::internal::insights::{Insights, OtherFailure};
 use zabsim_types::internal::symptom::{has_other_failures, symptom};
+use zabsim_types::text::quoted;
+use zabsim_types::visible::shown;
 
 /// The maximum size of a summary, which needs a few kilobytes per failure.
 const BYTES_MAX: u64 = 64 << 20;
 
 /// The failures that earlier campaigns had.
 pub struct Known {
+    /// The fingerprints that cover several failures, which their campaign did not list.
     fingerprints: BTreeSet<String>,
     symptoms: BTreeSet<String>,
     /// The old failures whose fingerprints could not be recomputed.
@@ -69,7 +72,7 @@ impl Known {
                 known
                     .symptoms
                     .extend(others.map(|(symptom, _)| symptom.clone()));
-                known.add(failure, &saved);
+                known.add(failure, &insights, &saved);
             }
         }
         Ok((!campaigns.is_empty()).then_some(known))
@@ -77,7 +80,7 @@ impl Known {
 
     /// Adds a failure of an earlier campaign. If its fingerprint is outdated, tries to recompute
     /// it, using the runs in `saved` if necessary.
-    fn add(&mut self, failure: Failure, saved: &SavedRuns) {
+    fn add(&mut self, failure: Failure, insights: &Insights, saved: &SavedRuns) {
         let line = FailureLine {
             fingerprint: failure.fingerprint.clone(),
             check: failure.check.clone(),
@@ -93,22 +96,30 @@ impl Known {
         };
         self.symptoms
             .extend(symptom(&line.check, &line.shape, &line.phase));
-        self.fingerprints.insert(line.fingerprint);
+        if has_unlisted_failures(&failure, insights) {
+            self.fingerprints.insert(line.fingerprint);
+        }
+    }
+
+    /// Whether the failure that a group's runs report is known.
+    fn knows_first(&self, failure: &Failure, insights: &Insights) -> bool {
+        let symptom = symptom(&failure.check, &failure.shape, &failure.phase);
+        self.fingerprints.contains(&failure.fingerprint)
+            || !has_unlisted_failures(failure, insights)
+                && symptom.is_some_and(|it| self.symptoms.contains(&it))
+    }
+
+    /// Returns the first of a group's other failures that is not known.
+    fn new_other<'a>(&self, failure: &Failure, insights: &'a Insights) -> Option<&'a OtherFailure> {
+        let mut others = insights.other_failures(&failure.fingerprint);
+        let new = others.find(|(symptom, it)| {
+            !self.symptoms.contains(*symptom) && !self.fingerprints.contains(&it.fingerprint)
+        });
+        new.map(|(_, other)| other)
     }
 
     fn is_new(&self, failure: &Failure, insights: &Insights) -> bool {
-        // A known fingerprint implies that all failures of its run are known.
-        let is_known = |symptom: Option<&String>, fingerprint: &String| {
-            self.fingerprints.contains(fingerprint)
-                || symptom.is_some_and(|it| self.symptoms.contains(it))
-        };
-        let mut others = insights.other_failures(&failure.fingerprint).peekable();
-        let are_all_listed = others.peek().is_some() || !has_other_failures(&failure.shape);
-        let first = symptom(&failure.check, &failure.shape, &failure.phase);
-        !is_known(
-            first.as_ref().filter(|_| are_all_listed),
-            &failure.fingerprint,
-        ) || others.any(|(symptom, it)| !is_known(Some(symptom), &it.fingerprint))
+        !self.knows_first(failure, insights) || self.new_other(failure, insights).is_some()
     }
 
     /// Sets `new_failures` in the summary, and rewrites the summary files if `dir` is given.
@@ -131,21 +142,29 @@ impl Known {
             .filter(|one| self.is_new(one, insights));
         summary.new_failures = Some(new.map(|one| one.fingerprint.clone()).collect());
         dir.map_or(Ok(()), |dir| {
-            write_summary_with(dir, summary, &self.notes(summary))
+            write_summary_with(dir, summary, &self.notes_with(summary, insights))
         })
     }
 
     /// Returns a paragraph for each new failure that resembles a coarse failure, or an empty
     /// string.
     pub fn notes(&self, summary: &Summary) -> String {
-        let new = summary
-            .failures
-            .iter()
-            .filter(|one| match &summary.new_failures {
-                Some(new) => new.contains(&one.fingerprint),
-                None => self.is_new(one, &Insights::default()),
-            });
-        let notes = new.filter_map(|new| {
+        self.notes_with(summary, &Insights::default())
+    }
+
+    /// Like [`Known::notes`], and also names what is new in the runs of a known failure.
+    #[doc(hidden)]
+    pub fn notes_with(&self, summary: &Summary, insights: &Insights) -> String {
+        let notes = summary.failures.iter().filter_map(|new| {
+            if self.knows_first(new, insights) {
+                let (id, other) = (
+                    &new.fingerprint,
+                    quoted(&self.new_other(new, insights)?.message),
+                );
+                return Some(format!(
+                    "\nFailure {id} is known, but its runs have a new one: {other}\n"
+                ));
+            }
             let old = self.coarse.iter().find(|old| resembles(new, old))?;
             Some(format!(
                 "\n\
@@ -155,8 +174,17 @@ impl Known {
                 new.fingerprint, old.fingerprint
             ))
         });
-        notes.collect()
+        shown(&String::from_iter(notes))
     }
+}
+
+/// Whether only a digest describes the other failures in a group's runs.
+fn has_unlisted_failures(failure: &Failure, insights: &Insights) -> bool {
+    has_other_failures(&failure.shape)
+        && insights
+            .other_failures(&failure.fingerprint)
+            .next()
+            .is_none()
 }
 
 /// Whether `new` agrees with everything that is known of the coarse failure `old`.

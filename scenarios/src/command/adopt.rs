@@ -144,9 +144,10 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     }
     output.print(&format!(
         "Adopted    {}\n\
-         Failure    {fingerprint}\n\
+         Failure    {}\n\
          The scenario must pass once the bug is fixed. Check that with `zabsim verify {}`.\n",
         target.display(),
+        in_words(&violation),
         shell_word(&arguments.into)
     ));
     Ok(0)

@@ -94,11 +94,13 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
         false => campaign::run,
     };
     let mut outcome = run(&options, &mut output.log())?;
+    let mut notes = String::new();
     if let Some(known) = &known {
-        known.mark(&mut outcome.summary, Some(&outcome.dir))?;
+        let insights = read_insights(&outcome.dir)?;
+        known.mark_with(&mut outcome.summary, &insights, Some(&outcome.dir))?;
+        notes = known.notes_with(&outcome.summary, &insights);
     }
-    let notes = known.map(|known| known.notes(&outcome.summary));
-    print_summary(&outcome, arguments.json, &notes.unwrap_or_default(), output)?;
+    print_summary(&outcome, arguments.json, &notes, output)?;
     // The warnings come last, so that a long summary does not push them out of view.
     for remark in &outcome.remarks {
         output.warning(remark);

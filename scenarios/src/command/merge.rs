@@ -44,7 +44,9 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     for remark in &remarks {
         output.warning(remark);
     }
-    let notes = known.map(|known| known.notes(&summary)).unwrap_or_default();
+    let notes = known
+        .map(|known| known.notes_with(&summary, &insights))
+        .unwrap_or_default();
     if arguments.json {
         let json = serde_json::to_string(&summary).map_err(|error| error.to_string())?;
         output.print_json(&json);

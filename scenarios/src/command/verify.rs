@@ -3,14 +3,17 @@
 use super::saved_run::{Execution, SavedRun};
 use super::{Output, cores};
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use zabsim_campaign::internal::{read_insights, saved_run_dir};
 use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_runner::internal::divergence;
 use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
+use zabsim_runner::internal::shrink::{SITUATION_REMARK, remark};
 use zabsim_runner::internal::verify::{self, KnownFailure, Situation, Verification};
 use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_support::atomic_file::replace;
@@ -62,8 +65,13 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     }
     let mut failures = Vec::new();
     for path in &arguments.failures {
-        for path in expand(path)? {
-            let mut failure = load(&path)?;
+        let (paths, further) = (expand(path)?, runs_with_unlisted_failures(path)?);
+        for path in paths.into_iter().chain(further.clone()) {
+            let mut failure = load(&path, output)?;
+            if further.contains(&path) {
+                // The situation is that of the run's first failure, which is verified separately.
+                failure.situation.clear();
+            }
             failure.may_stretch = !arguments.no_stretch;
             commands::resolve(&failure.scenario).map_err(|error| error.to_string())?;
             failure.scenario.load_tree()?;
@@ -153,12 +161,31 @@ fn failures_of_campaign(dir: &Path) -> Result<Vec<PathBuf>, String> {
     paths.collect()
 }
 
+/// Returns the reports of a campaign's runs whose other failures have no group of their own. A
+/// shrunk scenario may lack the faults that those need. Empty unless `dir` is a campaign.
+fn runs_with_unlisted_failures(dir: &Path) -> Result<BTreeSet<PathBuf>, String> {
+    if !journal_in(dir).exists() {
+        return Ok(BTreeSet::new());
+    }
+    let (summary, insights) = (read_summary(&dir.join(SUMMARY))?, read_insights(dir)?);
+    let others = summary
+        .failures
+        .iter()
+        .flat_map(|it| insights.unlisted_failures(&summary, it));
+    Ok(others
+        .map(|it| {
+            dir.join(saved_run_dir(&it.fingerprint, &it.run))
+                .join("run.json")
+        })
+        .collect())
+}
+
 /// Loads a scenario file, or a saved run. Prefers the run's shrunk scenario, whose situation has
 /// only the faults that matter.
-fn load(path: &Path) -> Result<KnownFailure, String> {
+fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
     let name = path.display();
     if path.join(MINIMAL).exists() && !path.join(WHY).exists() {
-        return load(&path.join(MINIMAL));
+        return load(&path.join(MINIMAL), output);
     }
     if !path.is_dir() && !has_extension(path, "json") {
         let text =
@@ -168,6 +195,11 @@ fn load(path: &Path) -> Result<KnownFailure, String> {
             return Err(format!(
                 "{name} is not a failure, because it does not list its seed and faults\n\
                  hint: pass a saved run, or a file from `zabsim shrink` or `zabsim adopt`"
+            ));
+        }
+        if !scenario.plan.faults.is_empty() && remark(&text, SITUATION_REMARK).is_none() {
+            output.warning(&format!(
+                "{name} records no situation, so any run counts in which its faults fire"
             ));
         }
         return KnownFailure::of_file(scenario, &text).map_err(|it| format!("{name}: {it}"));

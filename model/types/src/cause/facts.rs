@@ -1,5 +1,7 @@
 //! The znodes, transactions, processes and sessions that a violation concerns, as typed values.
 
+use super::Cause;
+use crate::report::Violation;
 use crate::{Op, ProcessId, Reply, ServerId, SessionId, Zxid};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -30,9 +32,9 @@ pub struct Facts {
     /// The sessions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sessions: Vec<SessionId>,
-    /// The shapes of the run's other causes. They are not stored.
+    /// All failures of the run's programs and properties, in any order. They are not stored.
     #[serde(skip)]
-    pub other_shapes: Vec<String>,
+    pub failures: Vec<(Violation, Cause)>,
 }
 
 impl Facts {

@@ -14,7 +14,7 @@ use crate::recording::{Place, Recording};
 /// The facts of `cause`. They are empty if it was stored without facts and has not been upgraded.
 pub fn facts_of(cause: &Cause) -> &Facts {
     static NONE: Facts = Facts {
-        other_shapes: Vec::new(),
+        failures: Vec::new(),
         paths: Vec::new(),
         claims: Vec::new(),
         zxids: Vec::new(),

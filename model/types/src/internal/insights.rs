@@ -1,7 +1,8 @@
 //! The results of a campaign that its released summary has no fields for.
 
 use super::fault_coverage::FaultCoverage;
-use crate::campaign::{FailedRun, Spread};
+use super::symptom::symptom;
+use crate::campaign::{FailedRun, Failure, Spread, Summary};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -25,6 +26,19 @@ pub struct Insights {
 }
 
 impl Insights {
+    /// Returns what else failed in the runs of `failure`, unless `summary` lists it separately.
+    pub fn unlisted_failures(&self, summary: &Summary, failure: &Failure) -> Vec<&OtherFailure> {
+        let listed = || {
+            summary
+                .failures
+                .iter()
+                .filter_map(|it| symptom(&it.check, &it.shape, &it.phase))
+        };
+        let others = self.other_failures(&failure.fingerprint);
+        let unlisted = others.filter(|(symptom, _)| !listed().any(|it| it == **symptom));
+        unlisted.map(|(_, other)| other).collect()
+    }
+
     /// Returns what else went wrong in the runs of a failure, each with its symptom.
     pub fn other_failures(
         &self,
@@ -46,7 +60,7 @@ pub struct FailureDetails {
     pub others: BTreeMap<String, OtherFailure>,
 }
 
-/// A failure that followed the first one of its run.
+/// A failure that a run had in addition to the one that it reports.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct OtherFailure {
     /// The run with the fewest events that had both failures.

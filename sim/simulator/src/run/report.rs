@@ -124,6 +124,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         (None, Ending::Violated) => unreachable!("the run was stopped by a violation"),
     };
     let (violation, cause) = found.unzip();
+    let program_failures = simulator.program_failures();
     let untriggered = simulator.untriggered();
     let (events, virtual_ms) = (simulator.recorder.trace().events(), simulator.now.as_ms());
     let mut records = simulator.recorder.take_records();
@@ -233,6 +234,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     };
     if let Some(cause) = cause {
         report.set_cause(cause);
+        report.set_failures(program_failures);
     }
     if let (Some(log), Some(inputs)) = (&log, &inputs) {
         let nodes = (starting_tree.as_deref(), log);

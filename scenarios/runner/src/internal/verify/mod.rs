@@ -18,8 +18,7 @@ use zabsim_reports::internal::reason;
 use zabsim_simulator::internal::{Checkpoints, NOT_EXERCISED, RecordedInputs, RunContext};
 use zabsim_support::parallel::spread;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::facts::facts_of;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::internal::run::{RunReport, Verdict};
 use zabsim_types::internal::symptom::essential;
 
 /// The number of variations between two decisions to continue. It is fixed, so that the result does
@@ -80,13 +79,12 @@ impl KnownFailure {
         })
     }
 
-    /// Whether a run that failed with `cause` had this failure, whatever else went wrong.
-    fn matches(&self, cause: &Cause) -> bool {
-        let others = facts_of(cause)
-            .other_shapes
-            .iter()
-            .filter_map(|it| Cause::parse(it));
-        let mut found = others.chain([cause.clone()]).map(essential);
+    /// Whether a failed run had this failure, whatever else went wrong.
+    fn matches(&self, report: &RunReport) -> bool {
+        let mut found = report
+            .failures()
+            .into_iter()
+            .map(|(_, cause)| essential(cause));
         // A cause of an earlier release may lack fields.
         self.cause.clone().map(essential).is_none_or(|known| {
             found.any(|it| {
@@ -120,8 +118,7 @@ impl KnownFailure {
             .as_ref()
             .is_some_and(|it| it.check != NOT_EXERCISED)
         {
-            let is_same = report.verdict != Verdict::Undecided
-                && self.matches(&report.cause().unwrap_or_default());
+            let is_same = report.verdict != Verdict::Undecided && self.matches(report);
             let mut pairs = scenario.plan.faults.iter().zip(&self.scenario.plan.faults);
             let is_stretched = pairs.any(|(varied, original)| varied.lasts_us > original.lasts_us);
             let reason = reason(report);

@@ -139,10 +139,7 @@ fn later_failures_neither_split_a_group_nor_hide_in_it() {
         text.contains("One failure:") && text.contains("in 6 runs"),
         "{text}"
     );
-    assert!(
-        text.contains("Later     never-prints:app:2: app printed \"queue\""),
-        "{text}"
-    );
+    assert!(text.contains("With      app printed \"queue\""), "{text}");
     test_dir.assert_exit(1, "merge one both --out all");
     assert_eq!(
         code("echo queue; sleep 1; echo lock", "swapped", &after("all")),
@@ -150,7 +147,7 @@ fn later_failures_neither_split_a_group_nor_hide_in_it() {
     );
     let text = test_dir.printed(1, "merge all swapped");
     assert!(
-        text.contains("2 distinct failures") && !text.contains("Later"),
+        text.contains("2 distinct failures") && !text.contains("With "),
         "{text}"
     );
 }

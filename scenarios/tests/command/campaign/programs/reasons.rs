@@ -170,3 +170,44 @@ fn a_campaign_reports_a_check_command_as_a_failed_property() {
         );
     }
 }
+
+#[test]
+fn no_kind_of_known_failure_hides_the_crash_of_another_program() {
+    let claims = "copies = 2\nclaims = { what = 'lock', from = '^own' }";
+    for (script, keys, code) in [
+        ("sleep 3; exit 1", "kind = 'service'\nrestart = '1s'", 5),
+        ("echo own; sleep 99", claims, 1),
+        ("echo bad", "expect = [{ never_prints = 'bad' }]", 1),
+    ] {
+        let test_dir =
+            with_scenario(&(program("app", script, keys) + &program("db", ". {here}/db.sh", "")));
+        let campaign = "campaign app.toml --seeds 1..1 --no-shrink --out";
+        test_dir.write_file("db.sh", "");
+        test_dir.assert_exit(code, &format!("{campaign} old"));
+        test_dir.write_file("db.sh", "sleep 9; echo FATAL: stale; exit 2");
+        let text = test_dir.printed(code, &format!("{campaign} new --after old --allow-known"));
+        assert!(
+            text.contains("a new one: \"db failed with exit code 2: FATAL: stale"),
+            "{text}"
+        );
+        let junit = std::fs::read_to_string(test_dir.path("new/junit.xml"));
+        assert!(junit.expect("a report").contains("FATAL: stale"));
+        test_dir.assert_exit(0, "merge new --after new --allow-known");
+    }
+}
+
+#[test]
+fn a_campaign_is_not_fixed_while_another_failure_of_its_runs_remains() {
+    let tables = program("app", ". {here}/app.sh", "")
+        + &program("db", ". {here}/db.sh; sleep 99", "")
+        + "[[fault]]\nat = '3s'\ndo = { crash = 'db', unsynced = 'kept' }\nfor = '1s'";
+    let test_dir = with_scenario(&tables);
+    test_dir.write_file("app.sh", "exit 1");
+    test_dir.write_file("db.sh", "mkdir lock || exit 2");
+    test_dir.assert_exit(5, "campaign app.toml --seeds 1..1 --out night");
+    test_dir.write_file("app.sh", "sleep 99");
+    let text = test_dir.printed(6, "verify night --runs 2");
+    assert!(text.contains("db failed with exit code 2"), "{text}");
+    test_dir.write_file("db.sh", "");
+    test_dir.assert_exit(0, "verify night --runs 2");
+}

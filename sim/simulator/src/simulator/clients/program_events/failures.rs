@@ -84,17 +84,30 @@ impl CrashLoop {
 impl Simulator {
     /// Returns the verdict and violation for the first thing that went wrong with a program.
     pub(crate) fn first_program_failure(&self) -> Option<(Verdict, Finding)> {
-        let failures = self
-            .failed_program()
-            .into_iter()
-            .chain(self.crash_looping_program());
+        let exits = Vec::from_iter(self.failed_programs());
+        let causes = || exits.iter().map(|(_, (_, cause))| cause.clone());
+        let exit = exits.first().cloned().map(|(verdict, (violation, cause))| {
+            (verdict, (violation, cause.with_other_causes(causes())))
+        });
+        let failures = exit.into_iter().chain(self.crash_loops());
         let first = failures.min_by_key(|(_, (failure, _))| failure.at_ms);
         let first = first.filter(|(_, (failure, _))| !self.has_deadlock_by(failure.at_ms));
         first.or_else(|| self.unmet_program())
     }
 
-    /// Returns the start of the first crash loop that has kept a service down until the end.
-    fn crash_looping_program(&self) -> Option<(Verdict, Finding)> {
+    /// Returns the programs' failed exits and crash loops, and the first deadlock. Other unmet
+    /// requirements count only without those, because they usually follow from them.
+    pub(crate) fn program_failures(&self) -> Vec<Finding> {
+        let mut all = Vec::from_iter(self.failed_programs().chain(self.crash_loops()));
+        let unmet = self
+            .unmet_program()
+            .filter(|(_, (_, cause))| all.is_empty() || cause.code == "deadlock");
+        all.extend(unmet);
+        all.into_iter().map(|(_, finding)| finding).collect()
+    }
+
+    /// Returns the start of each crash loop that has kept a service down until the end.
+    fn crash_loops(&self) -> impl Iterator<Item = (Verdict, Finding)> {
         let loops = self.programs().iter().filter_map(|program| {
             match (&program.unmet_requirement, &program.crash_loop) {
                 (Some((end, HostEvent::NotRunning)), Some(it))
@@ -105,12 +118,13 @@ impl Simulator {
                 _ => None,
             }
         });
-        let (program, CrashLoop { first, count, .. }) = loops.min_by_key(|(_, it)| it.first.at)?;
-        let cause = Cause::new("not-running")
-            .with("program", &program.program)
-            .with("error", &first.error);
-        let remark = format!(" ({count} times in a row), and is not running at the end");
-        Some((Verdict::Crashed, first.finding(program, &remark, cause)))
+        loops.map(|(program, CrashLoop { first, count, .. })| {
+            let cause = Cause::new("not-running")
+                .with("program", &program.program)
+                .with("error", &first.error);
+            let remark = format!(" ({count} times in a row), and is not running at the end");
+            (Verdict::Crashed, first.finding(program, &remark, cause))
+        })
     }
 
     /// Returns the verdict and violation for the first program that deadlocked, or that was not
@@ -154,13 +168,9 @@ impl Simulator {
             .any(|(at, event)| at.as_ms() <= at_ms && matches!(event, HostEvent::Deadlocked { .. }))
     }
 
-    /// Returns the verdict and violation for the first program that failed, if any.
-    fn failed_program(&self) -> Option<(Verdict, Finding)> {
-        let programs = self
-            .clients
-            .external
-            .as_ref()
-            .map(|external| &external.programs)?;
+    /// Returns the verdict and violation for each program that failed, in order of time.
+    fn failed_programs(&self) -> impl Iterator<Item = (Verdict, Finding)> {
+        let programs = self.programs();
         let ended = programs.iter().enumerate().filter_map(|(index, program)| {
             // A program that still restarts after failures counts as failed if it never reached a
             // server or another host.
@@ -169,18 +179,22 @@ impl Simulator {
             let exit = program.end.as_ref().or(unrecovered)?;
             (exit.how != ProgramEnd::Exited(0)).then_some((program, exit))
         });
-        let (program, exit) = ended.clone().min_by_key(|(_, exit)| exit.at)?;
-        let verdict = match exit.how {
-            ProgramEnd::Hung(_) => Verdict::Stuck,
-            _ => Verdict::Crashed,
-        };
-        let again = match program.end {
-            Some(_) => "",
-            None => "; despite restarts, it never connected to a server or another host",
-        };
-        let all = ended.map(|(program, exit)| failure_cause(&program.name, exit));
-        let cause = failure_cause(&program.name, exit).with_other_causes(all);
-        Some((verdict, exit.finding(program, again, cause)))
+        let mut ended = Vec::from_iter(ended);
+        ended.sort_by_key(|(_, exit)| exit.at);
+        ended.into_iter().map(|(program, exit)| {
+            let verdict = match exit.how {
+                ProgramEnd::Hung(_) => Verdict::Stuck,
+                _ => Verdict::Crashed,
+            };
+            let again = match program.end {
+                Some(_) => "",
+                None => "; despite restarts, it never connected to a server or another host",
+            };
+            (
+                verdict,
+                exit.finding(program, again, failure_cause(&program.name, exit)),
+            )
+        })
     }
 }
 
