@@ -270,6 +270,12 @@ fn describe_context(
     if let Some(cut) = cut_links(recording, at) {
         push_line(out, &cut);
     }
+    if faults.is_empty() && !hosts.is_empty() && recording.faults.iter().any(|it| it.since <= at) {
+        push_line(
+            out,
+            &visible(&format!("No fault reached {} directly.", hosts.join(", "))),
+        );
+    }
     match faults.is_empty() {
         true => list_recent_faults(recording, at, out),
         false => list_relevant_faults(&hosts, &faults, at, out),
