@@ -7,6 +7,8 @@
 use super::insights::{COVERAGE, INSIGHTS, read_insights, render_junit, render_summary};
 use super::journal::JOURNAL;
 use super::warnings::Warnings;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use zabsim_format::internal::library::read_bounded;
@@ -177,6 +179,15 @@ pub fn is_saved(dir: &Path) -> bool {
     has_file(WHY) || has_file("run.json") && has_file("scenario.toml")
 }
 
+/// The keys of `summary.json` that the released [`Summary`] has no fields for. `--after` needs them
+/// in that file, because nightly jobs keep no other.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SummaryAdditions {
+    /// The symptoms of the other failures in each group's runs, by the group's fingerprint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) other_symptoms: BTreeMap<String, Vec<String>>,
+}
+
 /// Writes the JSON, text and JUnit summaries, each atomically. The text ends with the stored
 /// [`Warnings`].
 pub fn write_summary(dir: &Path, summary: &Summary) -> Result<(), String> {
@@ -185,12 +196,28 @@ pub fn write_summary(dir: &Path, summary: &Summary) -> Result<(), String> {
 
 /// Like [`write_summary`], and appends `notes` to `summary.txt`.
 pub(super) fn write_summary_with(dir: &Path, summary: &Summary, notes: &str) -> Result<(), String> {
-    let json = serde_json::to_string_pretty(summary).map_err(|error| error.to_string())?;
+    #[derive(Serialize)]
+    struct Stored<'a> {
+        #[serde(flatten)]
+        summary: &'a Summary,
+        #[serde(flatten)]
+        additions: SummaryAdditions,
+    }
+    let insights = read_insights(dir)?;
+    let groups = insights
+        .failures
+        .iter()
+        .filter(|(_, it)| !it.others.is_empty());
+    let symptoms = groups.map(|(id, it)| (id.clone(), it.others.keys().cloned().collect()));
+    let additions = SummaryAdditions {
+        other_symptoms: symptoms.collect(),
+    };
+    let json = serde_json::to_string_pretty(&Stored { summary, additions })
+        .map_err(|error| error.to_string())?;
     let warnings = Warnings::read(dir)?.messages().into_iter();
     let notes = warnings.fold(notes.to_owned(), |text, it| {
         text + "\nwarning: " + &it + "\n"
     });
-    let insights = read_insights(dir)?;
     for (name, text) in [
         (SUMMARY, visible_json(&json) + "\n"),
         (

@@ -5,7 +5,7 @@
 //! fingerprint cannot be recomputed is called *coarse*. A current failure that resembles a coarse
 //! one gets a note, but still counts as new.
 
-use super::files::{SUMMARY, journal_in, write_summary_with};
+use super::files::{SUMMARY, SummaryAdditions, journal_in, write_summary_with};
 use super::insights::read_insights;
 use super::journal::FailureLine;
 use super::merge::merge;
@@ -53,8 +53,10 @@ impl Known {
             let describe_error = |reason: String| format!("--after {}: {reason}", file.display());
             let text =
                 read_bounded(&file, BYTES_MAX, "campaign summary").map_err(describe_error)?;
-            let earlier: Summary = serde_json::from_str(&text)
-                .map_err(|error| describe_error(format!("invalid campaign summary: {error}")))?;
+            let invalid = |error| describe_error(format!("invalid campaign summary: {error}"));
+            let earlier: Summary = serde_json::from_str(&text).map_err(invalid)?;
+            let SummaryAdditions { other_symptoms } =
+                serde_json::from_str(&text).map_err(invalid)?;
             let mut failures = earlier.failures;
             // One failure of an old summary may cover runs that now have different fingerprints,
             // but the summary stores only one run's message. The journal has every run's message,
@@ -66,13 +68,9 @@ impl Known {
                 failures.extend(merged.summary.failures);
             }
             let saved = SavedRuns::of(file.parent());
-            let insights = read_insights(file.parent().unwrap_or(campaign))?;
             for failure in failures {
-                let others = insights.other_failures(&failure.fingerprint);
-                known
-                    .symptoms
-                    .extend(others.map(|(symptom, _)| symptom.clone()));
-                known.add(failure, &insights, &saved);
+                let others = other_symptoms.get(&failure.fingerprint);
+                known.add(failure, others.map_or(&[], Vec::as_slice), &saved);
             }
         }
         Ok((!campaigns.is_empty()).then_some(known))
@@ -80,7 +78,7 @@ impl Known {
 
     /// Adds a failure of an earlier campaign. If its fingerprint is outdated, tries to recompute
     /// it, using the runs in `saved` if necessary.
-    fn add(&mut self, failure: Failure, insights: &Insights, saved: &SavedRuns) {
+    fn add(&mut self, failure: Failure, other_symptoms: &[String], saved: &SavedRuns) {
         let line = FailureLine {
             fingerprint: failure.fingerprint.clone(),
             check: failure.check.clone(),
@@ -96,7 +94,8 @@ impl Known {
         };
         self.symptoms
             .extend(symptom(&line.check, &line.shape, &line.phase));
-        if has_unlisted_failures(&failure, insights) {
+        self.symptoms.extend(other_symptoms.iter().cloned());
+        if has_other_failures(&line.shape) && other_symptoms.is_empty() {
             self.fingerprints.insert(line.fingerprint);
         }
     }

@@ -192,7 +192,12 @@ fn no_kind_of_known_failure_hides_the_crash_of_another_program() {
         );
         let junit = std::fs::read_to_string(test_dir.path("new/junit.xml"));
         assert!(junit.expect("a report").contains("FATAL: stale"));
-        test_dir.assert_exit(0, "merge new --after new --allow-known");
+        std::fs::copy(
+            test_dir.path("new/summary.json"),
+            test_dir.path("last.json"),
+        )
+        .expect("a summary");
+        test_dir.assert_exit(0, "merge new --after last.json --allow-known");
     }
 }
 
