@@ -15,6 +15,7 @@ mod run;
 mod subjects;
 #[cfg(test)]
 mod tests;
+mod tree;
 
 pub use calls::ClientHistory;
 pub(crate) use host_events::names_error;

@@ -10,16 +10,14 @@ use super::facts::{Facts, Rank};
 use super::host_events::{add_fault, add_session_end};
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
+use super::tree::{author, children, created, exists, latest_node, surplus_children};
 use zabsim_types::cause::without_copy_number;
 use zabsim_types::internal::committed_log::TxnKind;
 use zabsim_types::recording::Znode;
-use zabsim_types::{Op, OpKind, Time, Zxid, parent_of};
+use zabsim_types::{Op, OpKind, Time, Zxid};
 
 /// The maximum number of znodes that are listed for a violation, and for each of its claims.
 const CITED_MAX: usize = 2;
-
-/// The maximum number of children that are listed if a znode has too many.
-const CHILDREN_MAX: usize = 4;
 
 /// The maximum number of clients whose last request is listed.
 const WAITERS_MAX: usize = 3;
@@ -45,25 +43,6 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     }
 }
 
-/// Returns the oldest children of the znode that has too many, if that is the violation.
-fn surplus_children<'a>(run: &'a Run<'_>) -> impl Iterator<Item = &'a Znode> {
-    let path = run
-        .shown
-        .paths
-        .first()
-        .filter(|_| run.cause.code == "too-many-children");
-    path.into_iter()
-        .flat_map(|it| children(run, it))
-        .take(CHILDREN_MAX)
-}
-
-/// Returns the names of the programs that created the [`surplus_children`].
-pub(super) fn creators_of_surplus(run: &Run<'_>) -> Vec<String> {
-    surplus_children(run)
-        .filter_map(|it| author(run, created(it)?))
-        .collect()
-}
-
 /// Returns the latest incarnation of each znode that the violation concerns. The candidates are the
 /// violation's own paths, the name of its claim, and the paths of the operations that it cites.
 fn cited_nodes<'a>(run: &'a Run<'_>) -> Vec<&'a Znode> {
@@ -77,37 +56,6 @@ fn cited_nodes<'a>(run: &'a Run<'_>) -> Vec<&'a Znode> {
         }
     }
     nodes
-}
-
-/// Returns the last incarnation of `path` that was created before the violation, if there is one.
-fn latest_node<'a>(run: &'a Run<'_>, path: &str) -> Option<&'a Znode> {
-    let mut nodes = run.recording.znodes.iter().rev();
-    let horizon = run.horizon?;
-    nodes.find(|node| &*node.path == path && created(node).is_some_and(|zxid| zxid <= horizon))
-}
-
-/// The zxid of the transaction that created `node`, or `None` if no value of it is recorded.
-fn created(node: &Znode) -> Option<Zxid> {
-    node.values.first().map(|(zxid, _)| *zxid)
-}
-
-/// Whether `node` existed at the violation.
-fn exists(run: &Run<'_>, node: &Znode) -> bool {
-    let is_past = |zxid| Some(zxid) <= run.horizon;
-    created(node).is_some_and(is_past) && !node.deleted.is_some_and(is_past)
-}
-
-/// Returns the children of `path` at the violation, starting with the oldest.
-fn children<'a>(run: &'a Run<'_>, path: &str) -> Vec<&'a Znode> {
-    let nodes = run.recording.znodes.iter();
-    nodes
-        .filter(|it| parent_of(&it.path) == Some(path) && exists(run, it))
-        .collect()
-}
-
-/// The name of the program or client whose session committed `zxid`, if it is known.
-fn author(run: &Run<'_>, zxid: Zxid) -> Option<String> {
-    run.session_owner(run.history.txn(zxid)?.session)
 }
 
 /// Adds a request and its outcome, at the time when the request began.

@@ -2,8 +2,8 @@
 //! matter. The selection starts with the hosts in [`Focus`], which the HTML report highlights, and
 //! adds others, such as the hosts of a failed application property.
 
-use super::nodes::creators_of_surplus;
 use super::run::Run;
+use super::tree::creators_of_surplus;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
 use crate::hosts::lanes::Claim;
 use zabsim_types::Time;

@@ -79,16 +79,10 @@ fn group_key(failure: &FailureLine, extras: &Extras) -> String {
 /// Returns the messages of a run's failures other than the one that it reports, by symptom.
 pub(super) fn other_failures(report: &RunReport) -> BTreeMap<String, String> {
     let mut others = BTreeMap::new();
-    let mut failures = report
-        .failures()
-        .into_iter()
-        .filter_map(|(violation, cause)| {
-            let phase = EnsemblePhase::Unknown.word();
-            Some((
-                symptom(&violation.check, &cause.shape(), phase)?,
-                violation.message,
-            ))
-        });
+    let mut failures = report.failures().into_iter().filter_map(|(check, found)| {
+        let phase = EnsemblePhase::Unknown.word();
+        Some((symptom(&check, &found.cause.shape(), phase)?, found.message))
+    });
     let first = failures.next().map(|(symptom, _)| symptom);
     for (symptom, message) in failures.filter(|(it, _)| Some(it) != first.as_ref()) {
         if others.len() < OTHERS_MAX {

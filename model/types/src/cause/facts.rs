@@ -1,7 +1,6 @@
 //! The znodes, transactions, processes and sessions that a violation concerns, as typed values.
 
-use super::Cause;
-use crate::report::Violation;
+use super::Diagnosis;
 use crate::{Op, ProcessId, Reply, ServerId, SessionId, Zxid};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -32,9 +31,9 @@ pub struct Facts {
     /// The sessions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sessions: Vec<SessionId>,
-    /// All failures of the run's programs and properties, in any order. They are not stored.
+    /// All failures of the run's programs and properties, each with its check. They are not stored.
     #[serde(skip)]
-    pub failures: Vec<(Violation, Cause)>,
+    pub failures: Vec<(String, Diagnosis)>,
 }
 
 impl Facts {

@@ -84,7 +84,7 @@ impl KnownFailure {
         let mut found = report
             .failures()
             .into_iter()
-            .map(|(_, cause)| essential(cause));
+            .map(|(_, it)| essential(it.cause));
         // A cause of an earlier release may lack fields.
         self.cause.clone().map(essential).is_none_or(|known| {
             found.any(|it| {

@@ -15,9 +15,7 @@ use std::collections::BTreeMap;
 use zabsim_properties::history::Model;
 use zabsim_properties::internal::sanitizers;
 use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expectations};
-use zabsim_types::internal::run::{
-    CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict, Violation,
-};
+use zabsim_types::internal::run::{CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// A property that a scenario or a test declares.
@@ -239,14 +237,11 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
         .min_by_key(|(_, failure)| (failure.verdict != Verdict::Fail, failure.at));
     let Some((name, first)) = first else { return };
     let mut all = report.failures();
-    all.extend(failures.clone().map(|(name, failure)| {
-        let violation = Violation {
-            check: name.clone(),
-            at_ms: failure.at.as_ms(),
-            message: failure.diagnosis.message.clone(),
-        };
-        (violation, failure.diagnosis.cause.clone())
-    }));
+    all.extend(
+        failures
+            .clone()
+            .map(|(name, it)| (name.clone(), it.diagnosis.clone())),
+    );
     let becomes_violation = match (&report.violation, first.verdict) {
         (None, _) => true,
         // If the existing violation is a limitation of zabsim, keep it. The limitation stopped the

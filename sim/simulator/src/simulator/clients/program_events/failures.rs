@@ -8,6 +8,7 @@ use crate::simulator::{Finding, Simulator};
 use zabsim_types::Time;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::internal::run::{Verdict, Violation};
+use zabsim_types::internal::symptom::diagnosed;
 
 /// The longest time between two failures of one crash loop, in microseconds.
 const CRASH_LOOP_GAP_US: u64 = 60_000_000;
@@ -97,13 +98,15 @@ impl Simulator {
 
     /// Returns the programs' failed exits and crash loops, and the first deadlock. Other unmet
     /// requirements count only without those, because they usually follow from them.
-    pub(crate) fn program_failures(&self) -> Vec<Finding> {
+    pub(crate) fn program_failures(&self) -> Vec<(String, Diagnosis)> {
         let mut all = Vec::from_iter(self.failed_programs().chain(self.crash_loops()));
         let unmet = self
             .unmet_program()
             .filter(|(_, (_, cause))| all.is_empty() || cause.code == "deadlock");
         all.extend(unmet);
-        all.into_iter().map(|(_, finding)| finding).collect()
+        all.into_iter()
+            .map(|(_, finding)| diagnosed(finding))
+            .collect()
     }
 
     /// Returns the start of each crash loop that has kept a service down until the end.
