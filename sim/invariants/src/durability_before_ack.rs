@@ -183,7 +183,7 @@ fn check_ack_epoch(
         .about_zxids([last, tail])
         .lacking(from, tail, last)
     });
-    check_log.require(ID, current.is_none() || current == disk.current, || {
+    check_log.require(ID, current.is_none_or(|it| disk.allows_current(it)), || {
         diagnosis!(
             "ackepoch-wrong-current-epoch",
             "{from} reports to {to} in ACKEPOCH that its currentEpoch is {}; on disk it is {}",

@@ -65,6 +65,8 @@ pub(super) struct Disk {
     pub(super) accepted: Option<Epoch>,
     /// The durable currentEpoch, or `None` if there is no valid file.
     pub(super) current: Option<Epoch>,
+    /// Whether the currentEpoch file exists.
+    has_current_file: bool,
     /// Whether the disk is durably marked as able to vote. If not, the server counts toward no
     /// quorum.
     pub(super) is_initialized: bool,
@@ -81,6 +83,7 @@ impl Disk {
             snapshots: BTreeSet::from([(0, Zxid::ZERO)]),
             accepted: Some(accepted),
             current: Some(Epoch(0)),
+            has_current_file: true,
             is_initialized: true,
             pending: VecDeque::new(),
         }
@@ -91,6 +94,7 @@ impl Disk {
     pub(super) fn blank() -> Disk {
         Disk {
             snapshots: BTreeSet::new(),
+            has_current_file: false,
             is_initialized: false,
             ..Disk::new(Epoch(0))
         }
@@ -121,6 +125,13 @@ impl Disk {
             }
         }
         (low, high)
+    }
+
+    /// Whether the server may report `epoch` as its currentEpoch. Without that file, each recovery
+    /// derives the value from the log's tail, even if the server did not crash.
+    pub(super) fn allows_current(&self, epoch: Epoch) -> bool {
+        self.current == Some(epoch)
+            || !self.has_current_file && epoch <= self.history.durable_tail().epoch()
     }
 
     /// Whether a write of acceptedEpoch is pending.
@@ -177,6 +188,7 @@ impl Disk {
     ) {
         self.history.reload(history);
         self.pending.clear();
+        self.has_current_file = files.contains_key(&FileName::CurrentEpoch);
         self.is_initialized = files.contains_key(&FileName::Initialized);
         self.snapshots = (files.keys())
             .filter_map(|name| match name {
@@ -203,9 +215,12 @@ impl Disk {
             Some(Pending::Accepted(epoch)) => DiskChange::Accepted {
                 before: std::mem::replace(&mut self.accepted, epoch),
             },
-            Some(Pending::Current(epoch)) => DiskChange::Current {
-                before: std::mem::replace(&mut self.current, epoch),
-            },
+            Some(Pending::Current(epoch)) => {
+                self.has_current_file = true;
+                DiskChange::Current {
+                    before: std::mem::replace(&mut self.current, epoch),
+                }
+            }
             Some(Pending::Initialized) => {
                 self.is_initialized = true;
                 DiskChange::Nothing
