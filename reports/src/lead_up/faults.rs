@@ -37,8 +37,8 @@ fn end_of_effect(run: &Run<'_>, fault: &FaultSpan) -> Time {
     restarts.fold(fault.until, Time::max)
 }
 
-/// Whether `fault` reached the subject. A server's fault spares only the clients that stay connected
-/// to another server throughout.
+/// Whether `fault` reached the subject. A server's fault spares only the clients that stay
+/// connected to another server throughout.
 fn reached(run: &Run<'_>, fault: &FaultSpan, subject: &Subject<'_>) -> bool {
     // A partition between another program and the servers does not affect the subject.
     let is_among_servers = fault.lanes.iter().all(|it| matches!(it, Lane::Server(_)));

@@ -1,8 +1,8 @@
 //! Groups a campaign's failed runs by the [`symptom`] of their first failure.
 //!
 //! A group also lists its runs' other failures, so that a known failure hides no new one. It keeps
-//! the runs with the fewest events as examples: four overall, and at least one per scenario. Choosing
-//! them by wall-clock time would make the groups depend on the machine.
+//! the runs with the fewest events as examples: four overall, and at least one per scenario.
+//! Choosing them by wall-clock time would make the groups depend on the machine.
 
 use super::MINIMAL;
 use super::extras::{Derived, Extras};
@@ -94,8 +94,8 @@ pub(super) fn other_failures(report: &RunReport) -> BTreeMap<String, String> {
     others
 }
 
-/// Returns the directory of a saved run, relative to the campaign's. It includes the run's identity,
-/// because the same seed gives a different run with another scenario or build.
+/// Returns the directory of a saved run, relative to the campaign's. It includes the run's
+/// identity, because the same seed gives a different run with another scenario or build.
 pub fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
     let identity = String::from_iter(run.of.chars().take(IDENTITY_DIGITS));
     // The parts may come from an untrusted file, so they must not add path components.
@@ -121,8 +121,8 @@ impl Groups {
         self.0.len()
     }
 
-    /// Whether a run of `scenario` that is about to be added is one of the first of its group, or may
-    /// become an example.
+    /// Whether a run of `scenario` that is about to be added is one of the first of its group, or
+    /// may become an example.
     pub(super) fn is_notable(&self, scenario: &str, line: &RunLine, extras: &Extras) -> bool {
         line.failure.as_ref().is_some_and(|failure| {
             self.0.get(&group_key(failure, extras)).is_none_or(|group| {
@@ -202,8 +202,8 @@ impl Groups {
             .collect()
     }
 
-    /// Returns the summary's entries. They refer to the saved runs and shrunk scenarios that exist in
-    /// `campaign_dir`.
+    /// Returns the summary's entries. They refer to the saved runs and shrunk scenarios that exist
+    /// in `campaign_dir`.
     pub(super) fn summarize(&self, campaign_dir: &Path) -> Vec<Failure> {
         let summarize = |group: &Group| {
             let (_, example, saved) = group.representative();

@@ -132,8 +132,8 @@ pub(super) fn add_coverage(dir: &Path, mut more: FaultCoverage) -> Result<(), St
 }
 
 /// Returns the summary to show. A campaign that aims at programs keeps only their own marks,
-/// because those of zabsim's servers say nothing about an application. A failed check command appears
-/// as a failed property, although its verdict and exit code are those of a crashed program.
+/// because those of zabsim's servers say nothing about an application. A failed check command
+/// appears as a failed property, although its verdict and exit code are those of a crashed program.
 pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
     let mut shown = summary.clone();
     for failure in &mut shown.failures {

@@ -97,7 +97,8 @@ pub(super) struct Stream {
     is_in_properties: bool,
 }
 
-/// What has followed the first line of an exception. If a frame is next, it was part of the message.
+/// What has followed the first line of an exception. If a frame is next, it was part of the
+/// message.
 #[derive(Clone, Debug, Default)]
 struct OpenException {
     texts: Vec<String>,
@@ -216,7 +217,8 @@ impl Stream {
         self.lines.push_back(line);
     }
 
-    /// Completes the message that ends a Python traceback, and the unittest test that it belongs to.
+    /// Completes the message that ends a Python traceback, and the unittest test that it belongs
+    /// to.
     fn end_traceback(&mut self, line: &mut Line) {
         line.kind = Kind::Error;
         if let Some(cause) = self.cause.take() {

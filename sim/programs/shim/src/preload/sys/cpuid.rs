@@ -12,8 +12,8 @@ const ARCH_SET_CPUID: usize = 0x1012;
 const RDRAND: u32 = 1 << 30;
 /// The bit that shows that Linux has enabled `xsave` and `xrstor`, in `ecx` of leaf 1.
 const OSXSAVE: u32 = 1 << 27;
-/// The bits of FSGSBASE, BMI1, AVX2 and BMI2, in `ebx` of leaf 7. The rest of that leaf has AVX-512,
-/// `rdseed`, `rdpid` and other extensions beyond the baseline.
+/// The bits of FSGSBASE, BMI1, AVX2 and BMI2, in `ebx` of leaf 7. The rest of that leaf has
+/// AVX-512, `rdseed`, `rdpid` and other extensions beyond the baseline.
 const BASELINE_EXTENSIONS: u32 = 1 | 1 << 3 | 1 << 5 | 1 << 8;
 /// The bits of SSE4a, XOP, FMA4 and TBM, in `ecx` of leaf `0x8000_0001`.
 const AMD_EXTENSIONS: u32 = 1 << 6 | 1 << 11 | 1 << 16 | 1 << 21;
