@@ -97,8 +97,7 @@ pub(super) struct Stream {
     is_in_properties: bool,
 }
 
-/// What has followed the first line of an exception. If a frame is next, it was part of the
-/// message.
+/// The lines after an exception's first line. They are part of its message if a frame follows.
 #[derive(Clone, Debug, Default)]
 struct OpenException {
     texts: Vec<String>,
