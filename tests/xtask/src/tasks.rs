@@ -295,9 +295,9 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Measure the CPU time of runs with real servers",
             ),
             task(
-                "bench-checkpoints",
-                "scenarios/benches/checkpoints",
-                "Compare campaigns with and without checkpoints",
+                "bench-throughput",
+                "scenarios/benches/throughput/bench.py",
+                "Compare the throughput of builds on real systems",
             ),
             task(
                 "bench-serve",
