@@ -105,14 +105,9 @@ pub fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
 }
 
 impl Group {
-    /// Returns the run that represents the group, and its directory relative to the campaign's.
-    fn representative(&self) -> (&FailedRun, &Example, String) {
-        let (run, example) = self.examples.first_key_value().expect("a group has a run");
-        (
-            run,
-            example,
-            saved_run_dir(&example.failure.fingerprint, run),
-        )
+    /// Returns the run that represents the group.
+    fn representative(&self) -> (&FailedRun, &Example) {
+        self.examples.first_key_value().expect("a group has a run")
     }
 }
 
@@ -189,10 +184,7 @@ impl Groups {
                 derived_file: example.derived.map(Derived::file),
             })
         };
-        let first = self
-            .0
-            .values()
-            .filter_map(|it| it.examples.first_key_value());
+        let first = self.0.values().map(Group::representative);
         let others = self.0.values().flat_map(|it| &it.others);
         let others = others.filter(|(symptom, _)| !self.0.contains_key(*symptom));
         let runs = first.chain(others.map(|(_, (other, example))| (&other.run, example)));
@@ -206,7 +198,8 @@ impl Groups {
     /// in `campaign_dir`.
     pub(super) fn summarize(&self, campaign_dir: &Path) -> Vec<Failure> {
         let summarize = |group: &Group| {
-            let (_, example, saved) = group.representative();
+            let (run, example) = group.representative();
+            let saved = saved_run_dir(&example.failure.fingerprint, run);
             let Example {
                 failure, verdict, ..
             } = example.clone();
@@ -233,7 +226,7 @@ impl Groups {
 
     /// Returns the fingerprint that represents the group of a run, if the run was added.
     pub(super) fn fingerprint(&self, failure: &FailureLine, extras: &Extras) -> Option<&str> {
-        let (_, example, _) = self.0.get(&group_key(failure, extras))?.representative();
+        let (_, example) = self.0.get(&group_key(failure, extras))?.representative();
         Some(&example.failure.fingerprint)
     }
 

@@ -104,7 +104,7 @@ impl Known {
     fn knows_first(&self, failure: &Failure, insights: &Insights) -> bool {
         let symptom = symptom(&failure.check, &failure.shape, &failure.phase);
         self.fingerprints.contains(&failure.fingerprint)
-            || !has_unlisted_failures(failure, insights)
+            || !has_unrecorded_failures(failure, insights)
                 && symptom.is_some_and(|it| self.symptoms.contains(&it))
     }
 
@@ -178,7 +178,7 @@ impl Known {
 }
 
 /// Whether only a digest describes the other failures in a group's runs.
-fn has_unlisted_failures(failure: &Failure, insights: &Insights) -> bool {
+fn has_unrecorded_failures(failure: &Failure, insights: &Insights) -> bool {
     has_other_failures(&failure.shape)
         && insights
             .other_failures(&failure.fingerprint)

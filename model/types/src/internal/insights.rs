@@ -28,14 +28,18 @@ pub struct Insights {
 impl Insights {
     /// Returns what else failed in the runs of `failure`, unless `summary` lists it separately.
     pub fn unlisted_failures(&self, summary: &Summary, failure: &Failure) -> Vec<&OtherFailure> {
-        let listed = || {
-            summary
-                .failures
-                .iter()
-                .filter_map(|it| symptom(&it.check, &it.shape, &it.phase))
-        };
+        let listed = Vec::from_iter(summary.failures.iter().filter_map(|it| {
+            // A summary for display names the group of a check command after its property.
+            let is_command =
+                (self.failures.get(&it.fingerprint)).is_some_and(|it| it.property.is_some());
+            symptom(
+                if is_command { "program" } else { &it.check },
+                &it.shape,
+                &it.phase,
+            )
+        }));
         let others = self.other_failures(&failure.fingerprint);
-        let unlisted = others.filter(|(symptom, _)| !listed().any(|it| it == **symptom));
+        let unlisted = others.filter(|(symptom, _)| !listed.contains(symptom));
         unlisted.map(|(_, other)| other).collect()
     }
 

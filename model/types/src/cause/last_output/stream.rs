@@ -59,10 +59,11 @@ impl Kind {
 }
 
 fn is_failed_test(line: &str) -> bool {
-    match line.split(' ').take(4).collect::<Vec<_>>()[..] {
+    let mut words = line.split(' ');
+    match [(); 4].map(|()| words.next().unwrap_or_default()) {
         ["---", "FAIL:", ..] => true,
         ["FAILED" | "ERROR", id, ..] => id.contains(".py::"),
-        ["FAIL:" | "ERROR:", name, class] => name.starts_with("test") && class.starts_with('('),
+        ["FAIL:" | "ERROR:", name, class, ""] => name.starts_with("test") && class.starts_with('('),
         _ => false,
     }
 }
