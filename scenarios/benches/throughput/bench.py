@@ -54,6 +54,7 @@ class Benchmark:
     new: Build
     system_names: list[str]
     has_random_faults: bool
+    has_jvm_defaults: bool
     scratch: Path
     errors: int = 0
 
@@ -73,7 +74,8 @@ class Benchmark:
         """Run a campaign, print and verify its results, and return the cost of one run."""
         directory = self.directory()
         scenario, out = directory / "scenario.toml", directory / "out"
-        scenario.write_text(system.scenario(faults))
+        text = system.scenario(faults)
+        scenario.write_text(systems.without_jvm_options(text) if self.has_jvm_defaults else text)
         # One seed in 31 (2, 33, …) is cold, which would distort a short campaign from seed 1.
         command: Command = [
             build.path, "campaign", scenario, f"--seeds=3..{seeds + 2}", "--jobs=1", "--no-shrink",
@@ -216,12 +218,15 @@ def main() -> None:
     parser.add_argument("--seeds", type=int, help="use this number of seeds in every part")
     parser.add_argument("--random-faults", action="store_true",
                         help="keep the random faults in `campaigns`; they differ between builds")
+    parser.add_argument("--jvm-defaults", action="store_true",
+                        help="omit the gallery's JVM options from campaigns")
     arguments = parser.parse_args()
     if arguments.seeds is not None and arguments.seeds < 1:
         parser.error("--seeds must be at least 1")
     *baselines, new = arguments.builds
     scratch = Path(tempfile.mkdtemp(prefix="bench-"))
-    bench = Benchmark(baselines, new, arguments.systems, arguments.random_faults, scratch)
+    bench = Benchmark(baselines, new, arguments.systems, arguments.random_faults,
+                      arguments.jvm_defaults, scratch)
     for name in arguments.parts:
         report(f"== {name}")
         part, default_seeds = PARTS[name]

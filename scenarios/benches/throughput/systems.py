@@ -1,5 +1,6 @@
 """The measured systems, and fault scripts that are identical for every build of zabsim."""
 
+import re
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
@@ -28,6 +29,14 @@ ISOLATED_LEADER = [('partition = [["holder:leader", "producer"], ["rest"]]', 10,
 def seconds(duration: str) -> int:
     """Parse a duration that is given in seconds, as in "40s"."""
     return int(duration.removesuffix("s"))
+
+
+def without_jvm_options(scenario: str) -> str:
+    """Replace each of the gallery's argument files with the class path at its end."""
+    def class_path(file: re.Match[str]) -> str:
+        return '"-cp", ' + (ROOT / file[1]).read_text().rpartition(" -cp ")[2].strip()
+
+    return re.sub(r'"@{here}/(\S+/java\.args)"', class_path, scenario)
 
 
 @dataclass(frozen=True)
