@@ -74,6 +74,10 @@ pub struct Options {
     /// Whether the program's code gets sites at which zabsim can preempt its threads.
     #[doc(hidden)]
     pub instruments: bool,
+    /// The classes that a JVM loads before its main class, sorted by name. Unless `pause_before` is
+    /// set, the JVM then pauses, and any other program ends.
+    #[doc(hidden)]
+    pub preloaded_classes: Vec<(String, u32)>,
     /// How to show this machine's files to the replay of a saved run. The executable and `PATH`
     /// must have this machine's paths, and all other settings those of the saved run.
     #[doc(hidden)]

@@ -153,3 +153,18 @@ impl Mapping {
         }
     }
 }
+
+/// Returns the value of the line `NAME: VALUE kB` of a file, in bytes.
+pub fn size_in(file: &str, name: &str) -> Option<u64> {
+    let text = std::fs::read_to_string(file).ok()?;
+    let value = text
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
+    Some(value.strip_suffix("kB")?.trim().parse::<u64>().ok()? << 10)
+}
+
+/// Returns the modified memory that the process of thread `id` shares with no other, or 0 if Linux
+/// does not report it.
+pub fn private_bytes(id: i32) -> u64 {
+    size_in(&format!("/proc/{id}/smaps_rollup"), "Private_Dirty").unwrap_or(0)
+}

@@ -14,6 +14,7 @@
 //! would share: open files, file locks, shared memory and the shim's heap. Files outside the
 //! snapshot are not copied, so a program that has one open for writing cannot be frozen.
 
+pub mod budget;
 mod channel;
 mod contents;
 mod resources;
@@ -42,6 +43,8 @@ pub struct Checkpoint {
     resources: Resources,
     /// The processes, starting with the program's first process.
     processes: Vec<FrozenProcess>,
+    /// The memory that only the frozen processes used when they were frozen.
+    private_bytes: u64,
 }
 
 /// One process of a checkpoint.
@@ -91,6 +94,10 @@ impl Program {
         Ok(Checkpoint {
             heap: Contents::read(&heap)?,
             processes: processes.collect(),
+            private_bytes: listed
+                .iter()
+                .map(|it| crate::procfs::private_bytes(it.native_thread))
+                .sum(),
             resources,
             frozen: self,
         })
@@ -98,6 +105,12 @@ impl Program {
 }
 
 impl Checkpoint {
+    /// Estimates the memory that dropping the checkpoint would free.
+    #[doc(hidden)]
+    pub fn memory_bytes(&self) -> u64 {
+        self.private_bytes + (self.heap.stored_bytes() + self.resources.stored_bytes()) as u64
+    }
+
     /// Starts a program that continues exactly as the frozen one would have. `copies` is the result
     /// of restoring the snapshot that the checkpoint was taken with. If the program has deleted
     /// files open, this method copies them and adds them to `copies`.

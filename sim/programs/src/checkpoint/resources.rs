@@ -82,6 +82,14 @@ pub struct ProcessResources {
 }
 
 impl Resources {
+    /// Returns the memory that the copies of the nameless files take.
+    pub fn stored_bytes(&self) -> usize {
+        self.nameless
+            .values()
+            .map(|it| it.contents.stored_bytes())
+            .sum()
+    }
+
     /// Records the System V segment that `file` backs.
     pub fn add_segment(&mut self, ticket: u64, file: &File, files: &Snapshot) -> io::Result<()> {
         let source = self.source_of(&link_to(file), files)?;

@@ -34,6 +34,7 @@ pub struct Snapshot {
     entries: Vec<Entry>,
     /// The index of the first entry with each inode number.
     by_inode: BTreeMap<u64, usize>,
+    stored_bytes: usize,
 }
 
 /// One file or directory of a snapshot.
@@ -97,6 +98,7 @@ impl Snapshot {
             root: root.canonicalize()?,
             entries: Vec::new(),
             by_inode: BTreeMap::new(),
+            stored_bytes: 0,
         };
         let (mut pending, mut stored_bytes) = (vec![snapshot.root.clone()], 0);
         while let Some(directory) = pending.pop() {
@@ -115,7 +117,10 @@ impl Snapshot {
                 }
             }
         }
-        Ok(snapshot)
+        Ok(Self {
+            stored_bytes,
+            ..snapshot
+        })
     }
 
     /// Copies the file at `path` to a new entry, and returns the entry. Does not descend into a
@@ -185,6 +190,12 @@ impl Snapshot {
             moves: moves.collect::<Option<_>>()?,
         };
         (self.entries.len() == current.entries.len()).then_some(copies)
+    }
+
+    /// Returns the memory that the files' contents take.
+    #[doc(hidden)]
+    pub fn memory_bytes(&self) -> u64 {
+        self.stored_bytes as u64
     }
 
     /// Whether `path` is below the snapshot's directory.

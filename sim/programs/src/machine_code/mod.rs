@@ -59,6 +59,7 @@ pub(crate) fn respond(query: &Query) -> Vec<u8> {
                 .and_then(|it| it.sites_at(*offset))
                 .unwrap_or_default(),
         ),
+        Query::Bytecode { python, path } => frame(&crate::bytecode::compile(python, path)),
         Query::Name { path, address } => frame(
             &module(path)
                 .and_then(|it| it.name(path, *address))

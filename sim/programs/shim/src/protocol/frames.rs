@@ -66,11 +66,13 @@ pub struct Setup {
     /// The path, as the program sees it, whose first use causes [`Event::Paused`]. Paths below it
     /// count too.
     pub pause_before: Option<String>,
+    /// The classes that a JVM loads before its main class, as in [`Event::ClassLoaded`].
+    pub preloaded_classes: Vec<(String, u32)>,
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
-    tapped_files pause_before instruments relocation
+    tapped_files pause_before preloaded_classes instruments relocation
 });
 
 impl Setup {

@@ -353,6 +353,12 @@ pub enum Control {
     /// Cancels the failure of the next `fsync`.
     #[doc(hidden)]
     CancelSyncError {},
+    /// Replaces the names in `/etc/hosts`.
+    #[doc(hidden)]
+    Names {
+        /// Each host name and its address.
+        names: Vec<(String, Ipv4Addr)>,
+    },
 }
 encode_enum!(Control {
     0 Datagram { from to bytes }
@@ -372,6 +378,7 @@ encode_enum!(Control {
     41 Preempt { script }
     42 EndPreemptions {}
     43 CancelSyncError {}
+    44 Names { names }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.
@@ -556,6 +563,14 @@ pub enum Event {
     /// A thread of the last [`Event::Deadlock`] continues after all.
     #[doc(hidden)]
     DeadlockEnded {},
+    /// The JVM that the command started has loaded a class of the JDK or of its class path.
+    #[doc(hidden)]
+    ClassLoaded {
+        /// The binary name, as in `java.util.Map$Entry`.
+        name: String,
+        /// The size of the class file.
+        bytes: u32,
+    },
     /// The totals of all processes have changed since the previous step.
     Resources {
         /// The number of threads.
@@ -595,4 +610,5 @@ encode_enum!(Event {
     43 Deadlock { threads is_cycle }
     44 DeadlockEnded {}
     45 Resources { threads descriptors }
+    46 ClassLoaded { name bytes }
 });

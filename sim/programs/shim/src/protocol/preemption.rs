@@ -44,10 +44,14 @@ pub enum Query {
     Sites { path: String, offset: u64 },
     /// Asks for the [`SiteName`] of a virtual address in the file.
     Name { path: String, address: u64 },
+    /// Asks for the `.pyc` file that the executable `python` would load for the source file at
+    /// `path`. The response is empty if there is none.
+    Bytecode { python: String, path: String },
 }
 encode_enum!(Query {
     0 Sites { path offset }
     1 Name { path address }
+    2 Bytecode { python path }
 });
 
 /// The sites in the machine code of an ELF file. Addresses are the file's virtual addresses.

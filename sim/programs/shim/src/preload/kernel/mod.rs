@@ -15,7 +15,7 @@ use super::calls::process::exec::PendingExec;
 use super::calls::time::timers::SignalTimer;
 use super::checkpoint::Freezer;
 use super::entry::stall::{CountingLoop, Probe};
-use super::preemption::Preemptions;
+use super::preemption::{Preemptions, Preloading};
 use super::sys::heap;
 use crate::protocol::{Epoch, Setup};
 use file::{File, FileId};
@@ -52,6 +52,7 @@ pub struct Kernel {
     pub signals_sent: u64,
     pub scheduler: scheduler::Scheduler,
     pub preemptions: Preemptions,
+    pub preloading: Preloading,
     pub link: link::Link,
     pub network: Network,
     pub fs: FileSystem,
@@ -126,6 +127,7 @@ impl Task {
             signals_sent: 0,
             scheduler: Default::default(),
             preemptions: Preemptions::default(),
+            preloading: Preloading::new(&setup),
             link: Default::default(),
             network: Network::default(),
             fs: FileSystem::default(),

@@ -46,10 +46,19 @@ pub(super) mod op {
     pub const PYTHON_SITE: usize = 0x7a1c;
     /// Ends the `WAIT` of the process's agent.
     pub const WAKE: usize = 0x7a1d;
+    /// Reports the name and the size of a class that a built-in class loader defines.
+    pub const CLASS_LOADED: usize = 0x7a1e;
+    /// Writes the name of the next class to preload to an address, given the capacity there.
+    /// Returns 0 if no class is left.
+    pub const NEXT_CLASS: usize = 0x7a1f;
+    /// Reports that preloading is complete. Returns 1 if the program has been paused.
+    pub const PRELOADED: usize = 0x7a20;
+    /// Returns the wall clock in milliseconds, or the monotonic clock if the argument is 1.
+    pub const CLOCK_MS: usize = 0x7a21;
 }
 
 pub fn is_agent_call(call: usize) -> bool {
-    (op::FLAGS..=op::WAKE).contains(&call)
+    (op::FLAGS..=op::CLOCK_MS).contains(&call)
 }
 
 /// Makes a pseudo system call from an agent.
@@ -81,7 +90,10 @@ impl Task {
                 return Ok(self.thread().agent_buffer.len());
             }
             op::JVM_STARTED if first == 1 => self.report_instrumentation("JVM agent 1"),
-            op::JVM_STARTED => self.warn_of_missing_sites("the agent needs HotSpot 9 or newer"),
+            op::JVM_STARTED => {
+                self.preloading.is_possible &= self.pid != INIT;
+                self.warn_of_missing_sites("the agent needs HotSpot 9 or newer")
+            }
             op::WAIT => {
                 self.block(Wait::Agent, Some(self.after(WAIT_NS)));
                 return Ok(self.instrumentation().pending_stall.is_some().into());
@@ -99,6 +111,17 @@ impl Task {
                 self.queue_output(reason);
                 self.flush_report();
                 self.finish(Output::Stack { stack })
+            }
+            op::CLASS_LOADED => self.observe_class(&user::string(first)?, second as u32),
+            op::NEXT_CLASS => return self.write_next_class(first, second),
+            op::PRELOADED => return Ok(self.finish_preloading().into()),
+            op::CLOCK_MS => {
+                let clock = if first == 1 {
+                    Clock::Monotonic
+                } else {
+                    Clock::Wall
+                };
+                return Ok((self.read_clock(clock) / MILLISECOND) as usize);
             }
             op::PYTHON_SITE => return Ok(self.python_site(&user::string(first)?, second)),
             _ => return Err(EINVAL),

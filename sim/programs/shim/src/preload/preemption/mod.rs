@@ -28,6 +28,7 @@ mod spin_loops;
 
 pub use agent::is_agent_call;
 pub use deadlock::CONTENDED_MUTEX;
+pub use jvm::Preloading;
 
 use crate::preload::kernel::scheduler::CLOCK_COST;
 use crate::preload::prelude::*;

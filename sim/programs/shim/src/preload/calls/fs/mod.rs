@@ -5,6 +5,7 @@
 //! simulator.
 
 mod aliases;
+mod bytecode;
 mod cross_device;
 mod directory;
 mod disk;
@@ -41,4 +42,13 @@ pub struct FileSystem {
     files_created: u64,
     /// Whether the temporary directories have been created.
     has_temporary_directories: std::cell::Cell<bool>,
+}
+
+impl FileSystem {
+    /// Forgets what is known about files, because they may be replaced while the program is paused.
+    /// The program must not have changed any.
+    pub fn forget_metadata(&mut self) {
+        self.inodes.clear();
+        self.has_temporary_directories.set(false);
+    }
 }

@@ -242,7 +242,13 @@ impl Task {
         match (name.is_empty() && flags & AT_EMPTY_PATH != 0, directory) {
             (true, AT_FDCWD) => self.resolve(directory, b"."),
             (true, _) => self.descriptor_path(directory),
-            (false, _) => (self.resolve(directory, &name)).inspect(|path| self.pause_before(path)),
+            (false, _) => {
+                let mut path = self.resolve(directory, &name)?;
+                self.guard_preloading(&path)?;
+                self.pause_before(&path);
+                self.supply_bytecode(&mut path);
+                Ok(path)
+            }
         }
     }
 

@@ -42,7 +42,11 @@ impl Kernel {
             && file_name(parent(&path.visible)) == b"__pycache__"
             && strip_directory(&path.visible, checkout).is_some()
         {
-            let (offset, length) = find(&relocation.bytecode, &path.visible).ok_or(ENOENT)?;
+            let Some((offset, length)) = find(&relocation.bytecode, &path.visible) else {
+                // No file has an empty name.
+                path.redirect(b"");
+                return Ok(());
+            };
             let file = fs::open(&relocation.bytecode_file, O_RDONLY)?;
             let bytes = fs::read_at(file.0, offset as usize, length as usize)?;
             path.node = Some(Node::Contents(bytes));

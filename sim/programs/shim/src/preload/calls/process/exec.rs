@@ -211,10 +211,8 @@ impl Task {
         }
         self.relocate_libraries(&mut environment);
         let is_preloaded = self.can_preload(&executable, &environment)? && !is_sanitized;
-        match (is_jvm && self.setup.instruments, is_preloaded) {
-            (true, true) => self.add_jvm_agent(&mut arguments, &environment),
-            (true, false) => self.warn_of_missing_sites("this JVM cannot load the agent"),
-            (false, _) => {}
+        if is_jvm {
+            self.add_jvm_options(&mut arguments, &environment, is_preloaded);
         }
         let mut exec = PendingExec {
             image: Image {

@@ -15,6 +15,8 @@ pub const VM_INIT: usize = 50;
 pub const VM_DEATH: usize = 51;
 /// `JVMTI_EVENT_CLASS_FILE_LOAD_HOOK`.
 pub const CLASS_FILE_LOAD: usize = 54;
+/// `JVMTI_EVENT_NATIVE_METHOD_BIND`.
+pub const NATIVE_METHOD_BIND: usize = 67;
 /// `JVMTI_VERSION_1_2`.
 const JVMTI_VERSION: usize = 0x3001_0200;
 
@@ -51,7 +53,7 @@ pub struct Tools(usize);
 impl Tools {
     /// Sets the environment's callbacks. Each comes as an event and the address of a function.
     pub fn listen(self, callbacks: &[(usize, usize)]) {
-        let mut table = [0; CLASS_FILE_LOAD - VM_INIT + 1];
+        let mut table = [0; NATIVE_METHOD_BIND - VM_INIT + 1];
         for (event, callback) in callbacks {
             table[event - VM_INIT] = *callback;
         }
@@ -59,6 +61,36 @@ impl Tools {
         for (event, _) in callbacks {
             invoke!(self, 1, true, *event);
         }
+    }
+
+    /// Requests the capability `can_generate_native_method_bind_events`.
+    pub fn enable_native_binding(self) {
+        let capabilities = 1u128 << 30;
+        invoke!(self, 141, &raw const capabilities);
+    }
+
+    pub fn collect_garbage(self) {
+        invoke!(self, 107);
+    }
+
+    /// Whether the ID `method` is that of `name`, in the class with the signature `class`.
+    pub fn is_method(self, method: usize, class: &CStr, name: &CStr) -> bool {
+        let mut declaring: Object = 0;
+        self.has_text(63, method, name)
+            && invoke!(self, 64, method, &raw mut declaring) as i32 == 0
+            && self.has_text(47, declaring, class)
+    }
+
+    /// Whether the function at `slot` returns the string `wanted` for `subject`.
+    fn has_text(self, slot: usize, subject: usize, wanted: &CStr) -> bool {
+        let mut text = 0usize;
+        if invoke!(self, slot, subject, &raw mut text) as i32 != 0 {
+            return false;
+        }
+        // SAFETY: the JVM has allocated and terminated the string.
+        let is_equal = unsafe { CStr::from_ptr(text as *const _) } == wanted;
+        self.deallocate(text);
+        is_equal
     }
 
     pub fn allocate(self, length: usize) -> Option<usize> {
@@ -135,6 +167,11 @@ impl Env {
         let result = work();
         invoke!(self, 20);
         result
+    }
+
+    /// Returns a reference to `object` that stays valid in all threads.
+    pub fn global(self, object: Object) -> Object {
+        invoke!(self, 21, object)
     }
 
     /// Defines a class of the boot loader.

@@ -13,34 +13,22 @@ mod bytecode;
 mod class_file;
 mod jni;
 mod monitor;
+mod options;
+mod preloading;
 mod selection;
 mod sites_class;
 
+pub use preloading::Preloading;
 pub(super) use sites_class::sites_class;
 
 use super::agent::{FLAGS_MAX, call, op};
 use super::sites::Place;
 use super::starts_with_any;
 use crate::preload::prelude::*;
-use crate::preload::sys::fs;
 use crate::protocol::hash_name;
 use class_file::Class;
 use jni::{Env, Object, Tools, Vm};
 use std::rc::Rc;
-
-/// The JVM finds the agent's entry point among the loaded libraries by this name.
-const AGENT_OPTION: &[u8] = b"-agentlib:zabsim";
-/// The starts of the options with which a JVM creates a class archive, and refuses agents.
-const ARCHIVE_OPTIONS: [&str; 5] = [
-    "-Xshare:dump",
-    "-XX:ArchiveClassesAtExit",
-    "-XX:+AutoCreateSharedArchive",
-    "-XX:AOTMode=create",
-    "-XX:AOTCacheOutput",
-];
-
-/// The variables from which a JVM reads more options.
-const OPTION_VARIABLES: [&str; 3] = ["JAVA_TOOL_OPTIONS=", "JDK_JAVA_OPTIONS=", "_JAVA_OPTIONS="];
 
 /// The entry point, which the JVM calls before it starts.
 #[cfg_attr(preloaded, unsafe(export_name = "Agent_OnLoad_zabsim"))]
@@ -73,22 +61,26 @@ fn start(env: Env) -> Option<()> {
     // Finding the class initializes it, which fails before Java 9.
     env.find_class(sites_class::NAME)?;
     tools.listen(&[(jni::CLASS_FILE_LOAD, on_class as *const () as usize)]);
+    preloading::run(tools, env)?;
     monitor::start(tools, env)
 }
 
 /// Replaces a class file with its instrumented version.
 extern "C" fn on_class(
     tools: Tools,
-    _: Env,
-    _redefined: Object,
+    env: Env,
+    redefined: Object,
     loader: Object,
-    _name: usize,
+    name: usize,
     _domain: Object,
     length: i32,
     bytes: usize,
     new_length: *mut i32,
     new_bytes: *mut usize,
 ) {
+    if name != 0 && redefined == 0 && preloading::is_built_in(env, loader) {
+        call(op::CLASS_LOADED, name, length as usize);
+    }
     if loader != 0
         && let length @ 1..0x1000_0000 = call(op::INSTRUMENT_CLASS, bytes, length as usize)
         && let Some(to) = tools.allocate(length)
@@ -114,29 +106,6 @@ extern "C" fn compute(_: Env, _class: Object) {
 }
 
 impl Task {
-    /// Adds the agent to the arguments of a `java` command.
-    pub fn add_jvm_agent(self, arguments: &mut Vec<Vec<u8>>, environment: &[Vec<u8>]) {
-        let has_options = |it: &&Vec<u8>| starts_with_any(it, &OPTION_VARIABLES);
-        let texts = arguments
-            .iter()
-            .chain(environment.iter().filter(has_options));
-        let mut texts = texts.map(|text| {
-            let file = text
-                .strip_prefix(b"@")
-                .and_then(|name| self.resolve(AT_FDCWD, name).ok());
-            let path = file.map(|it| String::from_utf8_lossy(&it.standalone()).into_owned());
-            let contents = path.and_then(|path| fs::read_text(&path).ok());
-            contents.unwrap_or_else(|| String::from_utf8_lossy(text).into_owned())
-        });
-        if texts.any(|text| ARCHIVE_OPTIONS.iter().any(|option| text.contains(option))) {
-            return self.warn_of_missing_sites("a JVM that archives its classes refuses agents");
-        }
-        // `java` may execute itself with the same arguments.
-        if !arguments.iter().any(|it| it == AGENT_OPTION) {
-            arguments.insert(1, AGENT_OPTION.to_vec());
-        }
-    }
-
     /// Returns a class file with sites, or `None` if it needs none or is malformed.
     pub(super) fn instrument_class(mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         let class = Class::parse(bytes)?;

@@ -1,0 +1,60 @@
+//! Supplies the bytecode of the machine's Python modules whose `.pyc` file is missing or stale.
+//! Programs cannot write those files, so each start would otherwise compile the modules again.
+
+use super::path::{Area, Node, Path, file_name, join, parent};
+use crate::preload::prelude::*;
+use crate::preload::sys::fs;
+use crate::protocol::Query;
+
+/// Returns the source file of `DIRECTORY/__pycache__/NAME.cpython-VERSION.pyc`. Returns `None` for
+/// any other path, including the files of `python -O` and of import hooks.
+fn source_of(cache: &[u8]) -> Option<Vec<u8>> {
+    let name = str::from_utf8(file_name(cache.strip_suffix(b".pyc")?)).ok()?;
+    let (module, version) = name.rsplit_once(".cpython-")?;
+    (version.parse::<u32>().is_ok() && file_name(parent(cache)) == b"__pycache__")
+        .then(|| join(parent(parent(cache)), format!("{module}.py").as_bytes()))
+}
+
+/// Whether Python would accept the file `cache` for a source file with this metadata (PEP 552).
+fn is_current(cache: &Path, source: &fs::Stat) -> bool {
+    let header = cache
+        .open(O_RDONLY, 0)
+        .and_then(|file| fs::read_at(file.0, 4, 12));
+    let expected = [0, source.modified[0] as u32, source.size as u32].map(u32::to_le_bytes);
+    // A file with flags is validated by a hash instead.
+    header.is_ok_and(|it| it.first() > Some(&0) || it == expected.as_flattened())
+}
+
+impl Task {
+    /// Makes `path` a generated file if Python is opening it for bytecode that it would not find.
+    pub(super) fn supply_bytecode(mut self, path: &mut Path) {
+        let is_outside = |area| matches!(area, Area::Shared | Area::Machine);
+        let Some(source) = source_of(&path.visible).filter(|_| {
+            self.setup.has_simulator
+                && path.node.is_none()
+                && is_outside(path.area)
+                && self.link.call == Some(nr::openat as u32)
+        }) else {
+            return;
+        };
+        let python = self.process().image.executable.clone();
+        if !file_name(&python).starts_with(b"python") || !is_outside(self.area_of(&python)) {
+            return;
+        }
+        let stat = self
+            .resolve(AT_FDCWD, &source)
+            .and_then(|it| self.stat(&it, 0));
+        if !stat.is_ok_and(|stat| stat.is(S_IFREG) && !is_current(path, &stat)) {
+            return;
+        }
+        let native = |it: &[u8]| String::from_utf8_lossy(&self.native_path(it)).into_owned();
+        let bytecode: Vec<u8> = self.ask(Query::Bytecode {
+            python: native(&python),
+            path: native(&source),
+        });
+        if !bytecode.is_empty() {
+            self.report_read(&source);
+            path.node = Some(Node::Contents(bytecode));
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Compiles Python modules for the shim, outside the simulation.
+//!
+//! Each module is compiled by a new process that runs none of the program's code. The result is a
+//! function of the interpreter and the source, so caching it cannot change a run.
+
+use crate::cache;
+use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt;
+use std::process::{Command, Stdio};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
+
+/// Converts the source on stdin to an unchecked `.pyc` file (PEP 552), whose file name Python
+/// corrects when it loads it. Prints nothing for invalid code, or before Python 3.7.
+const SCRIPT: &str = r"
+import marshal, sys, _frozen_importlib_external as importer
+try:
+    code = compile(sys.stdin.buffer.read(), '?', 'exec', dont_inherit=True)
+except Exception:
+    sys.exit()
+if sys.version_info >= (3, 7):
+    sys.stdout.buffer.write(importer.MAGIC_NUMBER + b'\1' + bytes(11) + marshal.dumps(code))
+";
+
+/// Returns the `.pyc` file of the source file at `path`. The result is empty if the program must
+/// compile the module itself, for example to see its errors and warnings.
+pub(crate) fn compile(python: &str, path: &str) -> Vec<u8> {
+    let (Ok(source), Ok(executable)) = (std::fs::read(path), std::fs::metadata(python)) else {
+        return Vec::new();
+    };
+    let compiler = format!(
+        "{python} {} {} {SCRIPT}",
+        executable.len(),
+        executable.mtime()
+    );
+    let key = xxh3_128_with_seed(&source, xxh3_64(compiler.as_bytes()));
+    cache::get_or_build(key, || run_compiler(python, &source)).unwrap_or_else(|error| {
+        cache::report(format!(
+            "{python} cannot compile modules outside the simulation ({error}), so programs start \
+             more slowly; run `python -m compileall` on their code"
+        ));
+        Vec::new()
+    })
+}
+
+fn run_compiler(python: &str, source: &[u8]) -> io::Result<Vec<u8>> {
+    let mut child = Command::new(python)
+        .args(["-B", "-S", "-c", SCRIPT])
+        .env_clear()
+        .env("PYTHONHASHSEED", "0")
+        .current_dir("/")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()?;
+    let written = child
+        .stdin
+        .take()
+        .map_or(Ok(()), |mut it| it.write_all(source));
+    let output = child.wait_with_output()?;
+    if !output.status.success() {
+        return Err(io::Error::other(output.status.to_string()));
+    }
+    written.map(|()| {
+        if output.stderr.is_empty() {
+            output.stdout
+        } else {
+            Vec::new()
+        }
+    })
+}
