@@ -37,6 +37,8 @@ mod testing;
 
 pub use pieces::Pieces;
 pub use recipes::one_holder::excused_overlaps;
+#[doc(hidden)]
+pub use recipes::one_holder::first_overlap;
 
 use crate::committed_log::{CommittedLog, TxnKind};
 use crate::reference::start::Start;

@@ -127,6 +127,12 @@ impl Worker {
         let mut command = Command::new(executable().map_err(describe_error)?);
         command.arg("worker");
         command.args(["--memory-mib", &config.memory_mib.to_string()]);
+        // Reserved address space counts toward the worker's limit. By default, mimalloc reserves
+        // 1 GiB before `main`, and glibc reserves 64 MiB for each thread.
+        command.envs([
+            ("MIMALLOC_ARENA_RESERVE", "32MiB"),
+            ("MALLOC_ARENA_MAX", "1"),
+        ]);
         for test_failure in &config.test_failures {
             command.args(["--plant", &test_failure.to_string()]);
         }

@@ -20,7 +20,7 @@ use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
 use zabsim_runner::internal::{divergence, host_files, saved_recording};
 use zabsim_simulator::internal::account::{Conclusion, Warning};
-use zabsim_simulator::internal::{RunContext, parse_seeds, seed_text, unchecked_lock};
+use zabsim_simulator::internal::{RunContext, on_one_cpu, parse_seeds, seed_text, unchecked_lock};
 use zabsim_support::clock;
 use zabsim_types::internal::run::Verdict;
 
@@ -73,8 +73,9 @@ pub(super) struct Arguments {
     /// transactions
     #[arg(short, long)]
     verbose: bool,
-    /// Append what the run exercised to this file, instead of reporting it (for pytest and JUnit)
-    #[arg(long, hide = true, value_name = "FILE", conflicts_with = "seeds")]
+    /// Append what the run exercised to this file, instead of reporting it (for pytest and JUnit).
+    /// With --seeds, print JSON and stop at the first unexpected result
+    #[arg(long, hide = true, value_name = "FILE")]
     account: Option<PathBuf>,
     /// Run nothing, and report on the runs in this file from --account
     #[arg(long, hide = true, value_name = "FILE")]
@@ -127,9 +128,17 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
                 parse_seeds(range)?,
                 arguments.jobs.map_or(1, NonZeroUsize::get),
             );
-            let (code, refusal) = parallel::in_order(seeds, threads, &run, |runs| {
-                report_several(arguments, &scenario, runs, output)
-            })?;
+            // One CPU is cheaper, but a cold run ends sooner if its hosts start in parallel.
+            let prefers_one_cpu = threads > 1 || !scenario.plan.branching.is_empty();
+            let run = |seed, context| match prefers_one_cpu && scenario.has_processes() {
+                true => on_one_cpu(|| run(seed, context)),
+                false => run(seed, context),
+            };
+            let (code, refusal) =
+                parallel::in_order(seeds, threads, &run, |runs| match &arguments.account {
+                    Some(file) => account_several(&scenario, runs, file, output),
+                    None => report_several(arguments, &scenario, runs, output),
+                })?;
             if let Some(reason) = refusal {
                 output.warning(&Warning::of_refused_checkpoint(&reason).message);
             }
@@ -175,11 +184,10 @@ fn run_one(
         let saved = finished.save(dir);
         saved.map_err(|error| error.to_string())?;
         let hosts = finished.captured.host_directories.take();
-        match host_files::save(dir, &finished.report, hosts) {
+        match host_files::save(dir, &finished.report, hosts.clone()) {
             Ok(kept) => {
                 kept_files = kept;
-                let saved =
-                    host_files::save_stacks(dir, &finished, |context| drop(run(seed, context)));
+                let saved = host_files::save_stacks(dir, &finished.report, hosts);
                 stacks = saved
                     .inspect_err(|reason| output.warning(reason))
                     .unwrap_or(None);
@@ -263,6 +271,26 @@ pub(super) fn exit_code(finished: &Finished) -> u8 {
 pub(super) fn json(finished: &Finished) -> Result<String, String> {
     serde_json::to_string(&finished.report)
         .map_err(|error| format!("cannot serialize the report: {error}"))
+}
+
+/// Prints each run and appends it to the account in `file`. Stops with the exit code of the first
+/// unexpected result, which is not appended.
+fn account_several(
+    scenario: &Scenario,
+    runs: &mut dyn Iterator<Item = Finished>,
+    file: &Path,
+    output: &mut Output<'_>,
+) -> Result<u8, String> {
+    let checklist = Checklist::of(scenario);
+    for finished in runs {
+        if finished.report.as_expected {
+            untested::append(&checklist, &finished, file)?;
+        }
+        if !output.print_json(&json(&finished)?) || !finished.report.as_expected {
+            return Ok(exit_code(&finished));
+        }
+    }
+    Ok(0)
 }
 
 /// Prints the unexpected results of a range of seeds, and a summary. Returns the exit code of

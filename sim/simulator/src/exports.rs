@@ -38,7 +38,7 @@ pub use crate::run::context::RunContext;
 pub use crate::run::fault_origin::faults_begin;
 pub use crate::run::live::{Live, run_live, run_recorded};
 pub use crate::run::programs::{
-    NOT_EXERCISED, check_required_holders, fault_free_period, run_with_programs,
+    NOT_EXERCISED, ProgramRun, check_required_holders, fault_free_period, run_with_programs,
 };
 pub use crate::run::properties::{PropertyCheck, check_properties, property_checks};
 pub use crate::run::{RunOptions, RunOutcome, Runtime, Trace, run};

@@ -14,6 +14,7 @@
 
 pub mod account;
 pub(crate) mod catalog;
+mod certain_failure;
 pub(crate) mod commands;
 pub(crate) mod context;
 pub(crate) mod fault_origin;
@@ -214,9 +215,10 @@ fn simulate_with(
     let (mut plan, capture) = (plan.clone(), capture.for_new_run());
     let branching = std::mem::take(&mut plan.branching).for_seed(seed);
     let mut branches = Branches::new(&branching, seed, has_programs);
-    if let Some(checkpoints) = checkpoints {
-        let checkpoint_use = checkpoints.begin(&plan, &branching);
-        branches.use_cache(checkpoints, checkpoint_use);
+    let has_processes = has_programs || plan.ensemble.real_servers.is_some();
+    if let Some(checkpoints) = checkpoints.filter(|_| has_processes) {
+        let (execution, checkpoint_use) = checkpoints.begin(&plan, &branching, seed);
+        branches.use_cache(execution, checkpoint_use);
     }
     if let Some(start) = &starting_tree {
         let ensemble = &mut plan.ensemble;

@@ -23,8 +23,8 @@ use zabsim_simulator::internal::account::{
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
 use zabsim_simulator::internal::spec::{FaultSelection, Plan, aims_faults};
 use zabsim_simulator::internal::{
-    COPIES_MAX, ClaimSpec, ProgramSpec, RequiredHolder, check_properties, check_required_holders,
-    run_with_programs,
+    COPIES_MAX, ClaimSpec, ProgramRun, ProgramSpec, RequiredHolder, check_properties,
+    check_required_holders, run_with_programs,
 };
 use zabsim_simulator::internal::{
     Lapse, fault_free_start_us, generate_host_faults, validate_host_targets, validate_programs,
@@ -461,8 +461,13 @@ impl Programs {
             goals: branch.goals.clone(),
             ..FaultSelection::default()
         });
-        let mut outcome =
-            run_with_programs(&plan, seed, Vec::new(), options, specs, &self.held, aimed);
+        let run = ProgramRun {
+            programs: specs,
+            held: &self.held,
+            aimed,
+            may_end_early: true,
+        };
+        let mut outcome = run_with_programs(&plan, seed, Vec::new(), options, run);
         check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);
         check_properties(&self.specs, &mut outcome);
         check_required_holders(&self.specs, &self.held, &mut outcome);

@@ -60,6 +60,16 @@ pub fn excused_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(T
     excused
 }
 
+/// Returns the time of the first violation in a history that may be incomplete, and the end of that
+/// overlap. Later events cannot excuse a violation that is in the past.
+pub fn first_overlap(history: &[HistoryEvent], unaware: &[Unaware]) -> Option<(Time, Time)> {
+    let mut first = None;
+    each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
+        first = first.or(overlap.violation_at.map(|at| (at, overlap.until)));
+    });
+    first
+}
+
 /// The period of one claim.
 #[derive(Clone, Debug)]
 struct ClaimPeriod<'a> {

@@ -5,6 +5,7 @@ pub use crate::internal::host_files::{DIRECTORY, Summary, copy_saved, dump_stack
 use super::run::Finished;
 use crate::internal::host_files as engine;
 use std::path::{Path, PathBuf};
+use zabsim_simulator::internal::debugging::{Debugger, HostState, StoppedRun};
 use zabsim_simulator::plan::limits::HostDirectories;
 use zabsim_types::Time;
 use zabsim_types::internal::released::Released;
@@ -42,9 +43,26 @@ pub fn save_stacks(
     finished: &Finished,
     run_again: impl FnOnce() -> Finished,
 ) -> Result<Option<PathBuf>, String> {
-    engine::save_stacks(dir, &finished.into(), |context| {
-        if let Some(debugger) = context.debugger {
-            debugger.during(run_again);
+    let finished: crate::internal::run::Finished = finished.into();
+    if !finished.generated.has_processes() || !engine::stacks::needs_stacks(&finished.report) {
+        return Ok(None);
+    }
+    let (sender, receiver) = std::sync::mpsc::channel();
+    let on_stop = move |run: &mut dyn StoppedRun| {
+        let is_up = |state| !matches!(state, HostState::Down | HostState::Exiting);
+        if run.hosts().into_iter().any(|(_, state)| is_up(state)) {
+            let _ = sender.send((run.inputs().to_vec(), dump_stacks(run, None)));
         }
-    })
+        None
+    };
+    Debugger::new(engine::default_stop(&finished.report), Box::new(on_stop)).during(run_again);
+    let Ok((inputs, mut stacks)) = receiver.try_recv() else {
+        return Ok(None);
+    };
+    if (finished.inputs.as_ref()).is_some_and(|saved| !saved.inputs.starts_with(&inputs)) {
+        let warning = "warning: these stacks are from a second execution, which differed from the \
+                       saved run\n\n";
+        stacks.insert_str(0, warning);
+    }
+    engine::stacks::add_file(dir, &stacks).map(Some)
 }

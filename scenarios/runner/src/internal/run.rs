@@ -215,11 +215,14 @@ pub fn run_as(
             zabsim_simulator::internal::run(plan, seed, clients, options)
         }
         None | Some(InputSource::Programs) => {
-            let (programs, held) = (generated.programs.clone(), &generated.expect.held);
-            let aimed = (generated.aims_faults()).then(|| generated.fault_selection.clone());
-            zabsim_simulator::internal::run_with_programs(
-                plan, seed, clients, options, programs, held, aimed,
-            )
+            let run = zabsim_simulator::internal::ProgramRun {
+                programs: generated.programs.clone(),
+                held: &generated.expect.held,
+                aimed: (generated.aims_faults()).then(|| generated.fault_selection.clone()),
+                // A scenario that expects a failure may also expect what follows it.
+                may_end_early: scenario.expect.verdict == Verdict::Pass,
+            };
+            zabsim_simulator::internal::run_with_programs(plan, seed, clients, options, run)
         }
         Some(InputSource::Recorded(inputs)) => {
             zabsim_simulator::internal::run_recorded(plan, seed, clients, options, inputs)

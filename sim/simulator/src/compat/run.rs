@@ -172,7 +172,13 @@ pub fn run_with_programs(
         options.into_engine(),
         programs.to_engine(),
     );
-    engine::programs::run_with_programs(&plan, seed, clients, options, programs, held, None).into()
+    let run = engine::programs::ProgramRun {
+        programs,
+        held,
+        aimed: None,
+        may_end_early: false,
+    };
+    engine::programs::run_with_programs(&plan, seed, clients, options, run).into()
 }
 
 /// Checks that each required resource gets a holder in time after all faults have ended. The

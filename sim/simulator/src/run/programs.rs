@@ -7,6 +7,7 @@ use crate::environment::external::{
 };
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
+use crate::run::certain_failure::FailureWatch;
 use crate::run::live::Live;
 use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
@@ -36,9 +37,20 @@ const SESSION_EXPIRY_US: u64 = 42_000_000;
 /// A run ends early when its programs' saved traffic and output reach this many bytes.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
-/// Like [`run`](crate::run), but also runs unmodified programs. `held` lists resources that must
-/// have a holder after the faults end. The programs keep running for long enough that
-/// [`check_required_holders`] can check this. With `aimed`, the run also chooses random faults.
+/// The unmodified programs of a run.
+pub struct ProgramRun<'a> {
+    /// The programs.
+    pub programs: Vec<ProgramSpec>,
+    /// The resources that must have a holder after the faults end. The programs keep running for long
+    /// enough that [`check_required_holders`] can check this.
+    pub held: &'a [RequiredHolder],
+    /// The random faults that the run chooses itself, if any.
+    pub aimed: Option<FaultSelection>,
+    /// Whether the run ends soon after a failure. The caller must then check the programs' properties.
+    pub may_end_early: bool,
+}
+
+/// Like [`run`](crate::run), but also runs unmodified programs.
 ///
 /// # Panics
 /// Panics under the same conditions as [`run`](crate::run), or if [`validate_programs`] fails.
@@ -47,9 +59,12 @@ pub fn run_with_programs(
     seed: u64,
     clients: Vec<Program>,
     options: RunOptions,
-    programs: Vec<ProgramSpec>,
-    held: &[RequiredHolder],
-    aimed: Option<FaultSelection>,
+    ProgramRun {
+        programs,
+        held,
+        aimed,
+        may_end_early,
+    }: ProgramRun<'_>,
 ) -> RunOutcome {
     if let Err(error) = validate_programs(&programs) {
         panic!("{error}");
@@ -63,7 +78,14 @@ pub fn run_with_programs(
     };
     let recovery_us = recovery_us(&programs, held);
     let drive = move |simulator: &mut Simulator| {
-        run_phases(&mut Live::new(simulator), programs, aimed, recovery_us)
+        let watch = FailureWatch::new(&programs, seed).filter(|_| may_end_early);
+        run_phases(
+            &mut Live::new(simulator),
+            programs,
+            aimed,
+            recovery_us,
+            watch,
+        )
     };
     let external = ExternalClients {
         settings,
@@ -79,6 +101,7 @@ fn run_phases(
     programs: Vec<ProgramSpec>,
     aimed: Option<FaultSelection>,
     recovery_us: u64,
+    mut watch: Option<FailureWatch>,
 ) {
     declare(live, &programs);
     if aimed.is_some() {
@@ -115,9 +138,50 @@ fn run_phases(
     advance_while(live, Time(u64::MAX), |live| {
         live.simulator.faults.origin().is_none() && live.simulator.has_live_programs()
     });
+    let mut is_cut_short = false;
+    let mut may_continue = |live: &Live<'_>| {
+        is_cut_short = is_cut_short
+            || watch
+                .as_mut()
+                .is_some_and(|it| it.should_end(live.simulator));
+        !is_cut_short && !live.is_over()
+    };
     if let Some(begin) = live.simulator.faults.origin() {
-        run_faults(live, begin);
+        run_faults(live, begin, &mut may_continue);
     }
+    if may_continue(live) {
+        run_recovery(live, recovery_us, examines_tree, &mut may_continue);
+    }
+    live.simulator.finish_programs(is_cut_short);
+    live.simulator.end_checkpoints();
+    // Handle the events that are still due at the current time, because a replay handles them too.
+    live.advance(live.now());
+}
+
+/// Advances to the end of the faults that began at `begin`. An aimed fault can postpone that end.
+fn run_faults(live: &mut Live<'_>, begin: Time, may_continue: &mut dyn FnMut(&Live<'_>) -> bool) {
+    let end = |live: &Live<'_>| begin.plus(live.simulator.plan.safety_us);
+    live.advance(live.now());
+    while may_continue(live) && live.now() < end(live) {
+        let next = live
+            .simulator
+            .aim_timed_fault()
+            .into_iter()
+            .fold(end(live), Time::min);
+        live.advance(live.now());
+        advance_while(live, next, |live| may_continue(live));
+    }
+}
+
+/// Ends the faults, lets the programs recover for at least `recovery_us`, and runs the check
+/// commands. With `examines_tree`, records the time of each commit. Returns `None` if the run ends
+/// early.
+fn run_recovery(
+    live: &mut Live<'_>,
+    recovery_us: u64,
+    examines_tree: bool,
+    may_continue: &mut dyn FnMut(&Live<'_>) -> bool,
+) -> Option<()> {
     live.heal();
     let session_us = longest_session_us(live.simulator);
     if session_us > 0 {
@@ -130,38 +194,24 @@ fn run_phases(
             if examines_tree {
                 record_commit(live, &mut recorded);
             }
-            condition(live.simulator)
+            condition(live.simulator) && may_continue(live)
         });
+        may_continue(live).then_some(())
     };
     continue_while(
         live,
         live.now().plus(recovery_us),
         Simulator::has_live_programs,
-    );
+    )?;
     // Keep running until each service that failed recently has either stayed up for long enough
     // (its probation) or turned out to be in a crash loop.
-    while !live.is_over()
-        && let Some(end) = live.simulator.probation_end()
-    {
-        continue_while(live, end, Simulator::has_live_programs);
+    while let Some(end) = live.simulator.probation_end() {
+        continue_while(live, end, Simulator::has_live_programs)?;
     }
     let deadline = live.simulator.mark_overdue_services();
-    continue_while(live, deadline, Simulator::has_restarting_services);
+    continue_while(live, deadline, Simulator::has_restarting_services)?;
     let deadline = live.simulator.start_checks();
-    continue_while(live, deadline, Simulator::has_running_checks);
-    live.simulator.finish_programs();
-    // Handle the events that are still due at the current time, because a replay handles them too.
-    live.advance(live.now());
-}
-
-/// Advances to the end of the faults that began at `begin`. An aimed fault can postpone that end.
-fn run_faults(live: &mut Live<'_>, begin: Time) {
-    let end = |live: &Live<'_>| begin.plus(live.simulator.plan.safety_us);
-    live.advance(live.now());
-    while !live.is_over() && live.now() < end(live) {
-        let next = live.simulator.aim_timed_fault();
-        live.advance(next.into_iter().fold(end(live), Time::min));
-    }
+    continue_while(live, deadline, Simulator::has_running_checks)
 }
 
 /// Returns the longest session timeout that a server has granted, in microseconds.

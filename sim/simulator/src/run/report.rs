@@ -29,7 +29,7 @@ use zabsim_types::timeline::TimelineEvent;
 pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instant) -> RunOutcome {
     let starting_tree = simulator.initial_tree().cloned();
     let server_logs = simulator.take_server_logs();
-    simulator.capture_host_directories();
+    simulator.finish_hosts();
     simulator.capture_landmarks();
     simulator.capture_fault_coverage();
     let checks_started = real_time::now();

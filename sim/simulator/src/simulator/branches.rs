@@ -4,7 +4,9 @@
 //! hosts' processes run ahead. Since it adds no event, a branch point that keeps the seed leaves
 //! the run unchanged.
 
-use super::{CheckpointUse, Checkpoints, Simulator};
+use super::Simulator;
+use super::checkpoints::Execution;
+use super::hosts::CheckpointUse;
 use crate::environment::event_queue::Event;
 use crate::environment::program::Program;
 use crate::spec::random::reseed_streams;
@@ -32,12 +34,12 @@ pub(crate) struct Branches {
     waiting: Vec<Program>,
     /// The branch points that have not been passed.
     points: VecDeque<BranchPoint>,
-    /// The time of the first of `points`. It is [`NEVER`] if there is none, or if the faults have
-    /// not begun yet.
+    /// The time of the next branch point or possible checkpoint. It is [`NEVER`] if there is none, or
+    /// if the faults have not begun yet.
     next_at: Time,
-    /// The cache of checkpoints that the run uses, if any.
-    pub(super) checkpoints: Option<Checkpoints>,
-    /// Whether the run has yet to take a checkpoint, has yet to restore one, or neither.
+    /// The execution's use of checkpoints, if any.
+    checkpoints: Option<Execution>,
+    /// How the hosts begin. It is reset at the first possible checkpoint.
     pub(super) checkpoint_use: CheckpointUse,
 }
 
@@ -65,9 +67,19 @@ impl Branches {
         self.seed
     }
 
-    /// Makes the run take or restore a checkpoint at its last branch point, or at the end of its
-    /// warm-up if the cache is for warm-ups.
-    pub(crate) fn use_cache(&mut self, checkpoints: Checkpoints, checkpoint_use: CheckpointUse) {
+    /// Returns the time of the next possible checkpoint, in microseconds since the faults began.
+    fn next_checkpoint_us(&self) -> Option<u64> {
+        self.checkpoints.as_ref()?.next_position()
+    }
+
+    /// Returns the earlier of that time and the next branch point's.
+    fn next_us(&self) -> Option<u64> {
+        let point_us = self.points.front().map(|it| it.at_us);
+        point_us.into_iter().chain(self.next_checkpoint_us()).min()
+    }
+
+    /// Makes the run take and restore checkpoints.
+    pub(crate) fn use_cache(&mut self, checkpoints: Execution, checkpoint_use: CheckpointUse) {
         (self.checkpoints, self.checkpoint_use) = (Some(checkpoints), checkpoint_use);
     }
 }
@@ -136,9 +148,7 @@ impl Simulator {
         self.branches.warm_up_us = None;
         self.log_text(Topic::Phase, "", "the warm-up ends".to_string());
         self.use_restart_images();
-        if (self.branches.checkpoints.as_ref()).is_some_and(Checkpoints::is_for_warm_ups) {
-            self.apply_checkpoint();
-        }
+        self.visit_checkpoint(None);
         self.branch();
         self.begin_faults();
         if self.branches.has_programs {
@@ -150,10 +160,10 @@ impl Simulator {
         self.start_clients(programs);
     }
 
-    /// Updates `Branches::next_at` for the first branch point that has not been passed.
+    /// Updates `Branches::next_at`.
     fn schedule_branch_point(&mut self) {
-        let next = self.faults.origin().zip(self.branches.points.front());
-        self.branches.next_at = next.map_or(NEVER, |(origin, point)| origin.plus(point.at_us));
+        let next = self.faults.origin().zip(self.branches.next_us());
+        self.branches.next_at = next.map_or(NEVER, |(origin, us)| origin.plus(us));
     }
 
     /// Passes the branch points before `time`. Call it before virtual time advances to `time`.
@@ -164,9 +174,14 @@ impl Simulator {
         }
     }
 
-    /// Advances virtual time to the next branch point, and changes the seed there.
+    /// Visits the next possible checkpoint, or else advances virtual time to the next branch point
+    /// and changes the seed there.
     #[cold]
     fn pass_branch_point(&mut self) {
+        if self.branches.next_checkpoint_us() == self.branches.next_us() {
+            self.visit_checkpoint(self.branches.next_us());
+            return self.schedule_branch_point();
+        }
         self.now = self.now.max(self.branches.next_at);
         self.branches.points.pop_front();
         self.schedule_branch_point();
@@ -178,16 +193,36 @@ impl Simulator {
         }
     }
 
-    /// Continues with the next seed. At the last branch point, first takes or restores a
-    /// checkpoint.
-    fn branch(&mut self) {
-        let seed = match self.branches.points.front() {
-            Some(point) => point.parent_seed,
-            None => {
-                self.apply_checkpoint();
-                self.branches.run_seed
-            }
+    /// Takes or restores a checkpoint if that is useful at `position`. A failure halts this execution,
+    /// and the cache then executes the run again.
+    fn visit_checkpoint(&mut self, position: Option<u64>) {
+        let execution = self
+            .branches
+            .checkpoints
+            .take()
+            .filter(|_| !self.control.is_halted());
+        let (Some(hosts), Some(mut execution)) = (&mut self.hosts, execution) else {
+            return;
         };
+        self.branches.checkpoint_use = CheckpointUse::None;
+        if execution.visit(position, hosts) {
+            self.branches.checkpoints = Some(execution);
+        } else {
+            self.control
+                .halt_at_limitation("the hosts", "they cannot continue from a checkpoint");
+        }
+    }
+
+    /// Takes no further checkpoint, because the programs have ended.
+    pub(crate) fn end_checkpoints(&mut self) {
+        self.branches.checkpoints = None;
+        self.schedule_branch_point();
+    }
+
+    /// Continues with the next seed.
+    fn branch(&mut self) {
+        let seed =
+            (self.branches.points.front()).map_or(self.branches.run_seed, |it| it.parent_seed);
         if seed != std::mem::replace(&mut self.branches.seed, seed) {
             reseed_streams(seed);
             self.reseed_hosts(seed);

@@ -37,7 +37,6 @@ pub use checkpoints::Checkpoints;
 pub use clients::put_in_order;
 pub(crate) use clients::test_requests;
 pub(crate) use control::Ending;
-pub(crate) use hosts::{CheckpointUse, HostsCheckpoint};
 pub use phases::LAST_READS;
 pub(crate) use servers::NOTIFY_TICKS_MAX;
 

@@ -14,6 +14,7 @@ mod data_loss;
 mod debug;
 mod disks;
 mod divergence;
+mod early_end;
 mod explanations;
 mod hints;
 mod host_files;

@@ -33,7 +33,7 @@ impl Sample {
             ),
             "Threads.java" => (
                 vec!["javac", "-g", "-d", out, source],
-                format!("'java', '-XX:TieredStopAtLevel=1', '-cp', '{out}', 'Threads'"),
+                format!("'java', '-cp', '{out}', 'Threads'"),
             ),
             _ => (vec!["true"], format!("'python3', '-BS', '{source}'")),
         };

@@ -9,7 +9,7 @@
 mod index;
 mod listing;
 mod selection;
-mod stacks;
+pub(crate) mod stacks;
 #[cfg(test)]
 mod tests;
 

@@ -1,16 +1,10 @@
-//! Saves the thread stacks of a failed run's hosts, as they were just before the violation.
-//!
-//! Most checks find a violation only after the run has ended, and dumping stacks disturbs a
-//! process. The stacks therefore come from a second execution that stops just before the violation.
-//! The saved run is not affected, and a passing run is not executed again.
+//! Dumps the thread stacks of a run's hosts, and saves those of a failed run.
 
 use super::index::{Index, KeptFile};
 use super::{DIRECTORY, create_private_directory};
-use crate::internal::run::Finished;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
-use zabsim_simulator::internal::RunContext;
-use zabsim_simulator::internal::debugging::{Debugger, HostState, StoppedRun};
+use zabsim_simulator::internal::debugging::{HostState, StoppedRun};
+use zabsim_simulator::internal::spec::limits::HostDirectories;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::Time;
 use zabsim_types::internal::run::{LIMITATION, RunReport};
@@ -39,18 +33,22 @@ pub fn dump_stacks(run: &mut dyn StoppedRun, only: Option<&str>) -> String {
         if only.is_some_and(|only| only != name) {
             continue;
         }
-        let stacks = host_stacks(run, &name).filter(|stacks| !stacks.is_empty());
-        let remark = match (state, &stacks) {
-            (HostState::Paused, Some(_)) => " (paused)",
-            (_, Some(_)) => "",
-            (HostState::Exiting, None) => ": no stacks, because its program is exiting",
-            (_, None) => ": not running",
-        };
-        let (now, stacks) = (run.now(), stacks.unwrap_or_default());
-        sections.push(format!("=== {name} at {now}{remark}\n{stacks}"));
+        sections.push(section(&name, run.now(), state, host_stacks(run, &name)));
     }
+    sections.join("\n")
+}
+
+/// Renders the heading and the stacks of one host.
+fn section(name: &str, at: Time, state: HostState, stacks: Option<String>) -> String {
+    let stacks = stacks.unwrap_or_default();
+    let remark = match (state, stacks.is_empty()) {
+        (HostState::Paused, false) => " (paused)",
+        (_, false) => "",
+        (HostState::Exiting, true) => ": no stacks, because its program is exiting",
+        (_, true) => ": not running",
+    };
     // Java and Go indent their stacks with tabs, which zabsim would otherwise print as symbols.
-    expand_tabs(&sections.join("\n"))
+    expand_tabs(&format!("=== {name} at {at}{remark}\n{stacks}"))
 }
 
 /// Returns the stacks of one host, or `None` if it has no processes.
@@ -65,52 +63,54 @@ fn host_stacks(_: &mut dyn StoppedRun, _: &str) -> Option<String> {
     None
 }
 
-/// Adds the stacks to the run that is saved in `dir`, if it had a violation and real processes.
-/// `run_again` must execute the same run as `finished`. Call [`save`](super::save) first.
-///
-/// Returns the file, or `None` if no process was running or the second execution ended early.
+/// Whether a run has a violation that its programs or servers may have caused.
+pub(crate) fn needs_stacks(report: &RunReport) -> bool {
+    report
+        .violation
+        .as_ref()
+        .is_some_and(|it| it.check != LIMITATION)
+}
+
+/// Adds the stacks at the end of a failed run to its directory `dir`. Call [`save`](super::save)
+/// first. Returns the file, or `None` if no process was running.
 ///
 /// # Errors
 /// Fails if the file cannot be written. The saved run stays valid.
 pub fn save_stacks(
     dir: &Path,
-    finished: &Finished,
-    run_again: impl FnOnce(RunContext),
+    report: &RunReport,
+    hosts: Option<HostDirectories>,
 ) -> Result<Option<PathBuf>, String> {
-    let has_hosts = finished.generated.has_processes();
-    let violation = finished.report.violation.as_ref();
-    if !has_hosts || violation.is_none_or(|violation| violation.check == LIMITATION) {
+    let hosts = hosts
+        .filter(|_| needs_stacks(report))
+        .map_or(Vec::new(), |it| it.take_stacks());
+    if hosts.iter().all(|it| it.text.is_none()) {
         return Ok(None);
     }
-    let (sender, receiver) = mpsc::channel();
-    let on_stop = move |run: &mut dyn StoppedRun| {
-        let is_up = |state| !matches!(state, HostState::Down | HostState::Exiting);
-        if run.hosts().into_iter().any(|(_, state)| is_up(state)) {
-            let _ = sender.send((run.inputs().to_vec(), dump_stacks(run, None)));
-        }
-        None
-    };
-    let debugger = Debugger::new(default_stop(&finished.report), Box::new(on_stop));
-    run_again(RunContext::default().debugging(debugger));
-    let Ok((inputs, stacks)) = receiver.try_recv() else {
-        return Ok(None);
-    };
-    let mut text = shown(&stacks).to_string();
+    let sections = hosts.into_iter().map(|host| {
+        let state = if host.is_paused {
+            HostState::Paused
+        } else {
+            HostState::Running
+        };
+        section(&host.name, host.at, state, host.text)
+    });
+    let note = "These stacks are from the end of the run. `zabsim debug` shows those before the violation.";
+    add_file(
+        dir,
+        &format!("{note}\n\n{}", Vec::from_iter(sections).join("\n")),
+    )
+    .map(Some)
+}
+
+/// Writes [`FILE`] to the run that is saved in `dir`, and lists it in the index. Creates the hosts'
+/// directory if they had no files.
+pub(crate) fn add_file(dir: &Path, stacks: &str) -> Result<PathBuf, String> {
+    let (target, mut text) = (&dir.join(DIRECTORY), shown(stacks).to_string());
     if text.len() > BYTES_MAX {
         let end = (0..=BYTES_MAX).rfind(|end| text.is_char_boundary(*end));
         text.replace_range(end.unwrap_or(0).., "\n(truncated)\n");
     }
-    if (finished.inputs.as_ref()).is_some_and(|saved| !saved.inputs.starts_with(&inputs)) {
-        let warning = "warning: these stacks are from a second execution, which differed from the \
-                       saved run\n\n";
-        text.insert_str(0, warning);
-    }
-    add_file(&dir.join(DIRECTORY), &text).map(Some)
-}
-
-/// Writes [`FILE`] to the directory `target` and lists it in the index. Creates the directory if
-/// the hosts had no files.
-fn add_file(target: &Path, text: &str) -> Result<PathBuf, String> {
     let mut index = match Index::read(target) {
         Some(index) => index,
         None => {
@@ -132,5 +132,5 @@ fn add_file(target: &Path, text: &str) -> Result<PathBuf, String> {
     index.files.sort_by(|a, b| a.path.cmp(&b.path));
     index.write(target)?;
     let file = target.join(FILE);
-    replace(&file, text).map(|()| file)
+    replace(&file, &text).map(|()| file)
 }

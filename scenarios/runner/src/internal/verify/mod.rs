@@ -203,9 +203,7 @@ pub fn verify(
     let idle_caches = Mutex::new(Vec::new());
     let idle_caches = || idle_caches.lock().unwrap_or_else(PoisonError::into_inner);
     let run = |number: &u64| {
-        let cache = idle_caches()
-            .pop()
-            .unwrap_or_else(|| Checkpoints::for_warm_ups(1));
+        let cache = idle_caches().pop().unwrap_or_else(|| Checkpoints::tree(1));
         let outcome = failure.run_variation(*number, &cache);
         idle_caches().push(cache);
         outcome

@@ -137,6 +137,68 @@ fn a_checkpoint_of_a_different_beginning_is_not_used() {
     }
 }
 
+/// Runs a variant of `STORE` with `checkpoints`, compares it with a cold run, and returns the time at
+/// which it resumed, in milliseconds.
+fn resume(checkpoints: &Checkpoints, parts: &[&str], seed: u64) -> u64 {
+    let scenario = scenario(&[&parts.concat(), WARM_UP]);
+    let resumed = checkpoints.during(|| run_scenario(&scenario, "test", seed, false));
+    assert_eq!(
+        resumed.report.trace_hash,
+        hash(&scenario, seed),
+        "{parts:?}"
+    );
+    checkpoints.resumed_at_us() / 1_000
+}
+
+#[test]
+fn a_run_resumes_from_the_last_checkpoint_before_it_differs() {
+    let tree = Checkpoints::with_budget(1, 1 << 30, 0);
+    assert_eq!(resume(&tree, &[STORE, BRANCH], 1), 0);
+    assert_eq!(resume(&tree, &[STORE, BRANCH], 2), 2_000);
+    assert_eq!(
+        resume(&tree, &[STORE, &BRANCH.replace("2s", "1200ms")], 3),
+        1_000
+    );
+    assert_eq!(resume(&tree, &[STORE], 8), 0, "it has another seed");
+    // As in shrinking, the seed stays the same and the faults change.
+    assert_eq!(resume(&tree, &[STORE], 7), 2_000);
+    let earlier = STORE.replace("1500ms", "700ms");
+    assert_eq!(resume(&tree, &[&earlier], 7), 500);
+    assert_eq!(
+        resume(&tree, &[&earlier.replace("2500ms", "2400ms")], 7),
+        2_000
+    );
+    assert_eq!(
+        resume(&tree, &[&STORE.replace("2500ms", "2400ms")], 7),
+        2_000
+    );
+}
+
+#[test]
+fn a_full_budget_keeps_only_the_warm_up() {
+    let tree = Checkpoints::with_budget(1, 1, 0);
+    assert_eq!(
+        [1, 2, 3].map(|seed| resume(&tree, &[STORE, BRANCH], seed)),
+        [0; 3]
+    );
+    assert_eq!(tree.hits(), 2);
+}
+
+#[test]
+fn checkpoints_throughout_runs_with_random_faults_change_nothing() {
+    let (tree, random) = (
+        Checkpoints::with_budget(1, 1 << 30, 0),
+        "[random]\nprofile = 'standard'\n",
+    );
+    let busy = STORE.replace("exec sleep 900", "while sleep 0.4; do date >>log; done");
+    let busy = busy.replace("\"3s\"", "\"8s\"");
+    for parent in 1..=4 {
+        let branch = |at| format!("[[branch]]\nat = '{at}s'\nparent_seed = {parent}\n");
+        resume(&tree, &[&busy, random, &branch(7)], 10);
+        assert_eq!(resume(&tree, &[&busy, random, &branch(5)], 11), 5_000);
+    }
+}
+
 #[test]
 fn a_branch_follows_its_parent_until_the_branch_point() {
     for base in [STORE, &SMALL.replace("\"2s\"", "\"20s\"")] {

@@ -145,7 +145,7 @@ impl Clients {
     }
 
     /// The inputs that external clients have supplied so far.
-    pub(in crate::simulator) fn inputs(&self) -> &[(Time, ExternalInput)] {
+    pub(crate) fn inputs(&self) -> &[(Time, ExternalInput)] {
         self.external
             .as_ref()
             .map_or(&[], |external| &external.inputs)

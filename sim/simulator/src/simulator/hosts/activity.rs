@@ -18,15 +18,18 @@ use zabsim_types::Time;
 /// A JVM reaches too many sites to report them all.
 const SITES_PER_LANDMARK: u64 = 32;
 
+/// The names and sizes of Java classes.
+pub(super) type Classes = Vec<(String, u32)>;
+
 /// Records the `events` and `actions` of a step in `capture`, and returns the events that the
 /// simulator must act on, with their times. `time` converts the program's clock, in nanoseconds, to
 /// virtual time. Also passes the events to `shared_files`, and updates the numbers of threads and
-/// descriptors in `resources`.
+/// descriptors in `resources`, and the loaded `classes`.
 pub(super) fn record_step(
     capture: &Capture,
     host: &str,
     (mut events, actions): (Vec<(u64, Event)>, Vec<Action>),
-    (shared_files, resources): (&mut SharedFiles, &mut (u32, u32)),
+    (shared_files, resources, classes): (&mut SharedFiles, &mut (u32, u32), &mut Classes),
     time: impl Fn(u64) -> Time,
 ) -> Vec<(u64, Event)> {
     for (at_ns, event) in &events {
@@ -43,6 +46,7 @@ pub(super) fn record_step(
                     }
                 }
             }),
+            Event::ClassLoaded { name, bytes } => classes.push((name.clone(), *bytes)),
             &Event::Resources {
                 threads,
                 descriptors,
@@ -81,6 +85,7 @@ pub(super) fn record_step(
                 | Event::Listed { .. }
                 | Event::WroteShared { .. }
                 | Event::Reached { .. }
+                | Event::ClassLoaded { .. }
                 | Event::Resources { .. }
         )
     });

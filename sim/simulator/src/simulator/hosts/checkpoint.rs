@@ -7,23 +7,24 @@
 //! checkpoint.
 
 use super::directory::RunDirectory;
-use super::disk::Disk;
+use super::disk::{Disk, renumber};
 use super::guest::FrozenGuest;
 use super::restart_image::ImageSlot;
 use super::tape::{Recording, Tape};
 use super::{Host, Hosts};
 use std::sync::Arc;
 use zabsim_collections::Lookup;
-use zabsim_programs::Snapshot;
+use zabsim_programs::files::FileEvent;
+use zabsim_programs::{Snapshot, checkpoint_budget};
 
-/// The state of the hosts at a branch point.
+/// The state of the hosts at one time of a run.
 pub(crate) struct HostsCheckpoint {
     /// The hosts that have real processes, in order.
     hosts: Vec<FrozenHost>,
     files: Snapshot,
     /// The directory that every branch must use. It is the last field, so that it is removed after
     /// the processes are killed.
-    pub(super) directory: Arc<RunDirectory>,
+    directory: Arc<RunDirectory>,
 }
 
 /// One host in a checkpoint.
@@ -31,32 +32,59 @@ struct FrozenHost {
     tape: Recording,
     guest: FrozenGuest,
     disk: Disk,
+    /// See [`Host::disk_history`].
+    disk_history: u64,
+    /// The file operations that the disk has not seen yet. A tape has them too, but possibly with
+    /// the inode numbers of another branch.
+    pending: Vec<FileEvent>,
+    /// The memory that the tape does not share with an earlier checkpoint.
+    tape_bytes: u64,
     /// The cache that speeds up the host's restarts. All branches of the checkpoint share it.
     image_slot: ImageSlot,
 }
 
-/// Whether a run takes or restores a checkpoint at its last branch point.
+impl HostsCheckpoint {
+    /// Estimates the memory that dropping the checkpoint would free.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        let hosts = self.hosts.iter().map(|host| match &host.guest {
+            FrozenGuest::Running(processes) => host.tape_bytes + processes.memory_bytes(),
+            _ => host.tape_bytes,
+        });
+        self.files.memory_bytes() + hosts.sum::<u64>()
+    }
+}
+
+/// How the hosts of an execution begin.
 #[derive(Clone, Default)]
 pub(crate) enum CheckpointUse {
     /// The run uses no checkpoint.
     #[default]
     None,
-    /// The hosts record their tapes.
-    Take,
-    /// The hosts play the tapes of this checkpoint.
-    Restore(Arc<HostsCheckpoint>),
+    /// The hosts record their tapes, in the directory of this other checkpoint if there is one.
+    Take(Option<Arc<HostsCheckpoint>>),
+    /// The hosts play the tapes of these checkpoints, which have the same directory.
+    Restore(Vec<Arc<HostsCheckpoint>>),
 }
 
 impl CheckpointUse {
+    /// Returns an empty directory for the hosts.
+    pub(super) fn directory(&self) -> Result<Arc<RunDirectory>, String> {
+        match self {
+            CheckpointUse::Take(Some(other)) => other.directory.reuse(),
+            CheckpointUse::Restore(candidates) => candidates[0].directory.reuse(),
+            _ => RunDirectory::take().map(Arc::new),
+        }
+    }
+
     /// Returns the tape of the host that is number `index` among those with real processes.
     fn tape(&self, index: usize) -> Tape {
         match self {
             CheckpointUse::None => Tape::Off,
-            CheckpointUse::Take => Tape::Recording(Vec::new()),
-            CheckpointUse::Restore(checkpoint) => match checkpoint.hosts.get(index) {
-                Some(host) => Tape::Playing(host.tape.clone(), 0),
-                None => Tape::Diverged,
-            },
+            CheckpointUse::Take(_) => Tape::Recording(Vec::new()),
+            CheckpointUse::Restore(candidates) => {
+                let hosts = candidates.iter().filter_map(|it| it.hosts.get(index));
+                Tape::Playing(hosts.map(|it| it.tape.clone()).collect(), 0)
+            }
         }
     }
 }
@@ -96,11 +124,37 @@ impl Hosts {
         })
     }
 
+    /// Whether nothing is known to prevent [`Hosts::freeze`].
+    pub(crate) fn may_freeze(&mut self) -> bool {
+        let is_fit = |it: &mut Host| {
+            matches!(it.guest.tape, Tape::Recording(_))
+                && it.outside_files.first_written().is_none()
+        };
+        self.machines_mut().all(is_fit) && checkpoint_budget::has_spare_descriptors()
+    }
+
+    /// Stops recording the tapes, because the run will take no further checkpoint.
+    pub(crate) fn discard_tapes(&mut self) {
+        self.machines_mut().for_each(|it| it.guest.tape = Tape::Off);
+    }
+
+    /// Whether `checkpoint` has recorded all requests that the hosts have received.
+    pub(crate) fn may_reach(&mut self, checkpoint: &HostsCheckpoint) -> bool {
+        let mut pairs = self.machines_mut().zip(&checkpoint.hosts);
+        pairs.all(|(host, frozen)| host.guest.tape.remaining_in(&frozen.tape).is_some())
+    }
+
     /// Whether the hosts have received exactly the requests that `checkpoint` has recorded.
     pub(crate) fn has_reached(&mut self, checkpoint: &HostsCheckpoint) -> bool {
         self.machines_mut().for_each(|it| it.guest.finish_step());
         self.machines_mut().count() == checkpoint.hosts.len()
-            && (self.machines_mut()).all(|it| it.guest.tape.is_played_to_the_end())
+            && self
+                .machines_mut()
+                .zip(&checkpoint.hosts)
+                .all(|(host, frozen)| {
+                    host.guest.tape.remaining_in(&frozen.tape) == Some(0)
+                        && host.disk_history == frozen.disk_history
+                })
     }
 
     /// Replaces the files and processes with a branch of `checkpoint`.
@@ -117,7 +171,12 @@ impl Hosts {
         for (host, frozen) in self.machines_mut().zip(&checkpoint.hosts) {
             host.disk = frozen.disk.clone();
             host.guest.image_slot = Some(frozen.image_slot.clone());
-            host.renumber_inodes(&inodes);
+            host.guest.tape = Tape::Recording(frozen.tape.to_vec());
+            host.disk.renumber_inodes(&inodes);
+            for (event, saved) in host.pending_file_events().zip(&frozen.pending) {
+                event.clone_from(saved);
+                renumber(event, &inodes);
+            }
         }
         Ok(())
     }
@@ -147,11 +206,15 @@ impl Host {
                 "a process wrote to {path}, outside the host's directories"
             ));
         }
+        let tape = (self.guest.tape.take_recording()).ok_or("its steps were not recorded")?;
         Ok(FrozenHost {
-            tape: (self.guest.tape.take_recording()).ok_or("its steps were not recorded")?,
+            tape_bytes: self.guest.recent_bytes + size_of_val(&*tape) as u64,
+            tape,
+            disk_history: self.disk_history,
+            pending: self.pending_file_events().map(|it| it.clone()).collect(),
             guest: self.guest.freeze(files).map_err(|it| it.to_string())?,
             disk: self.disk.clone(),
-            image_slot: ImageSlot::default(),
+            image_slot: self.guest.image_slot.clone().unwrap_or_default(),
         })
     }
 }

@@ -17,6 +17,9 @@ use zabsim_programs::{
 /// The maximum size of the text on a tape, in bytes. A host that prints more gets no checkpoint.
 const TAPE_TEXT_BYTES_MAX: u64 = 64 << 20;
 
+/// A host that records more than this after a checkpoint gets no further one.
+const RECENT_BYTES_MAX: u64 = 64 << 20;
+
 /// The times of a step in nanoseconds, and the origins of the clocks that the processes see.
 #[derive(Clone, Copy, Hash)]
 pub(super) struct StepTimes {
@@ -32,6 +35,8 @@ pub(crate) struct Guest {
     pub(crate) tape: Tape,
     /// The size of the text that the tape has recorded, in bytes.
     taped_bytes: u64,
+    /// The approximate size of everything that the tape has recorded since the latest checkpoint.
+    pub(super) recent_bytes: u64,
     /// The cache that speeds up restarts (see `restart_image.rs`), or `None` unless the run has
     /// continued from a checkpoint.
     pub(super) image_slot: Option<ImageSlot>,
@@ -65,32 +70,43 @@ pub(super) enum FrozenGuest {
 }
 
 impl Guest {
-    /// Starts the command. If `options.pause_before` is set, the command first runs until it is
-    /// about to access that path, as `restart_image.rs` describes.
-    pub(super) fn start(&mut self, mut launch: Launch, options: &Options) -> Result<(), Error> {
+    /// Starts the command. If `options` make it pause, it first runs alone, as `restart_image.rs`
+    /// describes.
+    pub(super) fn start(&mut self, launch: Launch, options: &Options) -> Result<(), Error> {
         self.kill();
         self.controls = take(&mut self.startup_controls);
-        if options.pause_before.is_some() {
-            // The part before the pause must be the same for every seed, so apply the seed only
-            // with the first step.
-            let seed = take(&mut launch.seed);
-            self.control(Control::Reseed { seed, switches: 0 });
-        }
+        let mut normal = options.clone();
+        normal.preloaded_classes = Vec::new();
         let mut error = None;
-        let started = self.tape.exchange(HashedAsText((&launch, options)), || {
-            let started = match options.pause_before {
-                Some(_) => start_paused(&launch, options, self.image_slot.as_ref())
-                    .map(|(program, report)| (program, Some(report))),
-                None => Program::start_with(&launch, options).map(|program| (program, None)),
-            };
+        let started = self.tape.exchange(HashedAsText((&launch, &normal)), || {
+            let paused = start_paused(&launch, options, self.image_slot.as_ref());
+            let started = paused.and_then(|paused| match paused {
+                Some((program, report)) => Ok((program, Some(report))),
+                None => Ok((Program::start_with(&launch, &normal)?, None)),
+            });
             let (program, report) = started.map_err(|failure| error = Some(failure))?;
             self.program = Some(program);
             Ok(report)
         });
         match (started, error) {
             (_, Some(error)) => return Err(error),
-            (Some(Ok(None)), _) => self.unstarted = Some(Box::new((launch, options.clone()))),
-            (Some(Ok(report)), _) => self.before_pause = report,
+            (Some(Ok(None)), _) => self.unstarted = Some(Box::new((launch, normal))),
+            (Some(Ok(report)), _) => {
+                self.before_pause = report;
+                // The part before the pause is the same for every seed and address.
+                let Launch {
+                    seed,
+                    address,
+                    names,
+                    ..
+                } = launch;
+                let own = [
+                    Control::Reseed { seed, switches: 0 },
+                    Control::Address { address },
+                    Control::Names { names },
+                ];
+                self.controls.splice(..0, own);
+            }
             // The tape cannot hold the error, so a start that failed cannot be played back.
             (Some(Err(())) | None, _) => self.tape = Tape::Diverged,
         }
@@ -102,6 +118,7 @@ impl Guest {
         *self = Guest {
             tape: take(&mut self.tape),
             taped_bytes: self.taped_bytes,
+            recent_bytes: self.recent_bytes,
             image_slot: self.image_slot.take(),
             startup_controls: take(&mut self.startup_controls),
             ..Guest::default()
@@ -111,6 +128,12 @@ impl Guest {
     /// Returns the running processes, or `None` if there are none.
     pub(super) fn program(&mut self) -> Option<&mut Program> {
         self.program.as_mut()
+    }
+
+    /// Takes the processes out of the simulation, after their current step.
+    pub(super) fn take_program(&mut self) -> Option<Program> {
+        self.finish_step();
+        self.program.take()
     }
 
     /// Queues a control message for the next step.
@@ -162,7 +185,11 @@ impl Guest {
         let mut report = report.ok_or("the run differs from its checkpoint")??;
         if let Tape::Recording(_) = self.tape {
             self.taped_bytes += TextVolume::of(&report.step).memory();
-            if self.taped_bytes > TAPE_TEXT_BYTES_MAX {
+            self.recent_bytes += report.memory_bytes();
+            let has_checkpoint = self.image_slot.is_some();
+            if self.taped_bytes > TAPE_TEXT_BYTES_MAX
+                || has_checkpoint && self.recent_bytes > RECENT_BYTES_MAX
+            {
                 self.tape = Tape::Off;
             }
         }
@@ -196,9 +223,9 @@ impl Guest {
         })
     }
 
-    /// Continues with a new copy of the processes in `frozen`, and turns the tape off.
+    /// Continues with a new copy of the processes in `frozen`.
     pub(super) fn thaw(&mut self, frozen: &FrozenGuest, copies: &mut Copies) -> io::Result<()> {
-        self.tape = Tape::Off;
+        self.recent_bytes = 0;
         self.program = match frozen {
             FrozenGuest::Stopped => None,
             FrozenGuest::Unstarted(settings) => {

@@ -13,7 +13,7 @@ mod debugging;
 mod disk;
 mod preemptions;
 
-use super::activity::record_step;
+use super::activity::{Classes, record_step};
 use super::disk::{Disk, Loss};
 use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
@@ -65,6 +65,8 @@ pub(crate) struct Host {
     /// The isolation settings that the next call to [`Host::start`] uses.
     pub(crate) options: Options,
     pub(crate) disk: Disk,
+    /// A digest of what has happened to `disk`, which is not updated while a tape is playing.
+    pub(super) disk_history: u64,
     pub(super) guest: Guest,
     /// Whether this host shares files with other hosts. Hosts that share files run their steps one
     /// at a time, so that their file accesses have a deterministic order.
@@ -78,6 +80,8 @@ pub(crate) struct Host {
     pub(crate) outside_files: SharedFiles,
     /// The numbers of threads and descriptors after the latest step.
     pub(super) resources: (u32, u32),
+    /// The classes that the command's JVM has loaded since its latest start, with their sizes.
+    pub(super) classes: Classes,
     pub(super) identity: Identity,
     /// The clock that times the steps. It drifts with the host's clocks, but never jumps.
     clock: Clock,
@@ -138,11 +142,13 @@ impl Host {
             launch,
             options,
             disk,
+            disk_history: 0,
             guest: Guest::default(),
             shares_files: false,
             has_disk_triggers: false,
             has_chosen_memory: false,
             resources: (0, 0),
+            classes: Vec::new(),
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
             wall_offset_us: WALL_CLOCK_START_US + identity.clock_offset_us,
@@ -164,6 +170,7 @@ impl Host {
         let mut launch = self.launch.clone();
         launch.seed = launch.seed.wrapping_add(self.start_count);
         self.start_count += 1;
+        self.classes.clear();
         (self.options.report_reads, self.options.report_file_events) = (true, true);
         self.options.report_actions = capture.keeps_host_activity;
         self.identity.power_on(self.clock.read(at) * 1_000);
@@ -210,11 +217,14 @@ impl Host {
             _ => None,
         });
         let ahead: Vec<FileEvent> = buffered.collect();
-        let loss = self.guest.tape.exchange((unsynced as u8, ahead.len()), || {
-            let rolled_back = self.disk.roll_back(&ahead);
-            let crashed = rolled_back.and_then(|()| self.disk.crash(now, unsynced));
-            crashed.map_err(|error| error.to_string())
-        });
+        let loss = self
+            .guest
+            .tape
+            .exchange((now.0, unsynced as u8, ahead.len()), || {
+                let rolled_back = self.disk.roll_back(&ahead);
+                let crashed = rolled_back.and_then(|()| self.disk.crash(now, unsynced));
+                crashed.map_err(|error| error.to_string())
+            });
         loss.unwrap_or(Ok(Loss::default()))
             .map_err(io::Error::other)
     }
@@ -483,7 +493,11 @@ impl Host {
                     &processes.capture,
                     &self.launch.host,
                     (events, actions),
-                    (&mut self.outside_files, &mut self.resources),
+                    (
+                        &mut self.outside_files,
+                        &mut self.resources,
+                        &mut self.classes,
+                    ),
                     to_virtual_time,
                 )
                 .into_iter();

@@ -17,10 +17,12 @@ mod identity;
 pub(crate) mod launch;
 mod name_server;
 pub(crate) mod network;
+mod preloading;
 pub(crate) mod programs;
 mod restart_image;
 pub(crate) mod shared_files;
 mod step_report;
+mod survivors;
 mod tape;
 mod text_volume;
 pub(crate) mod zookeeper;
@@ -29,6 +31,7 @@ pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};
 pub(crate) use disk::Loss;
 pub(super) use driver::accepts_client;
 pub(crate) use host::{Effect, Host};
+pub(crate) use zabsim_programs::checkpoint_budget::memory_bytes as checkpoint_budget_bytes;
 
 use crate::faults::aimed::Aimer;
 use crate::spec::Plan;
@@ -38,6 +41,7 @@ use name_server::NameServer;
 use network::{HostId, Network, Timeouts};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use survivors::{Survivor, Survivors};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{ConnectRequest, Time};
 
@@ -65,6 +69,8 @@ pub(crate) struct Hosts {
     /// The connections that the simulator opened to close a session on a real server, by link
     /// number. Each has its `Connect` request.
     session_closers: Lookup<u32, ConnectRequest>,
+    /// The processes that have left the simulation at its end.
+    survivors: Vec<Survivor>,
     /// The parent of the hosts' directories. It is the last field, so that it is removed after the
     /// processes are killed.
     directory: Arc<RunDirectory>,
@@ -78,10 +84,7 @@ impl Hosts {
         seed: u64,
         checkpoint_use: &CheckpointUse,
     ) -> Result<Hosts, String> {
-        let directory = match checkpoint_use {
-            CheckpointUse::Restore(checkpoint) => checkpoint.directory.reuse()?,
-            CheckpointUse::None | CheckpointUse::Take => Arc::new(RunDirectory::take()?),
-        };
+        let directory = checkpoint_use.directory()?;
         let mut hosts = Hosts {
             machines: Vec::new(),
             names: Vec::new(),
@@ -94,6 +97,7 @@ impl Hosts {
             programs: programs::Programs::default(),
             aimer: None,
             ensemble: zookeeper::Observer::default(),
+            survivors: Vec::new(),
             directory,
         };
         for id in 1..=plan.ensemble.servers() {
@@ -110,8 +114,9 @@ impl Hosts {
         self.machines.push(machine);
     }
 
-    /// Returns a handle that keeps the directories of the hosts and volumes after the run ends.
-    pub(crate) fn share_directories(&self) -> HostDirectories {
+    /// Returns a handle that keeps the survivors, and the directories of the hosts and volumes,
+    /// after the run ends.
+    pub(crate) fn share_directories(&mut self) -> HostDirectories {
         let root = self.directory.path();
         let mut names = vec![VOLUMES.to_string()];
         for name in &self.names {
@@ -119,6 +124,10 @@ impl Hosts {
         }
         // A built-in server has no directory, and a run may have no volumes.
         names.retain(|name| root.join(name).is_dir());
-        HostDirectories::new(root.to_path_buf(), names, Arc::clone(&self.directory))
+        let survivors = Survivors {
+            hosts: std::mem::take(&mut self.survivors).into(),
+            _directory: Arc::clone(&self.directory),
+        };
+        HostDirectories::new(root.to_path_buf(), names, Arc::new(survivors))
     }
 }

@@ -1,78 +1,96 @@
 //! Skips the part of a restart that is the same every time.
 //!
-//! A *warm-up* is a fault-free beginning that many runs share. A server that restarts after the
-//! warm-up first runs *alone*: outside the simulation, without input, from time 0 and with a fixed
-//! seed. It pauses when it is about to access its data. The simulator treats all of that work as
-//! happening at the moment of the restart. The process only sees its clock jump, as after a pause
-//! fault.
+//! A *warm-up* is a fault-free beginning that many runs share. A JVM that starts after the warm-up
+//! first runs *alone*: outside the simulation, without input, from time 0 and with a fixed seed. It
+//! loads the classes that the warm-up has used. A program then pauses before its main class, and a
+//! ZooKeeper server before it accesses its data. The simulator treats all of that work as happening
+//! at the moment of the restart.
 //!
-//! The paused process is a function of its settings and of its files other than the data. A
+//! The paused process is a function of its settings and of the files that it can have read. A
 //! *restart image* is a checkpoint of that process. It is valid while the settings and files stay
 //! the same.
 
 use super::identity::REBOOT_UPTIME_NS;
 use super::step_report::StepReport;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
-use zabsim_programs::{
-    Boot, Checkpoint, Error, Event, Launch, Options, Output, Program, Snapshot, Step,
-};
+use zabsim_programs::{Boot, Checkpoint, Error, Event, Launch, Options, Program, Snapshot, Step};
 
 /// The maximum time for which a process runs alone, in nanoseconds of virtual time.
 const RUN_WITHOUT_INPUT_NS_MAX: u64 = 1_000_000_000;
 
-/// Holds a host's latest restart image. The branches of a checkpoint share it.
-#[derive(Clone, Default)]
-pub(super) struct ImageSlot(Arc<Mutex<Option<RestartImage>>>);
+/// A program's address until it continues, so that a new address needs no new image.
+const PLACEHOLDER_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 
-/// A checkpoint of a process that is about to access its data.
+/// Holds a host's latest restart image, with its command and settings in their `Debug` format. The
+/// image is `None` if that command cannot pause. The branches of a checkpoint share the slot.
+#[derive(Clone, Default)]
+pub(super) struct ImageSlot(Arc<Mutex<(String, Option<RestartImage>)>>);
+
+/// A checkpoint of a paused process.
 struct RestartImage {
-    /// The command and its settings, in their `Debug` format.
-    settings: String,
-    /// The host's files, other than its data, when the process started.
+    /// The files that the process can have read.
     files: Snapshot,
     process: Checkpoint,
     /// The process's activity before it paused.
     report: StepReport,
 }
 
-/// Starts a process and runs it until it pauses before `options.pause_before`. Also returns its
-/// report up to that pause. Uses the image in `slot` if it is valid, and otherwise tries to replace
-/// it. `slot` is `None` in a run without a checkpoint, which keeps no images.
+/// Starts a process and runs it until it pauses. Also returns its report up to that pause. Returns
+/// `None` if the process must start normally instead. Uses the image in `slot` if it is valid, and
+/// otherwise tries to replace it. `slot` is `None` in a run without a checkpoint.
 pub(super) fn start_paused(
     launch: &Launch,
     options: &Options,
     slot: Option<&ImageSlot>,
-) -> Result<(Program, StepReport), Error> {
-    let Some(ImageSlot(slot)) = slot else {
-        return run_without_input(launch, options);
+) -> Result<Option<(Program, StepReport)>, Error> {
+    let mut launch = Launch {
+        seed: 0,
+        ..launch.clone()
+    };
+    match options.pause_before {
+        Some(_) => {}
+        None if options.preloaded_classes.is_empty() => return Ok(None),
+        None => (launch.address, launch.names) = (PLACEHOLDER_ADDRESS, Vec::new()),
+    }
+    let run = || {
+        // A server may have changed its files, so it continues even if it has not paused.
+        let is_usable =
+            |(_, report): &(_, _)| options.pause_before.is_some() || is_reusable(report);
+        Ok(Some(run_without_input(&launch, options)?).filter(is_usable))
+    };
+    let Some((ImageSlot(slot), Ok(files))) = slot.map(|it| (it, readable_files(&launch, options)))
+    else {
+        return run();
     };
     let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
     let settings = format!("{launch:?} {options:?}");
-    let Ok(files) = files_except_data(launch, options) else {
-        return run_without_input(launch, options);
+    if slot.0 == settings {
+        let started = slot.1.as_ref().and_then(|image| image.branch(&files));
+        if started.is_some() || slot.1.is_none() {
+            return Ok(started);
+        }
+    }
+    let (program, report) = match run()? {
+        Some(started) if is_reusable(&started.1) => started,
+        Some(started) => return Ok(Some(started)),
+        None => {
+            *slot = (settings, None);
+            return Ok(None);
+        }
     };
-    let image = slot.as_ref().filter(|image| image.settings == settings);
-    if let Some(started) = image.and_then(|image| image.branch(&files)) {
-        return Ok(started);
-    }
-    let (program, report) = run_without_input(launch, options)?;
-    if !is_paused(&report) || report.step.outputs.iter().any(|(_, it)| changes_files(it)) {
-        return Ok((program, report));
-    }
-    *slot = program
-        .into_checkpoint(&files)
-        .ok()
-        .map(|process| RestartImage {
-            settings,
-            files,
-            process,
-            report,
-        });
-    match slot.as_ref().and_then(|image| image.branch(&image.files)) {
-        Some(started) => Ok(started),
-        None => run_without_input(launch, options),
-    }
+    let Ok(process) = program.into_checkpoint(&files) else {
+        return run();
+    };
+    let image = RestartImage {
+        files,
+        process,
+        report,
+    };
+    let started = image.branch(&image.files);
+    *slot = (settings, Some(image));
+    started.map_or_else(run, |started| Ok(Some(started)))
 }
 
 impl RestartImage {
@@ -84,15 +102,18 @@ impl RestartImage {
     }
 }
 
-/// Takes a snapshot of the host's files other than its data. The snapshot includes the temporary
-/// directories, but not their contents.
-fn files_except_data(launch: &Launch, options: &Options) -> std::io::Result<Snapshot> {
+/// Takes a snapshot of the files that a process can read before it pauses. For a program, that is
+/// only its directory. A server also has the files outside its data, and its temporary directories.
+fn readable_files(launch: &Launch, options: &Options) -> std::io::Result<Snapshot> {
     let (directory, scratch) = (&launch.folder, options.scratch_directory.as_deref());
     let visible = options.visible_directory.as_ref().unwrap_or(directory);
     let data = options.pause_before.as_ref();
     let data = data.and_then(|path| Some(directory.join(path.strip_prefix(visible).ok()?)));
     let is_included = |path: &Path| {
-        let is_data = data.as_ref().is_some_and(|data| path.starts_with(data));
+        let Some(data) = &data else {
+            return path == directory;
+        };
+        let is_data = path.starts_with(data);
         let is_temporary_directory = Some(path) == scratch || path.parent() == scratch;
         (path.starts_with(directory) && !is_data) || is_temporary_directory
     };
@@ -137,10 +158,11 @@ fn is_paused(report: &StepReport) -> bool {
     events.any(|(_, event)| matches!(event, Event::Paused {}))
 }
 
-fn changes_files(output: &Output) -> bool {
-    use Output::{Made, Moved, Removed, Synced, Wrote};
-    matches!(
-        output,
-        Wrote { .. } | Made { .. } | Moved { .. } | Removed { .. } | Synced { .. }
-    )
+/// Whether the process has paused without changing a file, which an image would not repeat.
+fn is_reusable(report: &StepReport) -> bool {
+    use Event::{File, WroteOutside, WroteShared};
+    let mut events = report.events.iter();
+    is_paused(report)
+        && !events
+            .any(|(_, it)| matches!(it, File { .. } | WroteOutside { .. } | WroteShared { .. }))
 }

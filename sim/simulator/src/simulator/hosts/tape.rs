@@ -13,7 +13,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
 
 /// The digest of a request, and the response.
-type Exchange = (u64, Box<dyn Any + Send + Sync>);
+type Exchange = (u64, Arc<dyn Any + Send + Sync>);
 
 /// A finished recording.
 pub(crate) type Recording = Arc<[Exchange]>;
@@ -26,8 +26,8 @@ pub(crate) enum Tape {
     Off,
     /// Requests are executed and recorded.
     Recording(Vec<Exchange>),
-    /// Responses come from the recording, starting at this index.
-    Playing(Recording, usize),
+    /// Responses come from the recordings that have matched all requests, starting at this index.
+    Playing(Vec<Recording>, usize),
     /// A request differed from the recorded one, so the run must be abandoned.
     Diverged,
 }
@@ -41,7 +41,7 @@ impl<T: Debug> Hash for HashedAsText<T> {
     }
 }
 
-fn digest(request: impl Hash) -> u64 {
+pub(super) fn digest(request: impl Hash) -> u64 {
     let mut hasher = Xxh3::new();
     request.hash(&mut hasher);
     hasher.finish()
@@ -59,12 +59,15 @@ impl Tape {
             Tape::Off => Some(execute()),
             Tape::Recording(exchanges) => {
                 let response = execute();
-                exchanges.push((digest(request), Box::new(response.clone())));
+                exchanges.push((digest(request), Arc::new(response.clone())));
                 Some(response)
             }
-            Tape::Playing(recording, next) => {
-                let recorded = recording.get(*next).filter(|it| it.0 == digest(request));
-                let response = recorded.and_then(|(_, it)| it.downcast_ref().cloned());
+            Tape::Playing(recordings, next) => {
+                let digest = digest(request);
+                recordings.retain(|it| it.get(*next).is_some_and(|it| it.0 == digest));
+                let response = recordings
+                    .first()
+                    .and_then(|it| it[*next].1.downcast_ref().cloned());
                 *next += 1;
                 if response.is_none() {
                     *self = Tape::Diverged;
@@ -88,9 +91,17 @@ impl Tape {
         matches!(self, Tape::Playing(..) | Tape::Diverged)
     }
 
-    /// Whether the whole recording has been played without a difference.
-    pub(super) fn is_played_to_the_end(&self) -> bool {
-        matches!(self, Tape::Playing(recording, next) if *next == recording.len())
+    /// Returns the number of exchanges of `recording` that have not been played, or `None` if a
+    /// request has differed from it.
+    pub(super) fn remaining_in(&self, recording: &Recording) -> Option<usize> {
+        match self {
+            Tape::Playing(matching, next)
+                if matching.iter().any(|it| Arc::ptr_eq(it, recording)) =>
+            {
+                Some(recording.len() - next)
+            }
+            _ => None,
+        }
     }
 }
 
@@ -105,9 +116,12 @@ mod tests {
         assert_eq!(tape.exchange("second", || 2), Some(2));
         let recording = tape.take_recording().unwrap();
         let play = |requests: &[&str]| {
-            let mut tape = Tape::Playing(recording.clone(), 0);
+            let mut tape = Tape::Playing(vec![recording.clone()], 0);
             let responses = requests.iter().map(|it| tape.exchange(it, || 0));
-            (responses.collect::<Vec<_>>(), tape.is_played_to_the_end())
+            (
+                responses.collect::<Vec<_>>(),
+                tape.remaining_in(&recording) == Some(0),
+            )
         };
         assert_eq!(play(&["first", "second"]), (vec![Some(1), Some(2)], true));
         assert_eq!(play(&["first"]), (vec![Some(1)], false));

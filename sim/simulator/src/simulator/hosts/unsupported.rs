@@ -8,6 +8,7 @@ use crate::environment::program::Program;
 use crate::spec::Plan;
 use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Uninhabited, because hosts cannot exist on this platform.
 pub(crate) enum Hosts {}
@@ -19,8 +20,37 @@ pub(crate) enum HostsCheckpoint {}
 pub(crate) enum CheckpointUse {
     #[default]
     None,
-    Take,
-    Restore(std::sync::Arc<HostsCheckpoint>),
+    Take(Option<Arc<HostsCheckpoint>>),
+    Restore(Vec<Arc<HostsCheckpoint>>),
+}
+
+pub(crate) fn checkpoint_budget_bytes() -> u64 {
+    0
+}
+
+impl HostsCheckpoint {
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        match *self {}
+    }
+}
+
+impl Hosts {
+    pub(crate) fn freeze(&mut self) -> Result<HostsCheckpoint, String> {
+        match *self {}
+    }
+    pub(crate) fn restore(&mut self, _: &HostsCheckpoint) -> Result<(), String> {
+        match *self {}
+    }
+    pub(crate) fn may_freeze(&mut self) -> bool {
+        match *self {}
+    }
+    pub(crate) fn may_reach(&mut self, _: &HostsCheckpoint) -> bool {
+        match *self {}
+    }
+    pub(crate) fn has_reached(&mut self, _: &HostsCheckpoint) -> bool {
+        match *self {}
+    }
+    pub(crate) fn discard_tapes(&mut self) {}
 }
 
 pub(super) fn accepts_client(_: Option<&Hosts>, _: Node, _: u32) -> bool {
@@ -78,13 +108,16 @@ impl Simulator {
     }
     pub(crate) fn add_real_servers(&mut self, _: fn(&Plan, Program)) {}
     pub(crate) fn start_unblocked_programs(&mut self) {}
-    pub(crate) fn capture_host_directories(&self) {}
+    pub(crate) fn finish_hosts(&mut self) {}
     pub(crate) fn start_aiming(&mut self, _: crate::spec::FaultSelection) {}
     pub(crate) fn aim_timed_fault(&mut self) -> Option<zabsim_types::Time> {
         None
     }
     pub(crate) fn capture_fault_coverage(&mut self) {}
-    pub(crate) fn finish_programs(&mut self) {}
+    pub(crate) fn finish_programs(&mut self, _: bool) {}
+    pub(crate) fn has_crash_loop(&self) -> bool {
+        false
+    }
     pub(super) fn arrive_at_session_closer(&mut self, _: Arrival) {}
     pub(super) fn schedule_hosts(&mut self) {}
     pub(super) fn set_server_power(&mut self, _: usize, _: bool) {}
@@ -103,6 +136,5 @@ impl Simulator {
     pub(super) fn heal_hosts(&mut self) {}
     pub(super) fn start_warm_up_clients(&mut self, _: zabsim_types::Time) {}
     pub(super) fn use_restart_images(&mut self) {}
-    pub(super) fn apply_checkpoint(&mut self) {}
     pub(super) fn reseed_hosts(&mut self, _: u64) {}
 }

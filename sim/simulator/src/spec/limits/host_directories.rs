@@ -4,6 +4,26 @@ use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use zabsim_types::Time;
+
+/// The thread stacks of one host.
+#[derive(Debug)]
+pub struct HostStacks {
+    /// The host's name.
+    pub name: String,
+    /// The time of the stacks.
+    pub at: Time,
+    /// Whether a fault had paused the host.
+    pub is_paused: bool,
+    /// The stacks of all processes, or `None` if the host had none.
+    pub text: Option<String>,
+}
+
+/// Owns the directories and processes of a finished run.
+pub(crate) trait Remains: Debug + Send + Sync + RefUnwindSafe {
+    /// Dumps the stacks of the processes, and kills them.
+    fn take_stacks(&self) -> Vec<HostStacks>;
+}
 
 /// The directories of a finished run's programs, real servers and volumes.
 ///
@@ -14,7 +34,7 @@ pub struct HostDirectories {
     root: PathBuf,
     names: Vec<String>,
     /// Deletes `root` when it is dropped.
-    _owner: Arc<dyn Debug + Send + Sync + RefUnwindSafe>,
+    owner: Arc<dyn Remains>,
 }
 
 impl HostDirectories {
@@ -23,13 +43,16 @@ impl HostDirectories {
     pub(crate) fn new(
         root: PathBuf,
         names: Vec<String>,
-        owner: Arc<impl Debug + Send + Sync + RefUnwindSafe + 'static>,
+        owner: Arc<dyn Remains>,
     ) -> HostDirectories {
-        HostDirectories {
-            root,
-            names,
-            _owner: owner,
-        }
+        HostDirectories { root, names, owner }
+    }
+
+    /// Returns the stacks of each host at the end of the run. The processes must run for that, so
+    /// copy their files first.
+    #[doc(hidden)]
+    pub fn take_stacks(&self) -> Vec<HostStacks> {
+        self.owner.take_stacks()
     }
 
     /// Returns the parent of the directories.

@@ -5,7 +5,7 @@
 
 mod activity;
 mod capture;
-mod host_directories;
+pub(crate) mod host_directories;
 mod landmarks;
 pub(crate) mod opportunity;
 mod patterns;

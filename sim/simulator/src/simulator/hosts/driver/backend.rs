@@ -134,7 +134,7 @@ impl ServerBackend for HostBackend {
 
     fn wipe(&self, simulator: &mut Simulator, server: usize) {
         let machine = simulator.host(server);
-        machine.disk.flush();
+        machine.flush_disk("wipe");
         let wiped = wipe_data(&machine.launch.folder);
         simulator.check_disk_io(server, wiped);
     }

@@ -1,14 +1,13 @@
 //! Applies warm-ups and branch points to the hosts, which are the simulated machines of programs
-//! and real servers. This module starts the clients that warm up real servers, takes or restores
-//! checkpoints, and reseeds the processes. `spec/branching.rs` defines the terms.
+//! and real servers. This module starts the clients that warm up real servers, prepares restart
+//! images, and reseeds the processes. `spec/branching.rs` defines the terms.
 
+use crate::simulator::Simulator;
 use crate::simulator::hosts::Host;
 use crate::simulator::hosts::launch::HOST_DIRECTORY;
 use crate::simulator::hosts::zookeeper::{tune_compiler, warm_up_requests};
-use crate::simulator::{CheckpointUse, Simulator};
 use crate::spec::random::Stream;
 use crate::spec::{ServerProgram, streams};
-use std::mem::take;
 use zabsim_types::{ServerId, Time};
 
 impl Simulator {
@@ -49,42 +48,17 @@ impl Simulator {
         }
     }
 
-    /// Makes later restarts of the servers skip the startup work that is always the same, as
-    /// `hosts/restart_image.rs` describes. Also restores the JVMs' usual compiler setting.
+    /// Makes later starts of JVMs skip the work that is always the same, as
+    /// `hosts/restart_image.rs` describes. Also restores the servers' usual compiler setting.
     pub(in crate::simulator) fn use_restart_images(&mut self) {
+        if self.hosts.is_none() {
+            return;
+        }
         for server in self.apache_servers() {
             tune_compiler(&mut server.launch.command, false);
             server.options.pause_before = Some(format!("{HOST_DIRECTORY}/data/version-2").into());
         }
-    }
-
-    /// Takes or restores the run's checkpoint, if it uses one. A failure halts this execution, and
-    /// the cache then executes the run again.
-    pub(in crate::simulator) fn apply_checkpoint(&mut self) {
-        let (Some(hosts), Some(cache)) = (&mut self.hosts, &self.branches.checkpoints) else {
-            return;
-        };
-        let can_continue = match take(&mut self.branches.checkpoint_use) {
-            CheckpointUse::None => true,
-            CheckpointUse::Take => {
-                let taken = hosts.freeze();
-                let taken = taken.and_then(|it| hosts.restore(&it).map(|()| it));
-                let is_taken = taken.is_ok();
-                cache.store(taken);
-                is_taken
-            }
-            CheckpointUse::Restore(checkpoint) => {
-                let is_hit = hosts.has_reached(&checkpoint) && hosts.restore(&checkpoint).is_ok();
-                if is_hit {
-                    cache.record_hit();
-                }
-                is_hit
-            }
-        };
-        if !can_continue {
-            self.control
-                .halt_at_limitation("the hosts", "they cannot continue from a checkpoint");
-        }
+        self.hosts().preload_classes();
     }
 
     /// Derives the thread schedules and random bytes of all real processes from `seed`.

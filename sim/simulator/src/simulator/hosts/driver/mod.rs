@@ -49,6 +49,8 @@ use crate::spec::{STOP_TIMEOUT_US, Unsynced};
 use std::io;
 use zabsim_programs::{Control, Error, Event as GuestEvent, Output};
 use zabsim_types::Time;
+use zabsim_types::internal::run::Topic;
+use zabsim_types::timeline::TimelineEvent;
 
 /// A service that fails this many times after all faults have ended is in a crash loop.
 const CRASH_LOOP_FAILURES: u32 = 3;
@@ -80,14 +82,24 @@ impl Simulator {
         host < self.servers.len()
     }
 
-    /// Passes the hosts' directories to the caller of the run, if its capture requests them.
-    pub(crate) fn capture_host_directories(&self) {
+    /// Warns about caches that could not be used. Passes the hosts' directories and processes to the
+    /// caller of the run, if its capture requests them.
+    pub(crate) fn finish_hosts(&mut self) {
+        let Some(hosts) = &mut self.hosts else {
+            return;
+        };
         let capture = &self.recorder.trace().capture;
-        if let Some(hosts) = &self.hosts
-            && capture.keeps_host_directories
-        {
+        if capture.keeps_host_directories {
+            (0..hosts.machines.len()).for_each(|host| hosts.keep_survivor(host, self.now));
             let directories = hosts.share_directories();
             capture.update(|captured| captured.host_directories = Some(directories));
+        }
+        for summary in zabsim_programs::cache::take_problems() {
+            self.log_event(
+                Topic::Process,
+                "zabsim",
+                &TimelineEvent::Warning { summary },
+            );
         }
     }
 

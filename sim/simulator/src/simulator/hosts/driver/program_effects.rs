@@ -64,8 +64,8 @@ impl Simulator {
     }
 
     /// Records the final state of the programs, warns about likely configuration errors, and kills
-    /// the programs.
-    pub(crate) fn finish_programs(&mut self) {
+    /// the programs. If the run `is_cut_short`, programs need not have finished or recovered.
+    pub(crate) fn finish_programs(&mut self, is_cut_short: bool) {
         let (now, has_begun) = (self.now, !self.hosts().programs.has_failed_to_start);
         self.abandon_rolling_restarts();
         self.heal_preemptions();
@@ -80,13 +80,14 @@ impl Simulator {
             let failure = match (unit.options.kind, unit.phase) {
                 (Some(ProgramKind::Service), phase)
                     if phase != Phase::Exited
-                        && !unit.is_overdue
+                        && (is_cut_short || !unit.is_overdue)
                         && unit.late_failures < CRASH_LOOP_FAILURES =>
                 {
                     None
                 }
                 (Some(ProgramKind::Service), _) => Some(HostEvent::NotRunning),
                 (Some(_), Phase::Exited) | (None, _) => None,
+                _ if is_cut_short => None,
                 (Some(ProgramKind::Job | ProgramKind::Check), _) => Some(HostEvent::NotFinished),
             };
             for event in unit
@@ -107,6 +108,9 @@ impl Simulator {
         self.record_peer_connections();
         for host in self.program_hosts() {
             self.hosts().network.stop(now, host, false);
+            if self.recorder.trace().capture.keeps_host_directories {
+                self.hosts().keep_survivor(host, now);
+            }
             self.hosts().machines[host] = None;
         }
         self.hosts().programs = Programs::default();

@@ -97,7 +97,7 @@ impl Simulator {
         if self.hosts().ensemble.standalone_log.is_some() {
             // A standalone server commits whatever it recovers. Make that data durable, so that a
             // later crash cannot roll back a commit.
-            self.host(server).disk.flush();
+            self.host(server).flush_disk("recovery");
             self.read_standalone_log(LogFiles::read_remaining);
         }
         self.observed_server(server).output.restart();
@@ -122,7 +122,7 @@ impl Simulator {
     /// cannot restart without it, so an early crash would otherwise disable the server.
     pub(super) fn observe_serving(&mut self, server: usize) {
         if !std::mem::replace(&mut self.observed_server(server).has_served, true) {
-            self.host(server).disk.flush();
+            self.host(server).flush_disk("serving");
         }
     }
 

@@ -68,6 +68,14 @@ impl Simulator {
         (end > self.now && self.has_live_programs()).then_some(end)
     }
 
+    /// Whether a service has failed so often since the faults ended that the run fails.
+    pub(crate) fn has_crash_loop(&self) -> bool {
+        let mut units = self.hosts.iter().flat_map(|hosts| &hosts.programs.units);
+        units.any(|it| {
+            it.late_failures >= CRASH_LOOP_FAILURES && it.options.kind == Some(ProgramKind::Service)
+        })
+    }
+
     /// Marks the services that are not ready as overdue. Returns the time by which the restarting
     /// services must be ready.
     pub(crate) fn mark_overdue_services(&mut self) -> Time {
@@ -178,11 +186,11 @@ impl Simulator {
         let placeholders = Placeholders::new(specs, servers, copy, address).relocated(&relocation);
         if std::mem::take(&mut unit.has_moved) && unit.is_set_up {
             // Detaching a volume from the old machine syncs it.
-            machine.disk.flush();
+            machine.flush_disk("move");
             update_address(&machine.launch.folder, &unit.options, &placeholders)?;
         }
         if !unit.is_set_up {
-            machine.disk.flush();
+            machine.flush_disk("provision");
             let sources = provision(&machine.launch.folder, &unit.options, &placeholders)?;
             machine.add_files_to_tape();
             capture.update_activity(|activity| activity.files.extend(sources));
@@ -194,6 +202,10 @@ impl Simulator {
             false => (Phase::SettingUp, &unit.options.setup),
         };
         unit.phase = phase;
+        if phase == Phase::SettingUp {
+            // The classes are those of the program, and a setup command may not be a JVM.
+            machine.options.preloaded_classes.clear();
+        }
         configure(&mut machine.launch, spec, argv, &placeholders);
         tap_files(machine, &unit.options, &placeholders);
         if phase == Phase::Running {
@@ -250,7 +262,7 @@ impl Simulator {
             unit.is_set_up = true;
             // The setup models an installation that finished long ago, so its files must survive a
             // crash.
-            self.host(host).disk.flush();
+            self.host(host).flush_disk("setup");
             self.report(host, HostEvent::SetUp);
             return self.run_next_command(host);
         }

@@ -1,9 +1,8 @@
 //! Connects a host's processes to its disk: file operations, damage and checkpoints.
 
 use super::{Effect, Host};
-use crate::simulator::hosts::disk::renumber;
+use crate::simulator::hosts::tape::digest;
 use std::io;
-use zabsim_collections::Lookup;
 use zabsim_programs::Event;
 use zabsim_programs::files::FileEvent;
 use zabsim_types::Time;
@@ -31,6 +30,7 @@ impl Host {
             FileEvent::Misread { .. } => self.has_bad_read = false,
             _ => {}
         }
+        self.disk_history = digest((self.disk_history, now.0));
         // The files do not exist during playback. The checkpoint has the resulting disk.
         if !self.guest.tape.is_playing() {
             self.disk.record(now, event);
@@ -44,18 +44,25 @@ impl Host {
         flipped.unwrap_or(Ok(None)).map_err(io::Error::other)
     }
 
-    /// Makes all unsynced and buffered changes refer to the file copies that restoring a checkpoint
-    /// has created. `copies` maps each original inode number to that of its copy.
-    pub(in crate::simulator::hosts) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
-        self.disk.renumber_inodes(copies);
+    /// Makes all files durable. `reason` distinguishes the changes that the caller makes to them.
+    pub(crate) fn flush_disk(&mut self, reason: &str) {
+        self.disk_history = digest((self.disk_history, reason));
+        self.disk.flush();
+    }
+
+    /// Iterates over the file operations that the processes have reported and the disk has not seen.
+    pub(in crate::simulator::hosts) fn pending_file_events(
+        &mut self,
+    ) -> impl Iterator<Item = &mut FileEvent> {
         let buffered = self.effects.iter_mut().filter_map(|(_, it)| match it {
             Effect::Event(event) => Some(event),
             _ => None,
         });
-        for event in buffered.chain(self.guest.reported_events()) {
-            if let Event::File { event } = event {
-                renumber(event, copies);
-            }
-        }
+        buffered
+            .chain(self.guest.reported_events())
+            .filter_map(|event| match event {
+                Event::File { event } => Some(event),
+                _ => None,
+            })
     }
 }

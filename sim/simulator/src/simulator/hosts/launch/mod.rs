@@ -82,12 +82,14 @@ pub(super) fn new_host(
         preserved: kept,
         scratch,
     };
-    Ok(Host::new(
+    let mut host = Host::new(
         launch,
         options,
         Disk::new(files, file_system, crash_stream),
         identity,
-    ))
+    );
+    host.disk_history = file_system as u64;
+    Ok(host)
 }
 
 /// Applies a scenario's `cpus` and `watchdog` keys, or their defaults.

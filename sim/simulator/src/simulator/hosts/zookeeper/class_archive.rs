@@ -16,13 +16,15 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::{Client, ClientError, Multi, MultiRead};
-use zabsim_programs::{End, Launch, Options};
+use zabsim_programs::{End, Launch, Options, cache};
 use zabsim_types::{AddWatchMode, CreateMode};
 
 /// Length of the training run that collects the class list, in microseconds.
 const TRAINING_US: u64 = 2_000_000;
 /// The version of the training workload. Increment it when older archives would lack classes.
-const TRAINING_VERSION: u32 = 2;
+const TRAINING_VERSION: u32 = 3;
+/// The total size of the archives that are kept when another is created.
+const ARCHIVES_BYTES_MAX: u64 = 512 << 20;
 
 /// A function that runs a plan with one client program. Callers pass it in because this module
 /// cannot depend on the `simulator` module.
@@ -47,19 +49,32 @@ pub(super) fn archive(
     }
     let relocation = is_relocated.then_some(relocation);
     let archive = home.join(format!("classes-{key:016x}.jsa"));
-    // Concurrent runs wait here until the archive exists.
-    let lock = File::create(archive.with_extension("lock")).ok()?;
-    lock.lock().ok()?;
-    if !archive.exists() {
-        let new_archive = archive.with_extension("new");
-        if create_archive(command, &visible, relocation, &new_archive, run).is_err() {
-            // An empty file records the failure, so that later runs do not retry.
-            fs::write(&new_archive, "").ok()?;
+    let create = || {
+        // Concurrent runs wait here until the archive exists.
+        let lock = File::create(archive.with_extension("lock"))?;
+        lock.lock()?;
+        let (new_archive, failure) = (
+            archive.with_extension("new"),
+            archive.with_extension("failed"),
+        );
+        if !archive.exists() && !failure.exists() {
+            cache::trim(home, "jsa", ARCHIVES_BYTES_MAX);
+            match create_archive(command, &visible, relocation, &new_archive, run) {
+                Ok(()) => fs::rename(&new_archive, &archive)?,
+                Err(error) => fs::write(
+                    &failure,
+                    format!("{error}; remove {} to retry", failure.display()),
+                )?,
+            }
         }
-        fs::rename(&new_archive, &archive).ok()?;
-    }
-    let is_usable = fs::metadata(&archive).ok()?.len() > 0;
-    is_usable.then_some(archive)
+        fs::read_to_string(failure).map_or(Ok(()), |reason| Err(io::Error::other(reason)))
+    };
+    let report = |error| {
+        cache::report(format!(
+            "the servers start slowly, without a class archive: {error}"
+        ))
+    };
+    create().map_err(report).ok().and(Some(archive))
 }
 
 /// Returns a cache key that changes whenever the JVM would reject the archive: a different JVM,
@@ -111,7 +126,7 @@ fn create_archive(
     fs::remove_file(&list)?;
     match has_succeeded? && archive.exists() {
         true => Ok(()),
-        false => Err(io::Error::other("Java makes no archive")),
+        false => Err(io::Error::other("`java -Xshare:dump` failed")),
     }
 }
 

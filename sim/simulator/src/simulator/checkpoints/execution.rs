@@ -1,0 +1,198 @@
+//! Decides where one execution of a run restores and takes checkpoints.
+
+use super::cache::{Cache, Entry};
+use super::key::{Key, Position};
+use crate::environment::real_time;
+use crate::simulator::hosts::{CheckpointUse, Hosts};
+use crate::spec::{Branching, Plan};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// The distance between the positions of optional checkpoints, in microseconds.
+const INTERVAL_US: u64 = 500_000;
+
+/// The assumed cost of a run's first checkpoint.
+const FIRST_COST: Duration = Duration::from_millis(20);
+
+/// The number of runs whose seeds are remembered.
+const RECENT_RUNS: usize = 8;
+
+pub(super) fn lock(cache: &Mutex<Cache>) -> MutexGuard<'_, Cache> {
+    cache.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// One execution's use of the cache.
+pub(crate) struct Execution {
+    cache: Arc<Mutex<Cache>>,
+    key: Key,
+    /// The checkpoints that the execution may still reach. The hosts play tapes unless it is empty.
+    candidates: Vec<Arc<Entry>>,
+    /// The checkpoints that the execution has reached or taken, in order.
+    path: Vec<Arc<Entry>>,
+    /// The position at which a checkpoint is taken regardless of its cost, if any.
+    required: Option<Position>,
+    /// The last position that other runs are likely to share.
+    shared_until: Position,
+    /// The latest position that the execution has visited.
+    visited: Position,
+    /// When the real processes started, or continued from a checkpoint.
+    running_since: Instant,
+}
+
+impl Execution {
+    /// Begins an execution of the run with `seed`. Also returns how its hosts begin.
+    pub(super) fn begin(
+        shared: &Arc<Mutex<Cache>>,
+        plan: &Plan,
+        branching: &Branching,
+        seed: u64,
+    ) -> (Execution, CheckpointUse) {
+        let (cache, key) = (&mut *lock(shared), Key::new(&plan.name, branching, seed));
+        let candidates = match cache.run.matched.replace(None) {
+            Some(matched) => Vec::from_iter(matched),
+            None => {
+                cache.run.is_repeated = cache.recent.contains(&key);
+                cache.recent.truncate(RECENT_RUNS - 1);
+                cache.recent.push_front(key.clone());
+                let entries = cache
+                    .entries
+                    .iter()
+                    .filter(|it| it.key == key.up_to(it.position));
+                entries.cloned().collect()
+            }
+        };
+        let run = &mut cache.run;
+        // Discard the execution unless it restores a candidate.
+        (run.must_discard, run.was_used, run.resumed_at) = (!candidates.is_empty(), false, None);
+        let last_branch = branching.points.last().map(|it| it.at_us);
+        let has_budget = cache.budget_bytes > 0;
+        let first = last_branch.filter(|_| branching.warm_up.is_none() || !has_budget);
+        let is_refused = cache.refused.contains(&key.up_to(first));
+        let required =
+            Some(first).filter(|_| !branching.is_empty() && !is_refused && candidates.is_empty());
+        let shared_until = match cache.run.is_repeated {
+            _ if is_refused || !has_budget || cache.refused.contains(&key) => None,
+            true => last_branch.max(Some(plan.safety_us)),
+            false => last_branch,
+        };
+        if required.is_some_and(|it| it.is_none() || !has_budget) {
+            // Make room now, so that this run's processes do not add to a full cache.
+            cache.evict(cache.capacity - 1);
+        }
+        let hosts = |entry: &Arc<Entry>| Arc::clone(&entry.hosts);
+        let checkpoint_use = match (&candidates[..], required, shared_until) {
+            ([], None, None) => CheckpointUse::None,
+            ([], ..) => CheckpointUse::Take(cache.entries.front().map(hosts)),
+            _ => CheckpointUse::Restore(candidates.iter().map(hosts).collect()),
+        };
+        let execution = Execution {
+            cache: Arc::clone(shared),
+            key,
+            candidates,
+            path: Vec::new(),
+            required,
+            shared_until,
+            visited: None,
+            running_since: real_time::now(),
+        };
+        (execution, checkpoint_use)
+    }
+
+    /// Returns the next position to visit after the warm-up, or `None` if there is none.
+    pub(crate) fn next_position(&self) -> Position {
+        let regular = self
+            .visited
+            .map_or(0, |us| (us / INTERVAL_US + 1) * INTERVAL_US);
+        let own = [
+            Some(regular).min(self.shared_until),
+            self.required.flatten(),
+        ];
+        let positions = self.candidates.iter().map(|it| it.position).chain(own);
+        positions.filter(|it| *it > self.visited).min().flatten()
+    }
+
+    /// Restores or takes a checkpoint at `position`, if that is useful. Returns `false` if the
+    /// execution must be discarded.
+    pub(crate) fn visit(&mut self, position: Position, hosts: &mut Hosts) -> bool {
+        self.visited = position;
+        let can_continue = if !self.candidates.is_empty() {
+            self.follow_candidates(hosts)
+        } else if self.required == Some(position) || self.is_worth_taking() && hosts.may_freeze() {
+            self.take(hosts)
+        } else {
+            true
+        };
+        if can_continue && self.next_position().is_none() {
+            hosts.discard_tapes();
+        }
+        can_continue
+    }
+
+    /// Restores the checkpoint at the current position, unless a later one may match too.
+    fn follow_candidates(&mut self, hosts: &mut Hosts) -> bool {
+        let mut here = self
+            .candidates
+            .iter()
+            .filter(|it| it.position == self.visited);
+        let reached = here.find(|it| hosts.has_reached(&it.hosts)).cloned();
+        self.candidates
+            .retain(|it| it.position > self.visited && hosts.may_reach(&it.hosts));
+        let Some(reached) = reached else {
+            return !self.candidates.is_empty();
+        };
+        let cache = &mut *lock(&self.cache);
+        if self.candidates.is_empty() {
+            if hosts.restore(&reached.hosts).is_err() {
+                cache.entries.retain(|it| !Arc::ptr_eq(it, &reached));
+                return false;
+            }
+            (cache.run.must_discard, cache.run.was_used) = (false, true);
+            (cache.run.resumed_at, self.running_since) = (Some(self.visited), real_time::now());
+        }
+        cache.run.matched = Some(Some(Arc::clone(&reached)));
+        self.path.push(reached);
+        cache.refresh(&self.path);
+        true
+    }
+
+    fn is_worth_taking(&self) -> bool {
+        let (cache, latest) = (lock(&self.cache), self.path.last());
+        // If the budget had no room for the latest checkpoint, it has none for the next.
+        let has_room =
+            latest.is_none_or(|latest| cache.entries.iter().any(|it| Arc::ptr_eq(it, latest)));
+        (Some(0)..=self.shared_until).contains(&self.visited)
+            && has_room
+            && self.running_since.elapsed()
+                >= latest.map_or(FIRST_COST, |it| it.cost) * cache.gain_min
+    }
+
+    /// Takes a checkpoint, and continues from a branch of it.
+    fn take(&mut self, hosts: &mut Hosts) -> bool {
+        let (started, key) = (real_time::now(), self.key.up_to(self.visited));
+        let taken = hosts
+            .freeze()
+            .and_then(|it| hosts.restore(&it).map(|()| it));
+        let cache = &mut *lock(&self.cache);
+        (cache.run.was_used, cache.run.must_discard) = (taken.is_ok(), taken.is_err());
+        match taken {
+            Ok(taken) => {
+                let entry = Entry {
+                    key,
+                    position: self.visited,
+                    hosts: Arc::new(taken),
+                    cost: started.elapsed(),
+                };
+                self.path.push(Arc::new(entry));
+                cache.run.matched = Some(self.path.last().cloned());
+                cache.refresh(&self.path);
+                self.running_since = real_time::now();
+            }
+            Err(reason) if self.required == Some(self.visited) => {
+                cache.refused.push(key);
+                cache.refusal = Some(reason);
+            }
+            Err(_) => cache.refused.push(self.key.clone()),
+        }
+        cache.run.was_used
+    }
+}

@@ -1,0 +1,35 @@
+//! Chooses the classes that a JVM loads in advance if it starts after the warm-up. The choice depends
+//! only on the warm-up, so it is the same with and without a checkpoint.
+
+use super::Hosts;
+use crate::spec::ProgramKind;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+impl Hosts {
+    /// Gives each host the classes that all copies of its program have loaded, because a restart may
+    /// change its role. A check command has not run yet, so it gets those of all programs.
+    pub(super) fn preload_classes(&mut self) {
+        let servers = self.machines.len() - self.programs.units.len();
+        // The result is `None` for a server.
+        let program_of = |host: usize| Some(self.programs.units[host.checked_sub(servers)?].spec);
+        let mut loaded: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        for (host, machine) in self.machines.iter_mut().enumerate() {
+            let classes = machine.iter_mut().flat_map(|it| it.classes.drain(..));
+            loaded.entry(program_of(host)).or_default().extend(classes);
+        }
+        for (host, machine) in self.machines.iter_mut().enumerate() {
+            let Some(machine) = machine else { continue };
+            let own = program_of(host);
+            let is_java_check = own.map(|it| &self.programs.specs[it]).is_some_and(|spec| {
+                spec.host.kind == Some(ProgramKind::Check)
+                    && Path::new(&spec.run[0]).ends_with("java")
+            });
+            let sources = loaded
+                .iter()
+                .filter(|(it, _)| **it == own || is_java_check && it.is_some());
+            let classes = BTreeMap::from_iter(sources.flat_map(|(_, classes)| classes.clone()));
+            machine.options.preloaded_classes = classes.into_iter().collect();
+        }
+    }
+}
