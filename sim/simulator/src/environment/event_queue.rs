@@ -170,7 +170,7 @@ impl Queue {
     }
 
     /// Schedules `event` at time `at`, as an ordinary event.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn push(&mut self, at: Time, event: Event) {
         self.push_count += 1;
         let entry = Entry {

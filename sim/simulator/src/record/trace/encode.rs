@@ -173,6 +173,7 @@ macro_rules! structs {
 macro_rules! enums {
     ($($t:ty { $($tag:literal $variant:ident $({ $($field:ident),* })? $(( $($part:ident),* ))?),* $(,)? })*) => {
         $(impl Encode for $t {
+            #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 match self {
                     $(Self::$variant $({ $($field),* })? $(( $($part),* ))? => {

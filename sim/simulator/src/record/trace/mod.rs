@@ -214,8 +214,8 @@ impl Trace {
         }
     }
 
-    /// Adds an event.
-    #[inline]
+    /// Adds an event. Inlining removes the `match`, because each caller passes one kind of entry.
+    #[inline(always)]
     pub(crate) fn record(&mut self, at: Time, actor: Actor, entry: &Entry<'_>) {
         self.events += 1;
         let out = &mut self.buffer;
@@ -297,6 +297,7 @@ impl Trace {
     }
 
     /// Replaces the buffer's contents with their hash.
+    #[cold]
     fn hash_buffer(&mut self) {
         #[cfg(test)]
         test_support::record_hashed(&self.buffer);
