@@ -47,7 +47,7 @@ pub fn digest_from<'a>(
     db.tree.bugs = bugs;
     let mut outcome = Outcome::default();
     for (zxid, payload) in txns {
-        let txn = Txn::decode(payload).map_err(|error| format!("{zxid}: {error}"))?;
+        let txn = Txn::decode_shared(payload).map_err(|error| format!("{zxid}: {error}"))?;
         let zxid = zabsim_types::Zxid(zxid.0);
         if zxid <= db.applied() {
             return Err(format!("{zxid} comes after {}", db.applied()));

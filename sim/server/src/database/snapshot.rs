@@ -26,7 +26,7 @@ const VERSION: u8 = 2;
 const NODE_TAG: u8 = 1;
 /// The byte that follows the last node.
 const END_TAG: u8 = 2;
-/// Typical size of a serialized node in bytes, for estimating the node count.
+/// Typical size of a serialized node in bytes, for preallocation.
 const NODE_BYTES: usize = 100;
 /// Maximum number of nodes to preallocate. The estimate from a snapshot's size can be far too high,
 /// because the snapshot may hold only a few large nodes.
@@ -62,7 +62,7 @@ impl SnapshotWriter {
     /// Serializes up to `nodes_max` nodes, preceded by the header on the first call. Returns the
     /// chunk and whether it is the last.
     pub(crate) fn next_chunk(&mut self, db: &Database, nodes_max: usize) -> (Payload, bool) {
-        let mut w = Writer::default();
+        let mut w = Writer::with_capacity(nodes_max.min(db.tree.len()) * NODE_BYTES);
         if !self.header_written {
             self.header_written = true;
             write_header(&mut w, self.start_zxid, db);

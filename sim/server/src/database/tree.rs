@@ -424,10 +424,12 @@ impl Tree {
     /// neither. Takes O(n log n) time.
     pub(crate) fn verify_indexes(&self) -> Result<(), &'static str> {
         let mut rebuilt = Tree::with_capacity(0);
-        let mut at = self.after(None);
-        while let Some((path, node)) = at {
-            at = self.after(Some(&path));
-            rebuilt.index(&path, node.owner);
+        let mut to_visit = vec!["/".to_owned()];
+        while let Some(path) = to_visit.pop()
+            && let Some((path, node)) = self.nodes.get_key_value(&*path)
+        {
+            to_visit.extend(node.children.iter().rev().map(|name| join(path, name)));
+            rebuilt.index(path, node.owner);
             rebuilt.digest = rebuilt.digest.wrapping_add(node.digest);
         }
         if rebuilt.digest != self.digest {

@@ -80,7 +80,7 @@ const OP_TAG: u8 = 2;
 
 impl Request {
     pub(crate) fn encode(&self) -> zab::Payload {
-        let mut w = Writer::with_capacity(64);
+        let mut w = Writer::with_capacity(256);
         w.u8(REQUEST_MAGIC);
         w.session(self.session);
         w.u64(self.conn.0);

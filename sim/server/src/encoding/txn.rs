@@ -19,6 +19,7 @@ use crate::ConnId;
 use crate::encoding::body::{Place, kind};
 use crate::encoding::codec::{DecodeError, Reader, Writer};
 use std::fmt;
+use std::sync::Arc;
 use zabsim_types::{Acl, Data, ErrorCode, SessionId, Xid, ZPath};
 
 /// The first byte of an encoded transaction, which distinguishes it from other payloads.
@@ -204,7 +205,7 @@ pub fn session_step(payload: &[u8]) -> Option<(SessionId, SessionStep)> {
 impl Txn {
     /// Encodes the transaction as a ZAB payload.
     pub fn encode(&self) -> zab::Payload {
-        let mut w = Writer::with_capacity(64);
+        let mut w = Writer::with_capacity(256);
         w.u8(MAGIC);
         w.session(self.session);
         w.u64(self.conn.0);
@@ -220,6 +221,11 @@ impl Txn {
 
     /// Reads what [`encode`](Txn::encode) wrote.
     pub fn decode(bytes: &[u8]) -> Result<Txn, DecodeError> {
+        Txn::decode_shared(bytes).map(Arc::unwrap_or_clone)
+    }
+
+    /// Like [`decode`](Txn::decode), but returns the cached transaction instead of a copy.
+    pub(crate) fn decode_shared(bytes: &[u8]) -> Result<Arc<Txn>, DecodeError> {
         recent::read(bytes, Txn::decode_uncached)
     }
 

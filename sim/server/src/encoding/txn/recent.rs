@@ -1,17 +1,18 @@
 //! A cache of recently decoded transactions.
 //!
 //! All servers and checks of a run decode the same transaction in quick succession. With the cache,
-//! the transaction is decoded once, and they share the resulting paths and data.
+//! the transaction is decoded once, and they share the result.
 
 use crate::encoding::codec::DecodeError;
 use crate::encoding::txn::Txn;
 use std::cell::RefCell;
+use std::sync::Arc;
 
 /// Number of cache slots, chosen to exceed the usual number of in-flight transactions.
 const CAPACITY: usize = 64;
 
 /// A cache slot: the encoded bytes and the decoded transaction, or `None` if empty.
-type Slot = Option<(Box<[u8]>, Txn)>;
+type Slot = Option<(Box<[u8]>, Arc<Txn>)>;
 
 thread_local! {
     /// A direct-mapped cache, indexed by `slot_index`.
@@ -22,7 +23,7 @@ thread_local! {
 pub(crate) fn read(
     bytes: &[u8],
     decode: impl FnOnce(&[u8]) -> Result<Txn, DecodeError>,
-) -> Result<Txn, DecodeError> {
+) -> Result<Arc<Txn>, DecodeError> {
     CACHE.with_borrow_mut(|cache| {
         let slot = &mut cache[slot_index(bytes)];
         if let Some((cached_bytes, txn)) = slot
@@ -30,7 +31,7 @@ pub(crate) fn read(
         {
             return Ok(txn.clone());
         }
-        let txn = decode(bytes)?;
+        let txn = Arc::new(decode(bytes)?);
         *slot = Some((bytes.into(), txn.clone()));
         Ok(txn)
     })
