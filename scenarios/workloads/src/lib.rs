@@ -337,8 +337,9 @@ struct Actor {
     configuration: applications::airflow::Configuration,
     /// The injected bugs.
     bugs: InjectedBugs,
-    /// Interned paths, by prefix and numeric suffix. A path without a suffix has `None`.
-    paths: BTreeMap<(&'static str, Option<u32>), ZPath>,
+    /// Interned paths, by numeric suffix and prefix. A path without a suffix has `None`. The suffix
+    /// comes first because it is cheaper to compare.
+    paths: BTreeMap<(Option<u32>, &'static str), ZPath>,
     /// The caches that outlive a session.
     caches: Caches,
     /// A counter that makes each value that this actor writes unique.
@@ -400,13 +401,13 @@ impl Actor {
 
     /// Returns `path` interned, so that repeated uses share one allocation.
     fn path(&mut self, path: &'static str) -> ZPath {
-        let interned = self.paths.entry((path, None));
+        let interned = self.paths.entry((None, path));
         interned.or_insert_with(|| path.into()).clone()
     }
 
     /// Returns the interned path made of `prefix` and `key`.
     fn numbered_path(&mut self, prefix: &'static str, key: u32) -> ZPath {
-        let interned = self.paths.entry((prefix, Some(key)));
+        let interned = self.paths.entry((Some(key), prefix));
         interned
             .or_insert_with(|| format!("{prefix}{key}").into())
             .clone()
