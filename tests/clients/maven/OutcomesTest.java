@@ -1,8 +1,14 @@
 import static org.junit.jupiter.api.Assertions.fail;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.Random;
+import java.util.SplittableRandom;
+import java.util.UUID;
+import java.util.concurrent.ThreadLocalRandom;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -19,6 +25,8 @@ class OutcomesTest {
         }
     }
 
+    private static final long STATIC_VALUE = new Random().nextLong();
+
     private long teardownMillis;
 
     @AfterEach
@@ -32,9 +40,34 @@ class OutcomesTest {
         Thread.sleep(999_000);
     }
 
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 4)
+    void passesWithOneSkippedSeed() throws Exception {
+        Path token = Path.of(UUID.randomUUID().toString());
+        try {
+            Files.createSymbolicLink(outside("first"), token);
+        } catch (FileAlreadyExistsException laterRun) {
+            // The link identifies the first seed.
+        }
+        assumeTrue(!Files.readSymbolicLink(outside("first")).equals(token));
+    }
+
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 4)
+    void passesWithNewRandomValuesInEachSeed() throws Exception {
+        for (Object value : List.of(STATIC_VALUE, Math.random(), UUID.randomUUID(),
+                ThreadLocalRandom.current().nextLong(), new SplittableRandom().nextInt())) {
+            Files.createFile(outside("value" + value));
+        }
+    }
+
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 2)
-    void passesWithOneSkippedSeed() {
-        assumeTrue(System.getProperty("sun.java.command").endsWith("seed-1"));
+    void brokenOnlyInABatch() throws Exception {
+        assert !outside("failed").toFile().mkdir() : "only once";
+    }
+
+    /** Returns a path that all runs share. */
+    private static Path outside(String name) throws Exception {
+        return Path.of(OutcomesTest.class.getResource("OutcomesTest.class").toURI())
+            .getParent().resolveSibling(name);
     }
 
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)

@@ -36,11 +36,11 @@ class Account:
         self._file = file
         self._host_lines: dict[str, None] = {}
 
-    def add(self, entry: Path, saved: Path) -> None:
-        """Add the run that `zabsim run --account entry --out saved` executed."""
+    def add(self, entry: bytes, lines: list[str]) -> None:
+        """Add a run's `entry` from `zabsim run --account`, and its hosts' `lines` of `output`."""
         with self._file.open("ab") as file:
-            file.write(entry.read_bytes())
-        self._host_lines.update(dict.fromkeys(host_lines(saved)))
+            file.write(entry)
+        self._host_lines.update(dict.fromkeys(lines))
 
     def conclude(self, item: pytest.Function, scenario: Path, failure: str | None) -> str | None:
         """Report the warnings and notes, and return the test's failure message, if any.

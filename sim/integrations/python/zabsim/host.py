@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
-from . import assertions, lost_failures, stored_failures, tracer
+from . import assertions, lost_failures, stored_failures, tracer, warm_up
 from .output import CLAIM, CREATED, RELEASE, SESSION_CLAIM, SESSION_RELEASE, fail, fail_with, report
 
 NOT_ENTERED = (
@@ -113,7 +113,8 @@ def _run(program: str, host: Host) -> None:
     # Scenarios that older versions saved have the key "file", and lack "rewrite".
     file = test.get("file") or os.environ["ZABSIM_TEST_FILE"]
     lost_failures.watch(file)
-    owner: Any = _import(test["module"], file, test.get("rewrite", []))
+    with warm_up.shared():
+        owner: Any = _import(test["module"], file, test.get("rewrite", []))
     # pytest's process has already measured the import.
     tracer.start()
     for name in test["classes"]:

@@ -6,13 +6,17 @@ import base64
 import json
 import os
 import pickle
+import re
 import sys
 from collections.abc import Mapping
 
 import pytest
 
-from . import output
+from . import output, warm_up
 from .simulation import Simulation
+
+# Finds tables and the keys of a program that depend on when it starts.
+TIMED_KEYS = re.compile(r"""^\s*(\[|["']?(ready|after|setup|expect)\b)""", re.M)
 
 
 class SetupError(Exception):
@@ -75,11 +79,14 @@ def render(
     scripts = os.path.dirname(sys.executable)
     paths = dict.fromkeys(os.path.abspath(path) for path in sys.path if path != scripts)
     root = os.path.realpath(item.config.rootpath)
+    # A warm-up would shift the user's script, or disturb the start order.
+    has_warm_up = not (simulation.scenario.strip() or TIMED_KEYS.search(simulation.program))
     environment = {
         "PATH": _paths(f"{scripts}:/usr/local/bin:/usr/bin:/bin", root),
         "PYTHONPATH": _paths(os.pathsep.join(paths), root),
         "ZABSIM_TEST": _literal(_describe(item, arguments)),
         "ZABSIM_TEST_FILE": _paths(item.module.__file__, root),
+        **({warm_up.VARIABLE: '"1"'} if has_warm_up else {}),
         **{name: _literal(value) for name, value in simulation.environment.items()},
     }
     variables = ", ".join(f"{_string(k)} = {v}" for k, v in environment.items())
@@ -89,6 +96,7 @@ def render(
         f"duration = {_string(str(simulation.duration))}",
         *(["strict = true"] if simulation.strict else []),
         simulation.scenario,
+        *(["[warm_up]", f'duration = "{warm_up.DURATION_MS}ms"'] if has_warm_up else []),
         "[random]",
         f"profile = {_string(simulation.faults)}",
     ]

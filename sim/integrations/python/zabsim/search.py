@@ -13,14 +13,15 @@ import subprocess
 import tempfile
 import time
 from collections import deque
-from collections.abc import Generator, Iterable, Iterator, Mapping
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from . import campaign, command, fixtures, host_coverage, skips
-from .account import Account
+from .account import Account, host_lines
+from .batch import Batches
 from .failure import commands, describe
 from .scenario import SetupError, render
 from .simulation import Simulation
@@ -41,20 +42,23 @@ def _jobs() -> int:
     return max(1, (os.cpu_count() or 1) // int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
 
 
-def choose_seeds(own: Iterable[int]) -> Iterator[str]:
-    """Yield the seeds that the environment selects, or else the test's `own`."""
+def choose_seeds(own: Sequence[int]) -> Sequence[int | str]:
+    """Return the seeds that the environment selects, or else the test's `own`."""
     if seed := os.environ.get("ZABSIM_SEED"):
-        yield seed
-        return
-    deadline = _deadline()
+        return [seed]
     if seeds := os.environ.get("ZABSIM_SEEDS"):
         if not (found := re.fullmatch(r"(\d+)\.\.(\d+)", seeds)):
             raise SetupError(f"ZABSIM_SEEDS: invalid range {seeds!r}\nhint: write it as in 1..100")
         own = range(int(found[1]), int(found[2]) + 1)
     if not own:
         raise SetupError("no seeds: the test would pass without running\nhint: pass at least one")
-    for number in own:
-        yield str(number)
+    return own
+
+
+def _until(deadline: float | None, seeds: Iterable[int | str]) -> Iterator[str]:
+    """Yield the first seed, and then the others until the monotonic time `deadline`."""
+    for seed in seeds:
+        yield str(seed)
         if deadline and time.monotonic() >= deadline:
             return
 
@@ -146,23 +150,27 @@ def _search(
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
         account = Account(Path(scratch, "account.jsonl"))
         failure = None
-        seeds, skipped = [], []
+        skipped = []
         has_exact_seeds = os.environ.get("ZABSIM_SEED") or os.environ.get("ZABSIM_SEEDS")
-        deadline = None if has_exact_seeds else _deadline()
-        runs = _runs(scenario, choose_seeds(simulation.seeds), scratch, root)
+        chosen, deadline = choose_seeds(simulation.seeds), _deadline()
+        batches = Batches(scenario, scratch, root, deadline)
+        seeds = list(batches.run(chosen, _jobs(), account)) if isinstance(chosen, range) else []
+        runs = _runs(scenario, _until(deadline, chosen[len(seeds):]), scratch, root)
         try:
             for run in runs:
                 report = run.wait()
                 seeds.append(run.seed)
-                if skip := skips.find(report, run.out):
+                difference = batches.compare(report)
+                if not difference and (skip := skips.find(report, run.out)):
                     skipped.append(skip)
                     continue
-                account.add(run.account, run.out)
-                if run.process.returncode != 0:
+                account.add(run.account.read_bytes(), host_lines(run.out))
+                if difference or run.process.returncode != 0:
                     saved = directory / f"seed-{run.seed}"
                     shutil.rmtree(saved, ignore_errors=True)
                     run.out.rename(saved)
-                    failure = _describe_failure(item, names, run, describe(report, saved), saved)
+                    description = difference + describe(report, saved)
+                    failure = _describe_failure(item, names, run, description, saved)
                     break
         finally:
             runs.close()
@@ -176,7 +184,8 @@ def _search(
             host_coverage.save(coverage, recording, item)
         if skipped and not failure:
             skips.conclude(item, skipped, len(seeds))
-        if deadline and not failure and (seconds := deadline - time.monotonic()) > 0:
+        seconds = deadline - time.monotonic() if deadline and not has_exact_seeds else 0
+        if seconds > 0 and not failure:
             first_seed = (max(map(int, seeds)) + 1) % 2**64
             failure = campaign.search(item, scenario, first_seed, seconds, _jobs())
         return account.conclude(item, scenario, failure)

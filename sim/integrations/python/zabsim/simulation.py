@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 import sys
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, overload
 
 
@@ -21,7 +21,7 @@ class Simulation(NamedTuple):
 
     programs: dict[str, Program]
     endless: bool
-    seeds: Iterable[int]
+    seeds: Sequence[int]
     servers: int
     duration: str
     faults: str

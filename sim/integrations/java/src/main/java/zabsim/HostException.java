@@ -10,7 +10,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.Arrays;
 
-/** Passes a host's exception to the build's JVM, through a file in the run's directory. */
+/** Passes a host's exception to the build's JVM, through a file in the scenario's directory. */
 final class HostException {
     private static final String FILE = "exception.ser";
     private static final String FRAMEWORK = "(org\\.junit|java|jdk|zabsim)\\..*";
@@ -20,7 +20,7 @@ final class HostException {
 
     /** Creates the empty file. If a host created it, a replay would differ by finding it there. */
     static void prepare(Path directory) throws IOException {
-        Files.createFile(directory.resolve(FILE));
+        Files.write(directory.resolve(FILE), new byte[0]);
     }
 
     /** Prints {@code error}, and saves it in {@code directory}. */

@@ -30,13 +30,27 @@ final class HostLauncher implements TestExecutionListener {
     /** Runs the test, and returns the reason if it was skipped. A failure halts the JVM. */
     static Optional<String> run(String uniqueId) {
         HostLauncher listener = new HostLauncher();
-        LauncherFactory.create(configuration()).execute(LauncherDiscoveryRequestBuilder.request()
-            .selectors(DiscoverySelectors.selectUniqueId(uniqueId))
-            .configurationParameters(OVERRIDES).build(), listener);
+        LauncherFactory.create(configuration()).execute(request(uniqueId).build(), listener);
         if (!listener.hasPassed && listener.skipReason == null) {
             throw new IllegalStateException("JUnit did not run " + uniqueId + " on the host");
         }
         return Optional.ofNullable(listener.skipReason);
+    }
+
+    /** Runs a test without the user's settings and extensions, only to initialize JUnit. */
+    static void rehearse(String uniqueId) {
+        try {
+            LauncherFactory.create(configuration())
+                .execute(request(uniqueId).enableImplicitConfigurationParameters(false).build());
+        } catch (NoSuchMethodError olderLauncher) {
+            // Launchers before 1.7 cannot ignore the user's settings.
+        }
+    }
+
+    private static LauncherDiscoveryRequestBuilder request(String uniqueId) {
+        return LauncherDiscoveryRequestBuilder.request()
+            .selectors(DiscoverySelectors.selectUniqueId(uniqueId))
+            .configurationParameters(OVERRIDES);
     }
 
     /** Leaves out the listeners and filters on the class path, which belong to the whole build. */

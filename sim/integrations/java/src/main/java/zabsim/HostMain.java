@@ -36,7 +36,7 @@ final class HostMain {
         return host;
     }
 
-    /** Takes the test's unique ID, the connection string and the run's directory. */
+    /** Takes the test's unique ID, the connection string and the scenario's directory. */
     public static void main(String[] arguments) {
         host = new Host(arguments[1], Integer.getInteger(ZabsimExtension.HOST_PROPERTY));
         directory = Path.of(arguments[2]);
@@ -45,6 +45,7 @@ final class HostMain {
         Runtime.getRuntime().addShutdownHook(new Thread(HostMain::checkExit));
         Halts.listen(HostMain::checkHalt);
         try {
+            WarmUp.run();
             CoverageRecorder.start(directory, host);
             Optional<String> skip = HostLauncher.run(arguments[0]);
             // The test may have printed an incomplete line.

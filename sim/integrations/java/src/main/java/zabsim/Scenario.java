@@ -34,6 +34,12 @@ record Scenario(ExtensionContext test) {
     /** The last JDK whose debugging agent can be dormant. */
     private static final int ONJCMD_VERSION_MAX = 23;
 
+    /** With fewer seeds, a warm-up costs more than it saves. */
+    private static final int WARM_UP_SEEDS_MIN = 4;
+    /** Finds tables and the keys of a program that depend on when it starts. */
+    private static final Pattern TIMED_KEYS =
+        Pattern.compile("(?m)^\\s*(\\[|[\"']?(ready|after|setup|expect)\\b)");
+
     private static final Path BIN = Path.of(System.getProperty("java.home"), "bin");
 
     Class<?> type() {
@@ -55,7 +61,7 @@ record Scenario(ExtensionContext test) {
                 .map(index -> "-" + index.group(1)).collect(Collectors.joining());
     }
 
-    /** Returns the TOML text for a run in {@code directory}, with JVM options for coverage. */
+    /** Returns the TOML text to store in {@code directory}, with JVM options for coverage. */
     String text(Path directory, Path agent, List<String> coverage) {
         ZabsimTest settings = settings();
         List<String> command = command(directory, agent, coverage);
@@ -67,6 +73,7 @@ record Scenario(ExtensionContext test) {
             "duration = " + quote(settings.duration()),
             settings.strict() ? "strict = true" : "",
             settings.scenario(),
+            hasWarmUp(coverage) ? "[warm_up]\nduration = \"" + WarmUp.MILLIS + "ms\"" : "",
             "[random]",
             "profile = " + quote(settings.faults()),
             "",
@@ -83,13 +90,24 @@ record Scenario(ExtensionContext test) {
             "");
     }
 
+    /** Whether a warm-up saves time, and cannot disturb the user's script or start order. */
+    private boolean hasWarmUp(List<String> coverage) {
+        ZabsimTest settings = settings();
+        return settings.seeds() >= WARM_UP_SEEDS_MIN && coverage.isEmpty()
+            && settings.scenario().isBlank() && !TIMED_KEYS.matcher(settings.program()).find();
+    }
+
     private List<String> command(Path directory, Path agent, List<String> coverage) {
         List<String> command = new ArrayList<>(List.of(BIN.resolve("java").toString()));
         command.addAll(JVM_OPTIONS);
         if (canLoadDebugAgent()) {
             command.add(DEBUG_AGENT);
         }
-        command.add("-javaagent:" + agent);
+        // The option lets a restarted JVM load classes before the agent, which transforms none.
+        command.add("-javaagent:" + agent + "=zabsim");
+        if (hasWarmUp(coverage)) {
+            command.add("-D" + WarmUp.PROPERTY + "=" + type().getName());
+        }
         command.addAll(coverage);
         for (String key : JUNIT_SETTINGS) {
             test.getConfigurationParameter(key)

@@ -18,38 +18,44 @@ final class Simulation {
     private static final int USAGE = 2;
     private static final String SCENARIO = "test.toml";
     private static final String ACCOUNT = "account.jsonl";
+    private static final String OUTPUT = "output.txt";
 
     /** The exit code and the output of zabsim. */
     private record Result(int code, String output) {}
 
     private final Scenario scenario;
     private final boolean isGradle = System.getProperty("org.gradle.test.worker") != null;
+    /** The test's directory. Hosts see its path, so it must not depend on the seed. */
     private final Path runs;
+    /** The file that lists what each seed has exercised. */
+    private final Path account;
+    /** The reason for each skipped seed. */
+    private final List<String> skipped = new ArrayList<>();
 
     Simulation(Scenario scenario) {
         this.scenario = scenario;
         runs = Path.of(isGradle ? "build" : "target", "zabsim", scenario.name()).toAbsolutePath();
+        account = runs.resolve(ACCOUNT);
     }
 
     void run() throws IOException, InterruptedException {
         Seeds seeds = Seeds.choose(scenario.settings().seeds());
-        List<String> skipped = new ArrayList<>();
-        Path account = Files.createTempFile(Files.createDirectories(runs), "account", ".jsonl");
-        try {
-            for (long seed = seeds.first(); seed <= seeds.last(); seed++) {
-                Path directory = runs.resolve("seed-" + seed);
-                check(seed, directory, account).ifPresent(skipped::add);
-                try {
-                    if (seed == seeds.last()) {
-                        finish(directory, account, skipped, seeds.last() - seeds.first() + 1);
-                    }
-                } finally {
-                    delete(directory);
-                }
+        writeScenario(runs, List.of());
+        Files.writeString(account, "");
+        boolean wasSkipped = false;
+        for (long seed = seeds.first(); seed <= seeds.last();) {
+            // A skip ends a batch, so a test that always skips would run each seed twice.
+            if (wasSkipped || seed == seeds.last()) {
+                wasSkipped = check(seed++, null);
+                continue;
             }
-        } finally {
-            Files.delete(account);
+            Batch batch = runBatch(seed, Math.min(seeds.last(), seed | (Batch.SEEDS_MAX - 1)));
+            seed += batch.entries().size();
+            if (batch.stoppedAt() != null) {
+                wasSkipped = check(seed++, batch.stoppedAt());
+            }
         }
+        finish(seeds.last() - seeds.first() + 1);
         if (!Seeds.campaignDuration().isEmpty()) {
             runCampaign(seeds.last() + 1);
         }
@@ -59,8 +65,9 @@ final class Simulation {
     private void runCampaign(long firstSeed) throws IOException, InterruptedException {
         Path directory = runs.resolve("campaign");
         Path out = directory.resolve("results");
+        delete(directory);
         writeScenario(directory, List.of());
-        Result result = zabsim("campaign", directory, "output.txt", List.of("--out=" + out,
+        Result result = zabsim("campaign", directory, directory, List.of("--out=" + out,
             "--seeds=" + firstSeed + "..", "--for=" + Seeds.campaignDuration(), "--fail-fast",
             "--no-shrink"));
         if (result.code() != 0) {
@@ -68,14 +75,46 @@ final class Simulation {
         }
     }
 
+    /** Runs seeds in one process, so that they share a checkpoint, until one does not pass. */
+    private Batch runBatch(long first, long last) throws IOException, InterruptedException {
+        Path directory = runs.resolve("batch");
+        delete(directory);
+        Path entries = Files.createFile(Files.createDirectory(directory).resolve(ACCOUNT));
+        Path reports = directory.resolve("reports.jsonl");
+        HostException.prepare(runs);
+        ProcessBuilder process = process("run", runs,
+            List.of("--seeds=" + first + ".." + last, "--json", "--account=" + entries));
+        Result result = execute(process.redirectOutput(reports.toFile())
+            .redirectError(directory.resolve(OUTPUT).toFile()), directory);
+        Batch batch = Batch.read(reports, entries);
+        if (batch.stoppedAt() == null && first + batch.entries().size() <= last) {
+            throw new AssertionError("zabsim exited with code %s for seed %s:\n%s"
+                .formatted(result.code(), first + batch.entries().size(), result.output()));
+        }
+        delete(directory);
+        Files.write(account, batch.entries(), StandardOpenOption.APPEND);
+        for (long seed = first; seed < first + batch.entries().size(); seed++) {
+            delete(runs.resolve("seed-" + seed));
+            measureCoverage(seed, false);
+        }
+        return batch;
+    }
+
     /**
-     * Runs one seed, appends what it exercised to {@code account}, and throws if it fails. Returns
-     * the reason if a host skipped the seed instead.
+     * Runs one seed without a checkpoint, and throws if it fails. Returns whether a host skipped
+     * it. {@code earlier} is the seed's report from a batch, or null.
      */
-    private Optional<String> check(long seed, Path directory, Path account)
-            throws IOException, InterruptedException {
-        Result run = run(seed, directory, List.of());
-        Optional<String> skip = Skips.find(directory);
+    private boolean check(long seed, Object earlier) throws IOException, InterruptedException {
+        Path directory = runs.resolve("seed-" + seed);
+        delete(directory);
+        Result run = run(seed, runs, directory);
+        Optional<String> difference = Batch.compare(earlier, directory);
+        if (difference.isPresent()) {
+            Result both = new Result(run.code(), difference.get() + "\n" + run.output());
+            throw failure(seed, directory, both, conclude());
+        }
+        Optional<String> skip = findSkip(runs, directory);
+        skip.ifPresent(skipped::add);
         if (skip.isEmpty()) {
             measureCoverage(seed, run.code() != 0);
             Path entry = directory.resolve(ACCOUNT);
@@ -83,22 +122,26 @@ final class Simulation {
                 Files.write(account, Files.readAllBytes(entry), StandardOpenOption.APPEND);
             }
             if (run.code() != 0) {
-                throw failure(seed, directory, run, conclude(directory, account));
+                throw failure(seed, directory, run, conclude());
             }
         }
-        return skip;
+        delete(directory);
+        return skip.isPresent();
+    }
+
+    private static Optional<String> findSkip(Path source, Path saved) throws IOException {
+        return HostException.load(source) == null ? Skips.find(saved) : Optional.empty();
     }
 
     /** Decides the result of a test none of whose {@code count} seeds failed. */
-    private void finish(Path directory, Path account, List<String> skipped, long count)
-            throws IOException, InterruptedException {
+    private void finish(long count) throws IOException, InterruptedException {
         if (skipped.size() == count) {
             throw new TestAbortedException(skipped.get(0));
         } else if (!skipped.isEmpty()) {
             log("warning: skipped %d of %d seeds: %s"
                 .formatted(skipped.size(), count, skipped.get(0)));
         }
-        Result set = conclude(directory, account);
+        Result set = conclude();
         if (set.code() != 0) {
             throw new AssertionError(set.output());
         }
@@ -116,13 +159,15 @@ final class Simulation {
             return;
         }
         Path directory = runs.resolve("coverage-" + seed);
-        Result run = run(seed, directory, options);
+        delete(directory);
+        writeScenario(directory, options);
+        Result run = run(seed, directory, directory);
         try {
             Coverage.merge(directory);
         } catch (IOException | ReflectiveOperationException error) {
             log("warning: cannot add the hosts' coverage to JaCoCo's: " + error);
         }
-        if (hasFailed || run.code() == 0 || Skips.find(directory).isPresent()) {
+        if (hasFailed || run.code() == 0 || findSkip(directory, directory).isPresent()) {
             delete(directory);
         } else {
             log("warning: seed " + seed + " failed only while measuring coverage\n"
@@ -134,16 +179,15 @@ final class Simulation {
         System.err.println("zabsim: " + scenario.name() + ": " + message);
     }
 
-    /** Runs one seed in {@code directory}, with JVM options for coverage. */
-    private Result run(long seed, Path directory, List<String> coverage)
+    /** Runs one seed of the scenario in the directory {@code source}, and saves the run. */
+    private static Result run(long seed, Path source, Path saved)
             throws IOException, InterruptedException {
-        writeScenario(directory, coverage);
-        return zabsim("run", directory, "output.txt", List.of("--seed=" + seed, "--out",
-            directory.toString(), "--force", "--account", directory.resolve(ACCOUNT).toString()));
+        HostException.prepare(source);
+        return zabsim("run", source, Files.createDirectories(saved), List.of("--seed=" + seed,
+            "--out=" + saved, "--force", "--account=" + saved.resolve(ACCOUNT)));
     }
 
     private void writeScenario(Path directory, List<String> coverage) throws IOException {
-        delete(directory);
         Files.createDirectories(directory);
         HostException.prepare(directory);
         String text = scenario.text(directory, AgentJar.write(directory), coverage);
@@ -151,24 +195,33 @@ final class Simulation {
     }
 
     /** Lets zabsim report what the runs so far exercised, and decide whether that suffices. */
-    private static Result conclude(Path directory, Path account)
-            throws IOException, InterruptedException {
+    private Result conclude() throws IOException, InterruptedException {
         List<String> options = new ArrayList<>(List.of("--conclude", account.toString()));
         if (!Seeds.areOverridden()) {
             options.add("--all-seeds");
         }
-        return zabsim("run", directory, "summary.txt", options);
+        return zabsim("run", runs, runs, options);
     }
 
-    /** Executes a subcommand of zabsim for the scenario in {@code directory}. */
-    private static Result zabsim(String name, Path directory, String log, List<String> options)
+    /** Executes a subcommand for the scenario in {@code source}, and logs in {@code directory}. */
+    private static Result zabsim(String name, Path source, Path directory, List<String> options)
             throws IOException, InterruptedException {
+        return execute(process(name, source, options).redirectErrorStream(true)
+            .redirectOutput(directory.resolve(OUTPUT).toFile()), directory);
+    }
+
+    private static ProcessBuilder process(String name, Path source, List<String> options)
+            throws IOException {
         List<String> command = new ArrayList<>(
-            List.of(Binary.find(), name, directory.resolve(SCENARIO).toString()));
+            List.of(Binary.find(), name, source.resolve(SCENARIO).toString()));
         command.addAll(options);
-        Path output = directory.resolve(log);
-        Process process = start(
-            new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(output.toFile()));
+        return new ProcessBuilder(command);
+    }
+
+    private static Result execute(ProcessBuilder builder, Path directory)
+            throws IOException, InterruptedException {
+        Path output = directory.resolve(OUTPUT);
+        Process process = start(builder);
         int code;
         try {
             code = process.waitFor();
@@ -183,7 +236,7 @@ final class Simulation {
     }
 
     private AssertionError failure(long seed, Path directory, Result run, Result set) {
-        Throwable cause = HostException.load(directory);
+        Throwable cause = HostException.load(runs);
         return new AssertionError("seed " + seed + " failed" + ProjectFiles.hint(cause)
             + "\n" + run.output()
             + "\n\nall seeds so far:\n" + set.output()

@@ -33,8 +33,7 @@ final class Skips {
 
     private static boolean hasOtherFailure(Path directory) throws IOException {
         Object report = Json.parse(Files.readString(directory.resolve("run.json")));
-        return HostException.load(directory) != null
-            || !List.of("pass", "crashed").contains(Json.get(report, "verdict"))
+        return !List.of("pass", "crashed").contains(Json.get(report, "verdict"))
             || ((List<?>) Json.get(report, "checks")).stream()
                 .filter(check -> !"true".equals(Json.get(check, "ok")))
                 .map(check -> Json.get(check, "cause", "fields", "status"))

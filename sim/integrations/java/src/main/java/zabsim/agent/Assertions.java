@@ -1,7 +1,6 @@
 package zabsim.agent;
 
 import java.io.IOException;
-import java.io.InputStream;
 import java.lang.instrument.ClassDefinition;
 import java.lang.instrument.Instrumentation;
 import java.util.Map;
@@ -22,12 +21,12 @@ public final class Assertions {
 
     /** Installs this hook and the one of {@link Halts}. The JVM calls this method before {@code main}. */
     public static void premain(String options, Instrumentation jvm) throws Exception {
-        byte[] hooked = read(AssertionError.class).withConstructorHook(
+        byte[] hooked = ClassFile.read(AssertionError.class).withConstructorHook(
             internalName(Assertions.class), "created", "(Ljava/lang/AssertionError;)V");
         jvm.redefineModule(AssertionError.class.getModule(), Set.of(Assertions.class.getModule()),
             Map.of(), Map.of(), Set.of(), Map.of());
-        byte[] runtime =
-            read(Runtime.class).withCallRedirected("beforeHalt", internalName(Halts.class));
+        byte[] runtime = ClassFile.read(Runtime.class)
+            .withCallRedirected("beforeHalt", internalName(Halts.class));
         jvm.redefineClasses(new ClassDefinition(AssertionError.class, hooked),
             new ClassDefinition(Runtime.class, runtime));
     }
@@ -58,7 +57,7 @@ public final class Assertions {
             return true;
         }
         try {
-            ClassFile file = read(frame.getDeclaringClass());
+            ClassFile file = ClassFile.read(frame.getDeclaringClass());
             String method = frame.getMethodName() + frame.getDescriptor();
             for (Class<?> type = thrown; type != Error.class; type = type.getSuperclass()) {
                 if (file.catches(method, frame.getByteCodeIndex(), internalName(type))) {
@@ -71,16 +70,7 @@ public final class Assertions {
         }
     }
 
-    private static String internalName(Class<?> type) {
+    static String internalName(Class<?> type) {
         return type.getName().replace('.', '/');
-    }
-
-    private static ClassFile read(Class<?> type) throws IOException {
-        try (InputStream in = type.getResourceAsStream("/" + internalName(type) + ".class")) {
-            if (in == null) {
-                throw new IOException("no class file for " + type);
-            }
-            return new ClassFile(in.readAllBytes());
-        }
     }
 }

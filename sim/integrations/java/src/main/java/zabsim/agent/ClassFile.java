@@ -3,19 +3,21 @@ package zabsim.agent;
 import java.io.ByteArrayOutputStream;
 import java.io.DataOutputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 
 /**
- * Reads and patches the code of a class file (JVMS, chapter 4).
+ * Reads and patches the code of a class file (JVMS, chapter 4). Not a public API.
  *
  * <p>This class replaces ASM because hosts use the test's class path. An older ASM on that path
  * would take precedence, and every version of ASM rejects the classes of newer JDKs.
  */
-final class ClassFile {
+public final class ClassFile {
     private static final int UTF8 = 1;
     private static final int CLASS = 7;
     private static final int METHOD = 10;
@@ -39,7 +41,7 @@ final class ClassFile {
     private final int constants;
     private final int poolEnd;
 
-    ClassFile(byte[] file) {
+    private ClassFile(byte[] file) {
         bytes = ByteBuffer.wrap(file).position(POOL);
         constants = bytes.getChar();
         for (int index = 1; index < constants; index++) {
@@ -67,6 +69,23 @@ final class ClassFile {
         skip(2 * bytes.getChar());
         readMembers();
         readMembers();
+    }
+
+    static ClassFile read(Class<?> type) throws IOException {
+        String path = "/" + Assertions.internalName(type) + ".class";
+        try (InputStream in = type.getResourceAsStream(path)) {
+            if (in == null) {
+                throw new IOException("no class file for " + type);
+            }
+            return new ClassFile(in.readAllBytes());
+        }
+    }
+
+    /** Returns the names of the classes in the constant pool of {@code type}. */
+    public static List<String> references(Class<?> type) throws IOException {
+        ClassFile file = read(type);
+        return file.classes.values().stream()
+            .map(name -> file.text(name).replace('/', '.')).toList();
     }
 
     private void skip(int count) {
