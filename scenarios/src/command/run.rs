@@ -233,7 +233,10 @@ fn run_one(
             output.print(&format!("Host files {kept}\n"));
         }
         if let Some(file) = stacks {
-            output.print(&format!("Stacks     {}\n", file.display()));
+            output.print(&format!(
+                "Stacks     {} (at the end of the run)\n",
+                file.display()
+            ));
         }
         output.print(&match &arguments.out {
             Some(dir) => saved_in(dir),

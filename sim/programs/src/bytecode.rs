@@ -3,7 +3,7 @@
 //! Each module is compiled by a new process that runs none of the program's code. The result is a
 //! function of the interpreter and the source, so caching it cannot change a run.
 
-use crate::cache;
+use crate::{cache, platform};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::process::{Command, Stdio};
@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 /// Converts the source on stdin to an unchecked `.pyc` file (PEP 552), whose file name Python
 /// corrects when it loads it. Prints nothing for invalid code, or before Python 3.7.
 const SCRIPT: &str = r"
-import marshal, sys, _frozen_importlib_external as importer
+import _frozen_importlib_external as importer, marshal, sys
 try:
     code = compile(sys.stdin.buffer.read(), '?', 'exec', dont_inherit=True)
 except Exception:
@@ -43,15 +43,17 @@ pub(crate) fn compile(python: &str, path: &str) -> Vec<u8> {
 }
 
 fn run_compiler(python: &str, source: &[u8]) -> io::Result<Vec<u8>> {
-    let mut child = Command::new(python)
-        .args(["-B", "-S", "-c", SCRIPT])
+    let mut command = Command::new(python);
+    command
+        .args(["-B", "-S", "-Walways", "-c", SCRIPT])
         .env_clear()
         .env("PYTHONHASHSEED", "0")
         .current_dir("/")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()?;
+        .stderr(Stdio::piped());
+    // Before Python 3.11, the order of a constant set can depend on the address of `None`.
+    let mut child = platform::without_random_addresses(|| command.spawn())?;
     let written = child
         .stdin
         .take()

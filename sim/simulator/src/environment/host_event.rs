@@ -114,6 +114,8 @@ pub enum HostEvent {
     },
     /// The run aims its random faults. Without this event, they are generated from the seed alone.
     AimsFaults,
+    /// The run has failed, and ends before its programs have had all of their time.
+    EndedEarly,
     /// The run chose a fault. If it has a site, this program has just reached it.
     Aimed(Box<Aim>),
     /// The totals of the host's processes, at a ZooKeeper handshake or at the end of the run.

@@ -25,9 +25,9 @@ const OVERLAP_US_MAX: u64 = 30_000_000;
 /// The history is searched for overlaps at every claim until it has this many, and then less often.
 const CLAIMS_PER_SEARCH: usize = 64;
 
-/// One seed in this many (30, 61, …) never ends early, so that a known failure in every run of a
+/// One seed in this many (7, 14, …) never ends early, so that a known failure in every run of a
 /// campaign does not hide a later one.
-const SEEDS_PER_COMPLETE_RUN: u64 = 31;
+const SEEDS_PER_COMPLETE_RUN: u64 = 7;
 
 /// The requirements on one copy of a program.
 struct Requirements {
@@ -38,6 +38,9 @@ struct Requirements {
 /// Follows a run's inputs and history.
 pub(super) struct FailureWatch {
     copies: Vec<Requirements>,
+    /// Whether a property applies to every fault-free period. Only a complete run checks it, although
+    /// it may have failed first.
+    has_periodic_property: bool,
     /// The numbers of inputs and history events that have been examined.
     examined: (usize, usize),
     claims: Vec<HistoryEvent>,
@@ -62,8 +65,21 @@ impl FailureWatch {
                 _ => None,
             })),
         });
-        (seed % SEEDS_PER_COMPLETE_RUN + 1 < SEEDS_PER_COMPLETE_RUN).then(|| FailureWatch {
+        (!seed.is_multiple_of(SEEDS_PER_COMPLETE_RUN)).then(|| FailureWatch {
             copies: copies.collect(),
+            has_periodic_property: programs
+                .iter()
+                .flat_map(|it| &it.host.expectations)
+                .any(|it| {
+                    matches!(
+                        it,
+                        Expectation::View { .. }
+                            | Expectation::Prints {
+                                every_us: Some(_),
+                                ..
+                            }
+                    )
+                }),
             examined: (0, 0),
             claims: Vec::new(),
             next_search: (1, None),
@@ -90,7 +106,7 @@ impl FailureWatch {
         // After the heal, the other properties would blame the programs for a short recovery.
         let property_failed_at = self
             .property_failed_at
-            .filter(|_| !simulator.faults.are_healed());
+            .filter(|_| !simulator.faults.are_healed() && !self.has_periodic_property);
         let mut failures = self.program_failed_at.into_iter().chain(property_failed_at);
         failures.any(|at| simulator.now >= at.plus(AFTERMATH_US))
             || self.has_complete_overlap(simulator)

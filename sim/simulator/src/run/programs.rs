@@ -34,6 +34,9 @@ const TAKEOVER_US: u64 = 10_000_000;
 /// The longest time that a session takes to expire with the usual 2 s tick, in microseconds.
 const SESSION_EXPIRY_US: u64 = 42_000_000;
 
+/// The longest step between two events, in microseconds, so that a failed run ends in time.
+const IDLE_STEP_US: u64 = 1_000_000;
+
 /// A run ends early when its programs' saved traffic and output reach this many bytes.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
@@ -151,6 +154,10 @@ fn run_phases(
     }
     if may_continue(live) {
         run_recovery(live, recovery_us, examines_tree, &mut may_continue);
+    }
+    if is_cut_short {
+        let event = HostEvent::EndedEarly.into();
+        live.input(live.now(), ExternalInput::Program(ProgramId(1), event));
     }
     live.simulator.finish_programs(is_cut_short);
     live.simulator.end_checkpoints();
@@ -275,7 +282,8 @@ fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
 /// Advances to one event time after another while `condition` holds, but not beyond `end`.
 fn advance_while(live: &mut Live<'_>, end: Time, mut condition: impl FnMut(&mut Live<'_>) -> bool) {
     while !live.is_over() && condition(live) && live.now() < end {
-        live.advance(live.next_at().map_or(end, |next| next.min(end)));
+        let limit = end.min(live.now().plus(IDLE_STEP_US));
+        live.advance(live.next_at().map_or(end, |next| next.min(limit)));
     }
 }
 

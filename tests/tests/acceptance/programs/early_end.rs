@@ -2,6 +2,8 @@
 
 use super::cluster::{Outcome, shell};
 use super::{path_str, run};
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::run_scenario;
 
 const CLAIMS: &str = "copies = 2\nclaims = { what = 'lock', from = '^own', until = '^free' }";
 
@@ -59,7 +61,7 @@ fn a_run_that_may_meet_its_expectations_is_complete() {
             0,
         ),
         ("expect.verdict = 'crashed'", "", "sleep 1; exit 3", 0),
-        ("seed = 30", "", "sleep 1; exit 3", 5),
+        ("seed = 7", "", "sleep 1; exit 3", 5),
     ] {
         let outcome = with_bystanders(top, keys, script);
         assert_eq!(
@@ -88,4 +90,32 @@ fn saving_a_failure_executes_it_once() {
     let read = |path| std::fs::read_to_string(path).unwrap();
     assert_eq!(read(starts), "\n");
     assert!(read(saved.join("hosts/_stacks.txt")).contains("nanosleep"));
+}
+
+#[test]
+fn a_failed_property_ends_the_faults_unless_another_may_have_failed_first() {
+    let record = r#"{"antithesis_assert": {"message": "m", "assert_type": "always", "hit": true,
+        "must_hit": true, "condition": false}}"#;
+    let assertion = format!(
+        "echo '{}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT",
+        record.replace('\n', "")
+    );
+    let slow = shell("slow", "restart = '30s'", "[ -e tried ] || ! touch tried");
+    for (script, every, check, ends_early) in [
+        ("echo bad", "", "never-prints:app", true),
+        (&assertion, "", "assertions", true),
+        ("sleep 9; echo bad", ", every = '5s'", "prints:app", false),
+    ] {
+        let keys = format!("expect = [{{ never_prints = 'bad' }}, {{ prints = 'ok'{every} }}]");
+        let app = shell(
+            "app",
+            &keys,
+            &format!("sleep 1; {script}; sleep 50; echo ok; sleep 999"),
+        );
+        let text = format!("name = 'long'\nservers = 0\nduration = '99s'\n{slow}{app}");
+        let report =
+            run_scenario(&Scenario::parse("long", &text).unwrap(), "long", 1, false).report;
+        assert_eq!(report.violation.unwrap().check, check);
+        assert_eq!(report.virtual_ms < 13_000, ends_early, "{script}");
+    }
 }

@@ -91,6 +91,7 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Operation(text) => format!("adds to its history: {}", text.trim_end()),
         HostEvent::UnfinishedLine { text, .. } => format!("has printed without a newline: {text}"),
         HostEvent::Triggered(label) => format!("triggers the fault {label}"),
+        HostEvent::EndedEarly => "the run ends early, because it has failed".into(),
         HostEvent::AimsFaults => "gets aimed faults".into(),
         HostEvent::Aimed(aim) => format!("gets an aimed fault: {}", aim.kind),
         HostEvent::Resources {

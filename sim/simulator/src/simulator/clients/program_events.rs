@@ -280,6 +280,13 @@ impl Simulator {
             HostEvent::SetUp | HostEvent::Ready | HostEvent::NewAddress => {
                 self.log_text(Topic::Process, name, summary)
             }
+            HostEvent::EndedEarly => {
+                // A later restart might have succeeded.
+                for program in &mut self.clients.external_mut().programs {
+                    (program.last_failure).take_if(|_| program.failures_since_heal < FAILURES_MAX);
+                }
+                self.log_text(Topic::Phase, "", summary);
+            }
             HostEvent::AllReady => {
                 self.log_text(Topic::Phase, "", summary);
                 self.on_programs_ready();

@@ -1,10 +1,23 @@
 //! Chooses the classes that a JVM loads in advance if it starts after the warm-up. The choice depends
 //! only on the warm-up, so it is the same with and without a checkpoint.
 
-use super::Hosts;
+use super::{Host, Hosts};
 use crate::spec::ProgramKind;
 use std::collections::BTreeMap;
 use std::path::Path;
+
+/// Whether an agent may transform the host's classes as they load. It can come from a manifest, or
+/// attach itself. The agent of zabsim's JUnit extension transforms none.
+fn has_java_agent(host: &Host) -> bool {
+    host.classes
+        .iter()
+        .any(|(name, _)| name == "sun.instrument.InstrumentationImpl")
+        && !host
+            .launch
+            .command
+            .iter()
+            .any(|it| it.ends_with(".jar=zabsim"))
+}
 
 impl Hosts {
     /// Gives each host the classes that all copies of its program have loaded, because a restart may
@@ -15,14 +28,17 @@ impl Hosts {
         let program_of = |host: usize| Some(self.programs.units[host.checked_sub(servers)?].spec);
         let mut loaded: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
         for (host, machine) in self.machines.iter_mut().enumerate() {
-            let classes = machine.iter_mut().flat_map(|it| it.classes.drain(..));
+            let unmodified = machine.iter_mut().filter(|it| !has_java_agent(it));
+            let classes = unmodified.flat_map(|it| it.classes.drain(..));
             loaded.entry(program_of(host)).or_default().extend(classes);
         }
         for (host, machine) in self.machines.iter_mut().enumerate() {
             let Some(machine) = machine else { continue };
             let own = program_of(host);
             let is_java_check = own.map(|it| &self.programs.specs[it]).is_some_and(|spec| {
+                // The manifest of a JAR can name an agent.
                 spec.host.kind == Some(ProgramKind::Check)
+                    && spec.run.iter().all(|it| it != "-jar")
                     && Path::new(&spec.run[0]).ends_with("java")
             });
             let sources = loaded

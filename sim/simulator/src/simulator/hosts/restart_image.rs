@@ -123,9 +123,12 @@ fn readable_files(launch: &Launch, options: &Options) -> std::io::Result<Snapsho
 /// Runs a new process without input until it pauses, ends or runs out of time.
 fn run_without_input(launch: &Launch, options: &Options) -> Result<(Program, StepReport), Error> {
     let mut program = Program::start_with(launch, options)?;
-    // Stay below every host's uptime, so that the monotonic clock later jumps forward.
+    // Stay below every host's uptime, so that the monotonic clock later jumps forward. The JVM
+    // derives the order of its immutable collections from that clock, so vary it between hosts.
     program.set_boot(Boot {
-        uptime_ns: REBOOT_UPTIME_NS.0 - 2 * RUN_WITHOUT_INPUT_NS_MAX,
+        uptime_ns: REBOOT_UPTIME_NS.0
+            - 2 * RUN_WITHOUT_INPUT_NS_MAX
+            - options.machine_id.0 % RUN_WITHOUT_INPUT_NS_MAX,
         ..Boot::default()
     });
     let mut report = StepReport {

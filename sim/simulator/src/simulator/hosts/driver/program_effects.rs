@@ -100,7 +100,11 @@ impl Simulator {
             }
             let unit = self.unit(host);
             let late = std::mem::take(&mut unit.late_warnings);
-            for warning in unit.traffic.warnings().into_iter().chain(late) {
+            let has_had_time = !is_cut_short
+                || unit.phase == Phase::Exited
+                || unit.late_failures >= CRASH_LOOP_FAILURES;
+            let unreached = unit.traffic.warnings().into_iter().filter(|_| has_had_time);
+            for warning in unreached.chain(late) {
                 self.warn(host, warning);
             }
         }

@@ -5,6 +5,23 @@ use super::path::{Area, Node, Path, file_name, join, parent};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::protocol::Query;
+use std::collections::BTreeSet;
+
+/// What is known about the Python code that the program has loaded.
+#[derive(Default)]
+pub struct Modules {
+    /// The source files that have not been passed to [`compiles_modules_itself`].
+    unexamined: BTreeSet<Vec<u8>>,
+    has_import_hook: bool,
+}
+
+/// Whether Python code may define a loader that compiles modules in its own way, but would use
+/// ordinary bytecode if it found any.
+fn compiles_modules_itself(code: &str) -> bool {
+    code.contains("source_to_code")
+        && !code.contains("get_code")
+        && !code.contains("cache_from_source")
+}
 
 /// Returns the source file of `DIRECTORY/__pycache__/NAME.cpython-VERSION.pyc`. Returns `None` for
 /// any other path, including the files of `python -O` and of import hooks.
@@ -26,25 +43,43 @@ fn is_current(cache: &Path, source: &fs::Stat) -> bool {
 }
 
 impl Task {
+    /// Whether supplied bytecode might bypass one of the program's import hooks.
+    fn has_import_hook(mut self) -> bool {
+        for source in std::mem::take(&mut self.fs.python.unexamined) {
+            let code = fs::read_text(&String::from_utf8_lossy(&self.native_path(&source)));
+            self.fs.python.has_import_hook |= code.is_ok_and(|it| compiles_modules_itself(&it));
+        }
+        self.fs.python.has_import_hook
+            || compiles_modules_itself(&String::from_utf8_lossy(&self.process().image.arguments))
+    }
+
     /// Makes `path` a generated file if Python is opening it for bytecode that it would not find.
     pub(super) fn supply_bytecode(mut self, path: &mut Path) {
         let is_outside = |area| matches!(area, Area::Shared | Area::Machine);
-        let Some(source) = source_of(&path.visible).filter(|_| {
-            self.setup.has_simulator
-                && path.node.is_none()
-                && is_outside(path.area)
-                && self.link.call == Some(nr::openat as u32)
-        }) else {
-            return;
-        };
-        let python = self.process().image.executable.clone();
-        if !file_name(&python).starts_with(b"python") || !is_outside(self.area_of(&python)) {
+        let source = source_of(&path.visible);
+        if source.is_none() && !path.visible.ends_with(b".py") {
             return;
         }
+        let python = self.process().image.executable.clone();
+        let is_opened = self.setup.has_simulator && self.link.call == Some(nr::openat as u32);
+        if !is_opened || !file_name(&python).starts_with(b"python") {
+            return;
+        }
+        self.fs
+            .python
+            .unexamined
+            .insert(source.clone().unwrap_or_else(|| path.visible.clone()));
+        let is_supplied =
+            path.node.is_none() && is_outside(path.area) && is_outside(self.area_of(&python));
+        let Some(source) = source.filter(|_| is_supplied) else {
+            return;
+        };
         let stat = self
             .resolve(AT_FDCWD, &source)
             .and_then(|it| self.stat(&it, 0));
-        if !stat.is_ok_and(|stat| stat.is(S_IFREG) && !is_current(path, &stat)) {
+        if !stat.is_ok_and(|stat| stat.is(S_IFREG) && !is_current(path, &stat))
+            || self.has_import_hook()
+        {
             return;
         }
         let native = |it: &[u8]| String::from_utf8_lossy(&self.native_path(it)).into_owned();

@@ -38,6 +38,7 @@ pub struct FileSystem {
     /// The virtual metadata of every file that the program has examined or changed.
     inodes: BTreeMap<InodeKey, inodes::Inode>,
     aliases: aliases::Aliases,
+    python: bytecode::Modules,
     /// The number of files created so far. It makes the inode numbers of new files distinct.
     files_created: u64,
     /// Whether the temporary directories have been created.

@@ -69,10 +69,6 @@ impl Tools {
         invoke!(self, 141, &raw const capabilities);
     }
 
-    pub fn collect_garbage(self) {
-        invoke!(self, 107);
-    }
-
     /// Whether the ID `method` is that of `name`, in the class with the signature `class`.
     pub fn is_method(self, method: usize, class: &CStr, name: &CStr) -> bool {
         let mut declaring: Object = 0;

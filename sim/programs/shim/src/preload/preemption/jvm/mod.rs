@@ -61,7 +61,7 @@ fn start(env: Env) -> Option<()> {
     // Finding the class initializes it, which fails before Java 9.
     env.find_class(sites_class::NAME)?;
     tools.listen(&[(jni::CLASS_FILE_LOAD, on_class as *const () as usize)]);
-    preloading::run(tools, env)?;
+    preloading::run(env)?;
     monitor::start(tools, env)
 }
 

@@ -50,7 +50,7 @@ pub fn is_built_in(env: Env, loader: Object) -> bool {
 }
 
 /// Loads and links the classes that the simulator has listed, if any, and then pauses.
-pub fn run(tools: Tools, env: Env) -> Option<()> {
+pub fn run(env: Env) -> Option<()> {
     for (loader, getter) in LOADERS
         .iter()
         .zip([c"getSystemClassLoader", c"getPlatformClassLoader"])
@@ -65,10 +65,6 @@ pub fn run(tools: Tools, env: Env) -> Option<()> {
     let mut name = [0u8; 512];
     while call(op::NEXT_CLASS, name.as_mut_ptr() as usize, name.len()) != 0 {
         env.scoped(|| link(env, CStr::from_bytes_until_nul(&name).ok()?));
-    }
-    if name[0] != 0 {
-        // Each restart would otherwise copy the new objects in its first collections.
-        tools.collect_garbage();
     }
     if call(op::PRELOADED, 0, 0) == 1 {
         for (clock, started_ms) in STARTED_MS.iter().enumerate() {
@@ -149,7 +145,15 @@ impl Task {
             .is_some_and(|it| [nr::open, nr::openat].contains(&(it as usize)));
         let can_change = match path.area {
             Area::Private => is_opened || path.visible != self.fs.home,
-            Area::Temporary => true,
+            // The JVM examines each parent of its class path.
+            Area::Temporary => {
+                is_opened
+                    || self
+                        .setup
+                        .mounts
+                        .iter()
+                        .all(|it| it.visible != path.visible)
+            }
             _ => matches!(path.node, Some(Node::Random)) || path.visible == b"/etc/hosts",
         };
         if can_change || !self.preloading.is_possible {
