@@ -1,6 +1,6 @@
 //! Reports what the runs of `zabsim run` exercised and what they left untested.
 //!
-//! pytest and JUnit start one process for each seed. Each process appends its run to a file with
+//! pytest and JUnit start several processes for a test. Each one appends its runs to a file with
 //! `--account`, and a last process applies the rule for the whole set with `--conclude`.
 
 use crate::command::Output;
