@@ -33,7 +33,8 @@ public class App {
         if (Files.size(file) == 1) new FirstStart();
         System.out.println("age " + Math.max(jvm.getUptime(), LOADED - jvm.getStartTime()) / 1000);
         System.out.println("unique " + java.util.List.of(LOADED, Files.size(file), Math.random(),
-            java.util.UUID.randomUUID(), java.util.concurrent.ThreadLocalRandom.current().nextLong(),
+            java.util.UUID.randomUUID(),
+            java.util.concurrent.ThreadLocalRandom.current().nextLong(),
             java.net.InetAddress.getLocalHost()));
         Thread.sleep(999_000);
     }

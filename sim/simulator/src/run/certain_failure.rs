@@ -38,8 +38,8 @@ struct Requirements {
 /// Follows a run's inputs and history.
 pub(super) struct FailureWatch {
     copies: Vec<Requirements>,
-    /// Whether a property applies to every fault-free period. Only a complete run checks it, although
-    /// it may have failed first.
+    /// Whether a property applies to every fault-free period. Only a complete run checks it,
+    /// although it may have failed first.
     has_periodic_property: bool,
     /// The numbers of inputs and history events that have been examined.
     examined: (usize, usize),
@@ -108,7 +108,9 @@ impl FailureWatch {
             .property_failed_at
             .filter(|_| !simulator.faults.are_healed() && !self.has_periodic_property);
         let mut failures = self.program_failed_at.into_iter().chain(property_failed_at);
+        // A service that keeps failing may be the cause, so wait until its fate is known.
         failures.any(|at| simulator.now >= at.plus(AFTERMATH_US))
+            && simulator.probation_end().is_none()
             || self.has_complete_overlap(simulator)
     }
 

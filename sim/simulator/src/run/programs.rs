@@ -44,12 +44,13 @@ const RECORD_BYTES_MAX: u64 = 1 << 30;
 pub struct ProgramRun<'a> {
     /// The programs.
     pub programs: Vec<ProgramSpec>,
-    /// The resources that must have a holder after the faults end. The programs keep running for long
-    /// enough that [`check_required_holders`] can check this.
+    /// The resources that must have a holder after the faults end. The programs keep running for
+    /// long enough that [`check_required_holders`] can check this.
     pub held: &'a [RequiredHolder],
     /// The random faults that the run chooses itself, if any.
     pub aimed: Option<FaultSelection>,
-    /// Whether the run ends soon after a failure. The caller must then check the programs' properties.
+    /// Whether the run ends soon after a failure. The caller must then check the programs'
+    /// properties.
     pub may_end_early: bool,
 }
 

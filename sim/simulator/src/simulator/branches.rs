@@ -34,8 +34,8 @@ pub(crate) struct Branches {
     waiting: Vec<Program>,
     /// The branch points that have not been passed.
     points: VecDeque<BranchPoint>,
-    /// The time of the next branch point or possible checkpoint. It is [`NEVER`] if there is none, or
-    /// if the faults have not begun yet.
+    /// The time of the next branch point or possible checkpoint. It is [`NEVER`] if there is none,
+    /// or if the faults have not begun yet.
     next_at: Time,
     /// The execution's use of checkpoints, if any.
     checkpoints: Option<Execution>,
@@ -193,8 +193,8 @@ impl Simulator {
         }
     }
 
-    /// Takes or restores a checkpoint if that is useful at `position`. A failure halts this execution,
-    /// and the cache then executes the run again.
+    /// Takes or restores a checkpoint if that is useful at `position`. A failure halts this
+    /// execution, and the cache then executes the run again.
     fn visit_checkpoint(&mut self, position: Option<u64>) {
         let execution = self
             .branches

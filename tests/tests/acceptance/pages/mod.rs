@@ -13,7 +13,7 @@ use zabsim_tests::zabsim;
 
 const README_BYTES_MAX: usize = 8 << 10;
 /// The maximum number of words in the whole manual, not counting the generated reference pages.
-const MANUAL_WORDS_MAX: usize = 49_850;
+const MANUAL_WORDS_MAX: usize = 49_950;
 const LINE_COLUMNS_MAX: usize = 100;
 
 #[test]

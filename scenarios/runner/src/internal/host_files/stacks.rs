@@ -95,7 +95,8 @@ pub fn save_stacks(
         };
         section(&host.name, host.at, state, host.text)
     });
-    let note = "These stacks are from the end of the run. `zabsim debug` shows those before the violation.";
+    let note = "These stacks are from the end of the run. `zabsim debug` shows those before the \
+                violation.";
     add_file(
         dir,
         &format!("{note}\n\n{}", Vec::from_iter(sections).join("\n")),

@@ -137,8 +137,8 @@ fn a_checkpoint_of_a_different_beginning_is_not_used() {
     }
 }
 
-/// Runs a variant of `STORE` with `checkpoints`, compares it with a cold run, and returns the time at
-/// which it resumed, in milliseconds.
+/// Runs a variant of `STORE` with `checkpoints`, compares it with a cold run, and returns the time
+/// at which it resumed, in milliseconds.
 fn resume(checkpoints: &Checkpoints, parts: &[&str], seed: u64) -> u64 {
     let scenario = scenario(&[&parts.concat(), WARM_UP]);
     let resumed = checkpoints.during(|| run_scenario(&scenario, "test", seed, false));

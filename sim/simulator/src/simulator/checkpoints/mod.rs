@@ -2,14 +2,14 @@
 //! for that part.
 //!
 //! A *checkpoint* holds a run's frozen processes and files. It also holds *tapes*, which record the
-//! simulator's requests to each host and the responses. A run takes one *required* checkpoint, at the
-//! end of its warm-up or at its last branch point. It takes *optional* ones in any part that other
-//! runs are likely to repeat, so the checkpoints form a tree.
+//! simulator's requests to each host and the responses. A run takes one *required* checkpoint, at
+//! the end of its warm-up or at its last branch point. It takes *optional* ones in any part that
+//! other runs are likely to repeat, so the checkpoints form a tree.
 //!
 //! A later run *tries* all checkpoints that have its seeds: the hosts respond from the tapes, and
-//! verify that they receive the recorded requests. If the run passes a checkpoint but reaches no later
-//! one, that *execution* is discarded, and the next one restores the checkpoint. The cache therefore
-//! never changes a result.
+//! verify that they receive the recorded requests. If the run passes a checkpoint but reaches no
+//! later one, that *execution* is discarded, and the next one restores the checkpoint. The cache
+//! therefore never changes a result.
 
 mod cache;
 mod execution;
@@ -89,8 +89,8 @@ impl Checkpoints {
         lock(&self.0).run.was_used
     }
 
-    /// Returns the time from which the latest run executed real processes, in microseconds since its
-    /// faults began.
+    /// Returns the time from which the latest run executed real processes, in microseconds since
+    /// its faults began.
     #[doc(hidden)]
     pub fn resumed_at_us(&self) -> u64 {
         lock(&self.0).run.resumed_at.flatten().unwrap_or(0)

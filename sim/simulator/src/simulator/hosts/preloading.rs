@@ -1,5 +1,5 @@
-//! Chooses the classes that a JVM loads in advance if it starts after the warm-up. The choice depends
-//! only on the warm-up, so it is the same with and without a checkpoint.
+//! Chooses the classes that a JVM loads in advance if it starts after the warm-up. The choice
+//! depends only on the warm-up, so it is the same with and without a checkpoint.
 
 use super::{Host, Hosts};
 use crate::spec::ProgramKind;
@@ -20,8 +20,8 @@ fn has_java_agent(host: &Host) -> bool {
 }
 
 impl Hosts {
-    /// Gives each host the classes that all copies of its program have loaded, because a restart may
-    /// change its role. A check command has not run yet, so it gets those of all programs.
+    /// Gives each host the classes that all copies of its program have loaded, because a restart
+    /// may change its role. A check command has not run yet, so it gets those of all programs.
     pub(super) fn preload_classes(&mut self) {
         let servers = self.machines.len() - self.programs.units.len();
         // The result is `None` for a server.

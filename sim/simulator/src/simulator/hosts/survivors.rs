@@ -1,4 +1,5 @@
-//! Keeps the processes of a finished run, so that its caller can dump their stacks if it has failed.
+//! Keeps the processes of a finished run, so that its caller can dump their stacks if it has
+//! failed.
 
 use super::Hosts;
 use super::directory::RunDirectory;

@@ -82,8 +82,8 @@ impl Simulator {
         host < self.servers.len()
     }
 
-    /// Warns about caches that could not be used. Passes the hosts' directories and processes to the
-    /// caller of the run, if its capture requests them.
+    /// Warns about caches that could not be used. Passes the hosts' directories and processes to
+    /// the caller of the run, if its capture requests them.
     pub(crate) fn finish_hosts(&mut self) {
         let Some(hosts) = &mut self.hosts else {
             return;

@@ -50,7 +50,8 @@ impl Host {
         self.disk.flush();
     }
 
-    /// Iterates over the file operations that the processes have reported and the disk has not seen.
+    /// Iterates over the file operations that the processes have reported and the disk has not
+    /// seen.
     pub(in crate::simulator::hosts) fn pending_file_events(
         &mut self,
     ) -> impl Iterator<Item = &mut FileEvent> {

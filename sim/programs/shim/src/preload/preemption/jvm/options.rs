@@ -22,8 +22,8 @@ const FILE_OPTIONS: [&str; 2] = ["-XX:Flags=", "-XX:VMOptionsFile="];
 /// The variables from which a JVM reads more options.
 const OPTION_VARIABLES: [&str; 3] = ["JAVA_TOOL_OPTIONS=", "JDK_JAVA_OPTIONS=", "_JAVA_OPTIONS="];
 
-/// Options that suit a JVM that runs one thread at a time for a few CPU seconds. Each is left out if
-/// an explicit `-X` option contains one of its words. HotSpot has had all of them since Java 8.
+/// Options that suit a JVM that runs one thread at a time for a few CPU seconds. Each is left out
+/// if an explicit `-X` option contains one of its words. HotSpot has had all of them since Java 8.
 const DEFAULTS: [(&str, &[&str]); 3] = [
     (
         "-XX:TieredStopAtLevel=1",
