@@ -60,10 +60,12 @@ impl Kind {
 
 fn is_failed_test(line: &str) -> bool {
     let mut words = line.split(' ');
-    match [(); 4].map(|()| words.next().unwrap_or_default()) {
-        ["---", "FAIL:", ..] => true,
-        ["FAILED" | "ERROR", id, ..] => id.contains(".py::"),
-        ["FAIL:" | "ERROR:", name, class, ""] => name.starts_with("test") && class.starts_with('('),
+    match [(); 4].map(|()| words.next()) {
+        [Some("---"), Some("FAIL:"), ..] => true,
+        [Some("FAILED" | "ERROR"), Some(id), ..] => id.contains(".py::"),
+        [Some("FAIL:" | "ERROR:"), Some(name), Some(class), None] => {
+            name.starts_with("test") && class.starts_with('(')
+        }
         _ => false,
     }
 }
