@@ -108,7 +108,7 @@ impl FailureWatch {
             .property_failed_at
             .filter(|_| !simulator.faults.are_healed() && !self.has_periodic_property);
         let mut failures = self.program_failed_at.into_iter().chain(property_failed_at);
-        // A service that keeps failing may be the cause, so wait until its fate is known.
+        // A service that keeps failing may be the cause, so wait for the end of its probation.
         failures.any(|at| simulator.now >= at.plus(AFTERMATH_US))
             && simulator.probation_end().is_none()
             || self.has_complete_overlap(simulator)
@@ -143,8 +143,10 @@ impl FailureWatch {
             return false;
         }
         // The final check needs one committed log for the whole run.
-        let is_checked = !simulator.plan.ensemble.is_opaque() && !simulator.plan.data_loss_allowed;
-        let overlap = first_overlap(&self.claims, &simulator.unaware()).filter(|_| is_checked);
+        if simulator.plan.ensemble.is_opaque() || simulator.plan.data_loss_allowed {
+            return false;
+        }
+        let overlap = first_overlap(&self.claims, &simulator.unaware());
         let complete_at = overlap.map(|(at, until)| until.min(at.plus(OVERLAP_US_MAX)));
         self.next_search = (count + 1 + count / CLAIMS_PER_SEARCH, complete_at);
         complete_at.is_some_and(|at| at <= now)

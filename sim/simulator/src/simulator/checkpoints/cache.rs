@@ -37,7 +37,7 @@ pub(super) struct Cache {
     pub(super) run: Progress,
 }
 
-/// What the executions of the current run have found out.
+/// The state that the executions of the current run share.
 #[derive(Default)]
 pub(super) struct Progress {
     /// The latest checkpoint that has matched the run. The outer `None` means that no execution has

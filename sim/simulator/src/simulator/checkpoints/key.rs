@@ -7,7 +7,7 @@ use crate::spec::{Branching, WarmUp};
 pub(crate) type Position = Option<u64>;
 
 /// The name of a plan and the seeds of a run, or of its beginning.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Key {
     name: String,
     warm_up: Option<WarmUp>,

@@ -41,7 +41,7 @@ impl<T: Debug> Hash for HashedAsText<T> {
     }
 }
 
-pub(super) fn digest(request: impl Hash) -> u64 {
+fn digest(request: impl Hash) -> u64 {
     let mut hasher = Xxh3::new();
     request.hash(&mut hasher);
     hasher.finish()

@@ -1,8 +1,8 @@
 //! Connects a host's processes to its disk: file operations, damage and checkpoints.
 
 use super::{Effect, Host};
-use crate::simulator::hosts::tape::digest;
 use std::io;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 use zabsim_programs::Event;
 use zabsim_programs::files::FileEvent;
 use zabsim_types::Time;
@@ -30,7 +30,7 @@ impl Host {
             FileEvent::Misread { .. } => self.has_bad_read = false,
             _ => {}
         }
-        self.disk_history = digest((self.disk_history, now.0));
+        self.disk_history = xxh3_64_with_seed(&now.0.to_le_bytes(), self.disk_history);
         // The files do not exist during playback. The checkpoint has the resulting disk.
         if !self.guest.tape.is_playing() {
             self.disk.record(now, event);
@@ -46,7 +46,7 @@ impl Host {
 
     /// Makes all files durable. `reason` distinguishes the changes that the caller makes to them.
     pub(crate) fn flush_disk(&mut self, reason: &str) {
-        self.disk_history = digest((self.disk_history, reason));
+        self.disk_history = xxh3_64_with_seed(reason.as_bytes(), self.disk_history);
         self.disk.flush();
     }
 

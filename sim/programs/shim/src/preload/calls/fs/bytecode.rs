@@ -7,7 +7,7 @@ use crate::preload::sys::fs;
 use crate::protocol::Query;
 use std::collections::BTreeSet;
 
-/// What is known about the Python code that the program has loaded.
+/// The state of the search for import hooks in the program's Python modules.
 #[derive(Default)]
 pub struct Modules {
     /// The source files that have not been passed to [`compiles_modules_itself`].

@@ -46,7 +46,7 @@ pub struct FileSystem {
 }
 
 impl FileSystem {
-    /// Forgets what is known about files, because they may be replaced while the program is paused.
+    /// Drops the cached metadata, because files may be replaced while the program is paused.
     /// The program must not have changed any.
     pub fn forget_metadata(&mut self) {
         self.inodes.clear();
