@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles. The shim is exempt, because its kernel
 /// state contains the objects of its system calls, which in turn use that state.
-const ACYCLIC_CRATES: [&str; 29] = [
+const ACYCLIC_CRATES: [&str; 30] = [
     "model",
     "model/properties",
     "model/collections",
@@ -35,6 +35,7 @@ const ACYCLIC_CRATES: [&str; 29] = [
     "sim/bugs",
     "sim/client",
     "sim/explore",
+    "sim/images",
     "sim/invariants",
     "sim/programs",
     "sim/security",
