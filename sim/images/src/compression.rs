@@ -36,7 +36,7 @@ pub(crate) fn decompress<'a>(reader: impl Read + 'a) -> Result<Box<dyn Read + 'a
     })
 }
 
-/// Decodes a sequence of frames, as in `zstd:chunked` layers. `ruzstd`'s own reader stops after one.
+/// Decodes a sequence of frames, as in `zstd:chunked` layers. `ruzstd`'s reader stops after one.
 /// The decoder refuses windows above 128 MiB.
 struct Zstd<R> {
     input: R,

@@ -31,7 +31,7 @@ pub struct Image {
     pub id: String,
     /// The canonical path of the merged layers, which the caller must not modify.
     ///
-    /// The current user owns all entries. Modes are the image's, plus `u+r` (`u+rx` for directories)
+    /// The caller owns all entries. Modes are the image's, plus `u+r` (`u+rx` for directories)
     /// and minus setuid and setgid on files. Modification times and hard links are preserved.
     /// Devices, FIFOs and extended attributes are omitted. Symbolic links are stored verbatim, so
     /// the caller must resolve them inside this directory.

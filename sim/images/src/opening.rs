@@ -17,7 +17,7 @@ use crate::{compression, manifest, reference, tools};
 ///
 /// `reference` is one of the following ([`is_path`](crate::is_path) tells which):
 ///
-/// - `PATH` or `PATH:TAG`, for an OCI layout, an OCI archive or a `docker save` file. An archive may
+/// - `PATH` or `PATH:TAG`, for an OCI layout, an OCI archive or a `docker save` file. Archives may
 ///   be compressed with gzip or zstd. The prefixes `oci:`, `oci-archive:` and `docker-archive:` are
 ///   optional.
 /// - The name of an image that Docker, Podman or skopeo has locally. Each call runs the tool to get

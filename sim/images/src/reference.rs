@@ -13,7 +13,7 @@ const EXTENSIONS: [&str; 5] = [".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst"];
 /// Returns whether [`open`](crate::open) reads `reference` as a path instead of a name.
 ///
 /// A path starts with `/`, `.` or a skopeo prefix, has a tar file's extension, or leads from the
-/// current directory to an OCI layout or an archive. Other files and directories do not hide a name.
+/// current directory to an OCI layout or an archive. Other files and directories are ignored.
 pub fn is_path(reference: &str) -> bool {
     parse_path(reference).is_some()
 }

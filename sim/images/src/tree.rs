@@ -109,7 +109,7 @@ impl Tree {
     }
 
     fn remove(&mut self, whiteout: &Whiteout, replaced: &BTreeSet<&[u8]>) -> Result<()> {
-        // If the layer replaces a link with an opaque directory, the link's target must stay intact.
+        // If the layer replaces a link with an opaque directory, the link's target must remain.
         let path = &whiteout.directory;
         for end in (1..=path.len()).filter(|&end| matches!(path.get(end), None | Some(b'/'))) {
             let ancestor = &path[..end];
