@@ -18,6 +18,8 @@ mod opening;
 mod reference;
 mod root;
 mod source;
+#[cfg(test)]
+mod tests;
 mod tools;
 mod tree;
 
