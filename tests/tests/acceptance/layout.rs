@@ -22,6 +22,7 @@ const ACYCLIC_CRATES: [&str; 30] = [
     "reports",
     "scenarios",
     "scenarios/campaign",
+    "scenarios/compose",
     "scenarios/conformance",
     "scenarios/datadir",
     "scenarios/format",

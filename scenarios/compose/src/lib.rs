@@ -1,0 +1,102 @@
+//! Resolves Compose files as `docker compose config` does, and translates them into the text of a
+//! zabsim scenario.
+//!
+//! Each key of a Compose file is translated, has no meaning in a simulation, is named in a warning,
+//! or is an error. The keys under `x-zabsim` are not validated. The caller parses the scenario, and
+//! uses [`Translation::origins`] to locate its errors in the Compose files.
+//!
+//! | Layer | Responsibility |
+//! | --- | --- |
+//! | `scenario` | Builds the scenario and writes it as TOML |
+//! | `zookeeper` | Recognizes ZooKeeper services and reads their configuration |
+//! | `project` | Parses, interpolates and merges the files |
+//! | `node` | The tree of values, each with its file and line |
+
+mod node;
+mod project;
+mod scenario;
+mod zookeeper;
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+/// Supplies file contents, variables and images. The translation itself asks the file system only
+/// whether a path exists, and whether it is a file or a directory.
+pub trait Context {
+    /// Reads a text file within a size limit, and decodes a byte order mark and UTF-16.
+    fn read(&self, path: &Path) -> Result<String, String>;
+    /// Returns a variable of the user's environment, or `None` if it is not set.
+    fn variable(&self, name: &str) -> Option<String>;
+    /// Describes an image, or returns `None` if it is unavailable. Called at most once per image.
+    fn image(&self, reference: &str) -> Option<ImageFacts>;
+}
+
+/// The parts of an image's configuration that affect the translation.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImageFacts {
+    /// `ENTRYPOINT`, followed by `CMD`.
+    pub command: Vec<String>,
+    /// The names and values of `ENV`.
+    pub environment: Vec<(String, String)>,
+    /// `HEALTHCHECK`, or `None` if it is absent or disabled.
+    pub health_check: Option<HealthCheck>,
+}
+
+/// An image's health check. `None` selects Docker's default.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HealthCheck {
+    /// The executable and its arguments, without `CMD` or `CMD-SHELL`.
+    pub command: Vec<String>,
+    /// The time between two checks.
+    pub interval_us: Option<u64>,
+    /// The time limit of one check.
+    pub timeout_us: Option<u64>,
+    /// The time after the start in which failures do not count.
+    pub start_period_us: Option<u64>,
+    /// The number of consecutive failures that make a container unhealthy.
+    pub retries: Option<u32>,
+}
+
+/// The scenario for a set of Compose files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Translation {
+    /// The text of the scenario.
+    pub toml: String,
+    /// For each line of `toml`, the source file and its line, counted from 1, or 0 for a default.
+    pub origins: Vec<(String, usize)>,
+    /// The ways in which the simulation may differ from `docker compose up`.
+    pub warnings: Vec<String>,
+}
+
+/// An invalid or unsupported part of a Compose file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Error {
+    /// The Compose file, or an environment file that it uses.
+    pub file: String,
+    /// The line, counted from 1, or 0 for the whole file.
+    pub line: usize,
+    /// The problem, optionally followed by a line that starts with `hint:`.
+    pub message: String,
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            0 => write!(out, "{}: {}", self.file, self.message),
+            line => write!(out, "{}:{line}: {}", self.file, self.message),
+        }
+    }
+}
+
+impl std::error::Error for Error {}
+
+type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// Merges `files` like `docker compose -f A -f B`, and translates the result. A single file with a
+/// default name, such as `compose.yaml`, is merged with its override file.
+///
+/// # Errors
+/// The first unreadable file, invalid value or unsupported key.
+pub fn translate(files: &[PathBuf], context: &dyn Context) -> Result<Translation, Error> {
+    scenario::translate(&project::Project::load(files, context)?)
+}

@@ -1,0 +1,101 @@
+//! Resolves Compose files into a *project*: the enabled services, in long syntax.
+
+mod command;
+mod env_file;
+mod inputs;
+mod keys;
+mod load;
+mod normalize;
+mod scope;
+mod service;
+mod variables;
+mod yaml;
+
+pub use inputs::Inputs;
+pub use service::Service;
+
+use crate::node::{Node, Tag};
+use crate::{Context, Result};
+use std::path::{Path, PathBuf};
+
+/// The maximum number of services, which is the number of processes that a scenario allows.
+const SERVICES_MAX: usize = 1_000;
+
+pub struct Project<'a> {
+    pub inputs: Inputs<'a>,
+    pub name: String,
+    /// The merged files.
+    pub root: Node,
+    /// The services that have at least one container, in the order of the files.
+    pub services: Vec<Service>,
+}
+
+impl<'a> Project<'a> {
+    pub fn load(files: &[PathBuf], context: &'a dyn Context) -> Result<Self> {
+        let mut files = files.to_vec();
+        if let [file] = &files[..] {
+            files.extend(load::override_of(file));
+        }
+        let inputs = Inputs::new(context);
+        let scope = scope::Scope {
+            inputs: &inputs,
+            directory: Path::new(""),
+            lookup: &|name| context.variable(name),
+        };
+        let mut root = load::project(&files, None, scope, 0)?;
+        for (_, service) in root
+            .get_mut("services")
+            .map(Node::children_mut)
+            .unwrap_or_default()
+        {
+            if !service.items_of("profiles").is_empty() {
+                service.tag = Tag::Reset;
+            }
+        }
+        root.apply_resets();
+        keys::check(&root, "", &inputs)?;
+        if let Some((_, excess)) = root.entries_of("services").nth(SERVICES_MAX) {
+            return Err(excess.error(format!(
+                "`services` exceeds the limit of {SERVICES_MAX} entries"
+            )));
+        }
+        let name = root.require("name")?.str()?.to_string();
+        let services = root
+            .entries_of("services")
+            .map(|(key, node)| Service::read(key, node, &name));
+        let mut services = services.collect::<Result<Vec<_>>>()?;
+        services.retain(|service| service.copies > 0);
+        if services.is_empty() {
+            return Err(root.error(
+                "no service is enabled\nhint: add one under `services`, or set COMPOSE_PROFILES",
+            ));
+        }
+        Ok(Project {
+            inputs,
+            name,
+            root,
+            services,
+        })
+    }
+
+    pub fn service(&self, name: &str) -> Option<&Service> {
+        self.services.iter().find(|service| service.name == name)
+    }
+
+    /// Returns the entry of a top-level `section`, such as `volumes`, that the value `at` names.
+    pub fn definition(&self, section: &str, name: &str, at: &Node) -> Result<&Node> {
+        self.root
+            .get(section)
+            .and_then(|it| it.get(name))
+            .ok_or_else(|| {
+                let profiles = if section == "services" {
+                    ", or enable it with COMPOSE_PROFILES"
+                } else {
+                    ""
+                };
+                at.error(format!(
+                    "`{name}` is not defined\nhint: add it to the top-level `{section}`{profiles}"
+                ))
+            })
+    }
+}

@@ -1,0 +1,162 @@
+//! Parses YAML, and expands its aliases and merge keys.
+
+use super::inputs::Inputs;
+use crate::Result;
+use crate::node::{Node, Tag, Value};
+use indexmap::IndexMap;
+use libyaml_safer::{EventData, Parser, ScalarStyle};
+use std::path::Path;
+use std::rc::Rc;
+
+/// Returns the documents in `text` that are not empty.
+pub fn parse(text: &str, file: &Path, inputs: &Inputs) -> Result<Vec<Node>> {
+    let mut parser = Parser::new();
+    parser.set_input(text.as_bytes());
+    let mut reader = Reader {
+        parser,
+        inputs,
+        position: Node::at(file, 0),
+        anchors: IndexMap::new(),
+    };
+    let mut documents = reader.list(&"the file".into(), 0)?;
+    documents.retain(|document| !document.is_null());
+    Ok(documents)
+}
+
+struct Reader<'a> {
+    parser: Parser<&'a [u8]>,
+    inputs: &'a Inputs<'a>,
+    position: Node,
+    anchors: IndexMap<String, Node>,
+}
+
+impl Reader<'_> {
+    fn event(&mut self) -> Result<EventData> {
+        let event = self.parser.parse().map_err(|error| {
+            if let Some(mark) = error.problem_mark() {
+                self.position.line = mark.line as usize + 1;
+            }
+            let hint = "check the quotes and the indentation, which must not use tabs";
+            self.position
+                .error(format!("invalid YAML: {}\nhint: {hint}", error.problem()))
+        })?;
+        self.position.line = event.start_mark.line as usize + 1;
+        Ok(event.data)
+    }
+
+    /// Reads the next value. Returns `None` at the end of a list, a mapping or the file.
+    fn node(&mut self, key: &Rc<str>, depth: usize) -> Result<Option<Node>> {
+        let event = self.event()?;
+        let mut node = Node {
+            key: key.clone(),
+            ..self.position.clone()
+        };
+        self.inputs.admit_copy(&node, depth)?;
+        let (value, anchor, tag) = match event {
+            EventData::SequenceEnd | EventData::MappingEnd | EventData::StreamEnd => {
+                return Ok(None);
+            }
+            EventData::Alias { anchor } => {
+                let unknown = || {
+                    node.error(format!(
+                        "unknown anchor `{anchor}`\nhint: define it before its first use"
+                    ))
+                };
+                let original = self.anchors.get(&anchor).ok_or_else(unknown)?;
+                self.inputs.admit_copy(original, depth)?;
+                node.tag = original.tag;
+                (original.value.clone(), None, None)
+            }
+            EventData::Scalar {
+                anchor,
+                tag,
+                value,
+                style,
+                ..
+            } => {
+                let is_plain =
+                    style == ScalarStyle::Plain && tag.as_deref() != Some("tag:yaml.org,2002:str");
+                (
+                    if is_plain {
+                        plain(value)
+                    } else {
+                        Value::Text(value)
+                    },
+                    anchor,
+                    tag,
+                )
+            }
+            EventData::SequenceStart { anchor, tag, .. } => {
+                (Value::List(self.list(key, depth + 1)?), anchor, tag)
+            }
+            EventData::MappingStart { anchor, tag, .. } => (self.map(key, depth + 1)?, anchor, tag),
+            _ => return self.node(key, depth),
+        };
+        (node.value, node.tag) = match tag.as_deref() {
+            Some("!reset") => (Value::Null, Tag::Reset),
+            Some("!override") => (value, Tag::Override),
+            _ => (value, node.tag),
+        };
+        if let Some(anchor) = anchor {
+            self.inputs.admit_copy(&node, depth)?;
+            self.anchors.insert(anchor, node.clone());
+        }
+        Ok(Some(node))
+    }
+
+    fn list(&mut self, key: &Rc<str>, depth: usize) -> Result<Vec<Node>> {
+        std::iter::from_fn(|| self.node(key, depth).transpose()).collect()
+    }
+
+    fn map(&mut self, parent: &Rc<str>, depth: usize) -> Result<Value> {
+        let mut map = IndexMap::new();
+        while let Some(key) = self.node(parent, depth)? {
+            let name = key.str()?;
+            let mut value = self.node(&name.into(), depth)?.unwrap_or_default();
+            value.line = key.line;
+            if let Some(Node { line, .. }) = map.insert(name.to_string(), value) {
+                return Err(key.error(format!(
+                    "duplicate key `{name}`\nhint: line {line} already sets it"
+                )));
+            }
+        }
+        for defaults in map.shift_remove("<<").unwrap_or_default().items() {
+            defaults.check_map()?;
+            for (key, value) in defaults.entries() {
+                map.entry(key.into()).or_insert_with(|| value.clone());
+            }
+        }
+        Ok(Value::Map(map))
+    }
+}
+
+/// Resolves an unquoted scalar. Compose parses numbers and prints them again, so a container
+/// receives `1.10` as `1.1`, and `010` as `8`.
+fn plain(text: String) -> Value {
+    Value::Plain(match text.as_str() {
+        "" | "~" | "null" | "Null" | "NULL" => return Value::Null,
+        "True" | "TRUE" | "False" | "FALSE" => text.to_lowercase(),
+        _ if text.starts_with('_') => text,
+        _ => number(&text.replace('_', "")).unwrap_or(text),
+    })
+}
+
+fn number(text: &str) -> Option<String> {
+    let radixes = [("0x", 16), ("0o", 8), ("0b", 2), ("0", 8)];
+    let integer = radixes.iter().find_map(|(prefix, radix)| {
+        let digits = text
+            .strip_prefix(prefix)
+            .filter(|it| !it.starts_with(['+', '-']))?;
+        i128::from_str_radix(digits, *radix).ok()
+    });
+    let float = || {
+        text.parse::<f64>()
+            .ok()
+            .filter(|it| it.abs() < 1e21)
+            .map(|it| it.to_string())
+    };
+    integer
+        .or(text.parse().ok())
+        .map(|it| it.to_string())
+        .or_else(float)
+}

@@ -1,0 +1,188 @@
+//! Builds the scenario for a project, and merges `x-zabsim` over it.
+
+mod container;
+mod hosts;
+mod mounts;
+mod network;
+mod order;
+mod supervision;
+mod toml;
+mod values;
+
+use crate::node::Node;
+use crate::project::{Project, Service};
+use crate::zookeeper::{self, CLIENT_PORT, QUORUM_PORT, Server};
+use crate::{Result, Translation};
+use hosts::Hosts;
+use mounts::Mounts;
+use order::Order;
+
+pub fn translate(project: &Project) -> Result<Translation> {
+    let root = &project.root;
+    let mut extension = root
+        .get("x-zabsim")
+        .map(|it| it.with(it.value.clone()))
+        .unwrap_or_default();
+    let is_built_in = match extension.remove("zookeeper") {
+        Some(value) if value.as_str() != Some("built-in") => {
+            return Err(value.expected("`built-in`, or remove the key to run the images"));
+        }
+        value => value.is_some(),
+    };
+    network::check(project)?;
+    let servers = zookeeper::ensemble(project)?;
+    let hosts = Hosts::new(project, &servers);
+    let builder = Builder {
+        project,
+        order: Order::new(project, &hosts)?,
+        mounts: Mounts::new(project)?,
+        hosts,
+    };
+    let mut scenario = root.new_map([
+        ("name", root.new_text(&project.name)),
+        ("duration", root.new_text("60s")),
+    ]);
+    zookeeper::settings::apply(&servers, &mut scenario)?;
+    if servers.iter().any(|it| it.client_port != CLIENT_PORT) {
+        scenario.set(
+            "client_ports",
+            root.new_list(servers.iter().map(|it| root.new_plain(it.client_port))),
+        );
+    }
+    if extension.get("fault").is_none() {
+        scenario.set(
+            "random",
+            root.new_map([("profile", root.new_text("standard"))]),
+        );
+    }
+    network::add_names(project, &builder.hosts, &mut scenario)?;
+    if !is_built_in && !servers.is_empty() {
+        scenario.set("server", builder.server(&servers)?);
+    }
+    let mut programs = Vec::new();
+    for service in &project.services {
+        let host = builder.shared_host(service)?;
+        if let Some(name) = builder.hosts.program(&service.name) {
+            programs.push(builder.program(name, host, service)?);
+        }
+    }
+    programs.extend_from_slice(extension.remove("program").unwrap_or_default().items());
+    match programs.is_empty() {
+        true => scenario.set(
+            "workload",
+            root.new_list([root.new_map([("kind", root.new_text("mixed"))])]),
+        ),
+        false => scenario.set("program", root.new_list(programs)),
+    }
+    scenario.merge(extension);
+    Ok(toml::write(
+        &scenario,
+        project.inputs.take_warnings(&root.file),
+    ))
+}
+
+struct Builder<'a> {
+    project: &'a Project<'a>,
+    hosts: Hosts<'a>,
+    order: Order<'a>,
+    mounts: Mounts<'a>,
+}
+
+impl<'a> Builder<'a> {
+    /// Builds `[server]` for at least one server.
+    fn server(&self, servers: &[Server<'a>]) -> Result<Node> {
+        let Service { keys, image, .. } = servers[0].service;
+        let mut table =
+            keys.new_map([("image", keys.get("image").unwrap_or(keys).new_text(image))]);
+        if servers.iter().any(|it| it.quorum_port != QUORUM_PORT) {
+            table.set(
+                "quorum_ports",
+                keys.new_list(servers.iter().map(|it| keys.new_plain(it.quorum_port))),
+            );
+        }
+        for (Server { service, .. }, number) in servers.iter().zip(1..) {
+            let mut copy = service
+                .keys
+                .new_map([("hostname", service.keys.new_text(&service.name))]);
+            copy.merge(container::table(
+                service,
+                &self.mounts,
+                &self.project.inputs,
+            )?);
+            for (key, value) in service.extension().entries() {
+                let owner = if container::KEYS.contains(&key) {
+                    &mut copy
+                } else {
+                    &mut table
+                };
+                owner.add(key, value.clone());
+            }
+            if service.image == *image {
+                copy.remove("image");
+            }
+            if let Some(period) = service.keys.get("stop_grace_period") {
+                self.project
+                    .inputs
+                    .ignore(period, "ZooKeeper's stop_grace_period");
+            }
+            table.add("copy", keys.new_map([(&number.to_string(), copy)]));
+        }
+        Ok(table)
+    }
+
+    /// Returns the value of `host`, which is null unless the service shares another's network stack.
+    fn shared_host(&self, service: &Service) -> Result<Node> {
+        let Some(mut owner) = service.host.as_ref() else {
+            return Ok(Node::default());
+        };
+        // `Order` has rejected cycles.
+        while let Some(next) = self.project.service(owner).and_then(|it| it.host.as_ref()) {
+            owner = next;
+        }
+        let mode = service.keys.require("network_mode")?;
+        match self
+            .hosts
+            .program(&service.name)
+            .and(self.hosts.program(owner))
+        {
+            Some(name) => Ok(mode.new_text(name)),
+            None => {
+                Err(mode
+                    .unsupported("both services must run, and neither can be a ZooKeeper server"))
+            }
+        }
+    }
+
+    fn program(&self, name: &str, host: Node, service: &'a Service) -> Result<Node> {
+        let (keys, inputs) = (&service.keys, &self.project.inputs);
+        let mut program = keys.new_map([("name", keys.new_text(name)), ("host", host)]);
+        if service.copies > 1 {
+            program.set("copies", keys.new_plain(service.copies));
+        }
+        program.merge(container::table(service, &self.mounts, inputs)?);
+        if let Some(period) = keys.get("stop_grace_period") {
+            program.set(
+                "stop_timeout",
+                values::timeout(values::duration_us(period)?, period),
+            );
+        }
+        let kind = keys.text("x-zabsim.kind");
+        if kind != Some("check") {
+            let at = keys.get("depends_on").unwrap_or(keys);
+            for name in self.order.after[&*service.name]
+                .iter()
+                .filter_map(|it| self.hosts.program(it))
+            {
+                program.add("after", at.new_list([at.new_text(name)]));
+            }
+            let is_job = kind.map_or(self.order.jobs.contains(&*service.name), |it| it == "job");
+            match is_job {
+                true => program.set("kind", keys.new_text("job")),
+                false => supervision::health_check(service, inputs, &mut program)?,
+            }
+            supervision::restart(service, is_job, inputs, &mut program)?;
+        }
+        program.merge(service.extension());
+        Ok(program)
+    }
+}

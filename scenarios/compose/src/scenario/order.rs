@@ -1,0 +1,70 @@
+//! Derives the start order from the dependencies between services.
+
+use super::hosts::Hosts;
+use crate::Result;
+use crate::project::{Project, Service};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Default)]
+pub struct Order<'a> {
+    /// For each service, the services that must be ready or have succeeded before it starts.
+    pub after: BTreeMap<&'a str, BTreeSet<&'a str>>,
+    /// The services whose completion another service waits for.
+    pub jobs: BTreeSet<&'a str>,
+    visited: BTreeSet<&'a str>,
+}
+
+impl<'a> Order<'a> {
+    pub fn new(project: &'a Project, hosts: &Hosts) -> Result<Self> {
+        let mut order = Order::default();
+        for service in &project.services {
+            order.visit(service, project, hosts)?;
+        }
+        Ok(order)
+    }
+
+    fn visit(&mut self, service: &'a Service, project: &'a Project, hosts: &Hosts) -> Result<()> {
+        if !self.visited.insert(&service.name) {
+            return Ok(());
+        }
+        let mut after = BTreeSet::new();
+        for (name, entry) in &service.dependencies {
+            if entry.flag("required")? != Some(false) {
+                project.definition("services", name, entry)?;
+            }
+            let Some(dependency) = project.service(name) else {
+                continue;
+            };
+            self.visit(dependency, project, hosts)?;
+            let Some(inherited) = self.after.get(name.as_str()) else {
+                return Err(entry.error(format!(
+                    "`depends_on` has a cycle through `{name}`\nhint: remove one dependency"
+                )));
+            };
+            let waits = match entry.text("condition") {
+                None | Some("service_started") => false,
+                Some("service_healthy") => true,
+                Some("service_completed_successfully") => {
+                    self.jobs.insert(name);
+                    true
+                }
+                Some(_) => {
+                    return Err(entry.require("condition")?.expected(
+                        "service_started, service_healthy or service_completed_successfully",
+                    ));
+                }
+            };
+            match waits && hosts.program(name).is_some() {
+                true => after.extend([name.as_str()]),
+                false => after.extend(inherited),
+            }
+        }
+        if !after.is_empty() && hosts.program(&service.name).is_none() {
+            project
+                .inputs
+                .ignore(&service.keys, "ZooKeeper's depends_on");
+        }
+        self.after.insert(&service.name, after);
+        Ok(())
+    }
+}

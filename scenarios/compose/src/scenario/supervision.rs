@@ -1,0 +1,101 @@
+//! Translates health checks and restart policies.
+
+use super::values::{duration_us, literals, timeout};
+use crate::Result;
+use crate::node::Node;
+use crate::project::{Inputs, Service};
+
+/// Docker's default for both the interval and the timeout of a health check.
+const DEFAULT_US: u64 = 30_000_000;
+/// The longest interval between probes. A longer one would only delay the faults.
+const EVERY_US_MAX: u64 = 5_000_000;
+/// A scenario's default `start_timeout`.
+const START_TIMEOUT_US: u64 = 120_000_000;
+/// The shortest `restart` that a scenario allows.
+const RESTART_US_MIN: u64 = 100_000;
+
+/// Sets `ready` from the service's health check, whose defaults come from the image's.
+pub fn health_check(service: &Service, inputs: &Inputs, program: &mut Node) -> Result<()> {
+    let absent = service.keys.new_map([]);
+    let check = service.keys.get("healthcheck").unwrap_or(&absent);
+    if check.flag("disable")? == Some(true) {
+        return Ok(());
+    }
+    let image = inputs
+        .image(&service.image)
+        .and_then(|it| it.health_check)
+        .unwrap_or_default();
+    let shell =
+        |script: &[Node]| [&["/bin/sh", "-c"].map(|it| check.new_text(it)), script].concat();
+    let command = match check.items_of("test") {
+        [] => image.command.iter().map(|it| check.new_text(it)).collect(),
+        script if check.text("test").is_some() => shell(script),
+        [kind, rest @ ..] => match kind.str()? {
+            "NONE" => Vec::new(),
+            "CMD" => rest.to_vec(),
+            "CMD-SHELL" => shell(rest),
+            _ => return Err(kind.expected("CMD, CMD-SHELL or NONE as the first item")),
+        },
+    };
+    if command.is_empty() {
+        return Ok(());
+    }
+    // In Docker, zero selects the inherited value.
+    let time_us = |key, inherited: Option<u64>| -> Result<_> {
+        let own = check.get(key).map(duration_us).transpose()?;
+        Ok(own.into_iter().chain(inherited).find(|us| *us > 0))
+    };
+    let interval_us = time_us("interval", image.interval_us)?.unwrap_or(DEFAULT_US);
+    let every_us = time_us("start_interval", None)?
+        .unwrap_or(interval_us)
+        .min(EVERY_US_MAX);
+    let timeout_us = time_us("timeout", image.timeout_us)?.unwrap_or(DEFAULT_US);
+    let ready = [
+        ("run", literals(&command, check)?),
+        ("every", timeout(every_us, check)),
+        ("timeout", timeout(timeout_us, check)),
+    ];
+    program.set("ready", check.new_map(ready));
+    program.set("kind", check.new_text("service"));
+    let retries = check.get("retries").map(Node::number).transpose()?;
+    let retries = retries
+        .into_iter()
+        .chain(image.retries)
+        .find(|it| *it > 0)
+        .unwrap_or(3);
+    let start_us = time_us("start_period", image.start_period_us)?.unwrap_or(0);
+    let start_us = start_us.saturating_add(interval_us.saturating_mul(retries.into()));
+    if start_us > START_TIMEOUT_US {
+        program.set("start_timeout", timeout(start_us, check));
+    }
+    Ok(())
+}
+
+/// Sets `restart`. A job restarts only after a failure, because it could not finish otherwise.
+pub fn restart(service: &Service, is_job: bool, inputs: &Inputs, program: &mut Node) -> Result<()> {
+    let Some(policy) = service
+        .keys
+        .find("deploy.restart_policy")
+        .or(service.keys.get("restart"))
+    else {
+        return Ok(());
+    };
+    let condition = if policy.is_map() {
+        policy.text("condition").unwrap_or("any")
+    } else {
+        policy.str()?
+    };
+    match condition {
+        "" | "no" | "none" | "false" => return Ok(()),
+        "always" | "unless-stopped" | "any" if !is_job => {
+            program.set("restart_on", policy.new_text("always"));
+            program.set("kind", policy.new_text("service"));
+        }
+        "always" | "unless-stopped" | "any" | "on-failure" => {}
+        _ if condition.starts_with("on-failure:") => inputs.ignore(policy, "the limit of restart"),
+        _ => return Err(policy.expected("no, always, unless-stopped or on-failure")),
+    }
+    let delay_us = policy.get("delay").map_or(Ok(1_000_000), duration_us)?;
+    program.set("restart", timeout(delay_us.max(RESTART_US_MIN), policy));
+    Ok(())
+}

@@ -1,0 +1,52 @@
+//! Converts text and durations from Compose's syntax to a scenario's.
+
+use crate::Result;
+use crate::node::Node;
+
+/// Escapes each `{` that could start a placeholder.
+pub fn literal(node: &Node) -> Result<Node> {
+    let mut parts = node.str()?.split('{');
+    let mut out = parts.next().unwrap_or_default().to_string();
+    for part in parts {
+        let is_ambiguous = part.trim_start().starts_with(char::is_alphabetic);
+        out.extend([if is_ambiguous { "{lbrace}" } else { "{" }, part]);
+    }
+    Ok(node.new_text(out))
+}
+
+pub fn literals(words: &[Node], at: &Node) -> Result<Node> {
+    Ok(at.new_list(words.iter().map(literal).collect::<Result<Vec<_>>>()?))
+}
+
+/// Parses a duration such as `1m30s` or `0.5s`.
+pub fn duration_us(node: &Node) -> Result<u64> {
+    let invalid = || node.expected("a duration such as 10s or 1m30s");
+    let is_numeric = |letter: char| letter.is_ascii_digit() || letter == '.';
+    let (mut rest, mut total_us) = (node.str()?, 0.0);
+    while !["", "0"].contains(&rest) {
+        let (number, tail) = rest.split_at(rest.find(|it| !is_numeric(it)).ok_or_else(invalid)?);
+        let (unit, tail) = tail.split_at(tail.find(is_numeric).unwrap_or(tail.len()));
+        let unit_us = match unit {
+            "ns" => 1e-3,
+            "us" | "µs" => 1.0,
+            "ms" => 1e3,
+            "s" => 1e6,
+            "m" => 60e6,
+            "h" => 3_600e6,
+            "d" => 86_400e6,
+            "w" => 604_800e6,
+            _ => return Err(invalid()),
+        };
+        total_us += number.parse::<f64>().map_err(|_| invalid())? * unit_us;
+        rest = tail;
+    }
+    Ok(total_us.round() as u64)
+}
+
+/// Formats a duration, clamped to the range of a scenario's timeouts: 1 ms to 1 h.
+pub fn timeout(us: u64, at: &Node) -> Node {
+    at.new_text(match (us / 1_000).clamp(1, 3_600_000) {
+        ms if ms % 1_000 == 0 => format!("{}s", ms / 1_000),
+        ms => format!("{ms}ms"),
+    })
+}

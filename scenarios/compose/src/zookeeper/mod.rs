@@ -1,0 +1,132 @@
+//! Finds the ZooKeeper ensemble among the services.
+
+mod configuration;
+mod recognize;
+pub mod settings;
+
+use crate::Result;
+use crate::node::Node;
+use crate::project::{Project, Service};
+
+pub const CLIENT_PORT: u32 = 2181;
+pub const QUORUM_PORT: u32 = 2888;
+
+pub struct Server<'a> {
+    pub service: &'a Service,
+    pub client_port: u32,
+    pub quorum_port: u32,
+    id: u32,
+    is_observer: bool,
+    /// The host of each member that the server's configuration lists.
+    peers: Vec<String>,
+    settings: Node,
+}
+
+impl<'a> Server<'a> {
+    fn new(service: &'a Service, settings: Node) -> Result<Self> {
+        let members = Vec::from_iter(numbered(&settings, "server"));
+        let host = |member: &str| member.split(':').next().unwrap_or_default().to_string();
+        let is_own = |host: String| host == "0.0.0.0" || service.names.contains(&host);
+        let id = match settings.get("myid") {
+            Some(id) => id.number()?,
+            None => members
+                .iter()
+                .find(|it| is_own(host(it.1)))
+                .map_or(1, |it| it.0),
+        };
+        // The syntax is HOST:QUORUM_PORT:ELECTION_PORT[:ROLE][;[ADDRESS:]CLIENT_PORT].
+        let own = members.iter().find(|it| it.0 == id).map_or("", |it| it.1);
+        let (quorum, client) = own.split_once(';').unwrap_or((own, ""));
+        let port = |text: Option<&str>| text?.parse().ok();
+        let client_port = settings
+            .get("clientport")
+            .map_or(Ok(CLIENT_PORT), Node::number)?;
+        Ok(Server {
+            service,
+            client_port: port(client.rsplit(':').next()).unwrap_or(client_port),
+            quorum_port: port(
+                quorum
+                    .rsplit(']')
+                    .next()
+                    .and_then(|it| it.split(':').nth(1)),
+            )
+            .unwrap_or(QUORUM_PORT),
+            id,
+            is_observer: quorum.ends_with(":observer")
+                || settings.text("peertype") == Some("observer"),
+            peers: members.iter().map(|it| host(it.1)).collect(),
+            settings,
+        })
+    }
+
+    /// Whether this server's configuration has `other` as a member.
+    fn lists(&self, other: &Server) -> bool {
+        let is_named = self.peers.iter().any(|it| other.service.names.contains(it));
+        self.peers.len() > 1 && (is_named || self.peers == other.peers)
+    }
+}
+
+/// Returns the numbers and values of settings such as `server.1`.
+fn numbered<'a>(settings: &'a Node, prefix: &'a str) -> impl Iterator<Item = (u32, &'a str)> {
+    settings
+        .entries()
+        .filter_map(move |(key, value)| key.strip_prefix(prefix)?.parse().ok().zip(value.as_str()))
+}
+
+/// Returns the servers of the first ensemble, ordered by ID with the voters first.
+pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
+    let (inputs, mut others) = (&project.inputs, Vec::new());
+    for service in &project.services {
+        if let Some(flavor) = recognize::recognize(service, inputs)? {
+            others.push(Server::new(
+                service,
+                configuration::read(service, flavor, project)?,
+            )?);
+        }
+    }
+    if others.is_empty() {
+        let mut unmarked = project
+            .services
+            .iter()
+            .filter(|it| it.keys.find("x-zabsim.zookeeper").is_none());
+        if let Some(Service { name, keys, .. }) =
+            unmarked.find(|it| recognize::has_server_image(it))
+        {
+            inputs.warn(keys, format!(
+                "`{name}` is not checked as a ZooKeeper server, because it has another command\n\
+                 hint: if it is one, add `x-zabsim: {{zookeeper: true}}` to the service"
+            ));
+        }
+        return Ok(others);
+    }
+    let first = others.remove(0);
+    // A user can mark servers whose member list is not visible in the Compose file.
+    let is_marked =
+        |it: &Server| it.peers.is_empty() && it.service.keys.find("x-zabsim.zookeeper").is_some();
+    let is_member =
+        |it: &mut Server| first.lists(it) || it.lists(&first) || is_marked(&first) && is_marked(it);
+    let mut servers = Vec::from_iter(others.extract_if(.., is_member));
+    let (Service { name, keys, .. }, listed, found) =
+        (first.service, first.peers.len(), servers.len() + 1);
+    if listed > found {
+        inputs.warn(
+            keys,
+            format!("`{name}` lists {listed} ZooKeeper servers, but its ensemble has {found} here"),
+        );
+    }
+    if !others.is_empty() {
+        let others = Vec::from_iter(others.iter().map(|it| &*it.service.name)).join(", ");
+        inputs.warn(keys, format!(
+            "only the ZooKeeper ensemble of `{name}` is checked; these run as programs: {others}\n\
+             hint: select the servers with `x-zabsim: {{zookeeper: true}}` or `false` in each service"
+        ));
+    }
+    servers.insert(0, first);
+    servers.sort_by_key(|it| (it.is_observer, it.id));
+    match servers.iter().find(|it| it.service.copies > 1) {
+        Some(server) => Err(server.service.keys.error(
+            "`replicas` and `scale` are not supported for ZooKeeper\nhint: define a service with its own ID for each server",
+        )),
+        None => Ok(servers),
+    }
+}

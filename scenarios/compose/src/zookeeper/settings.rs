@@ -1,0 +1,132 @@
+//! Converts an ensemble's configuration to top-level keys of a scenario.
+
+use super::{Server, numbered};
+use crate::Result;
+use crate::node::Node;
+
+/// A scenario's default `session_timeout`.
+const SESSION_TIMEOUT_MS: i64 = 6_000;
+
+enum Kind {
+    /// A duration in milliseconds. A value below 1 selects the default.
+    Millis,
+    /// A number, which is clamped to this minimum and maximum.
+    Count(i64, i64),
+    /// A flag that only this word turns on.
+    Flag(&'static str),
+    Text,
+}
+
+/// Each setting's key in a scenario and in a server's configuration.
+const SETTINGS: [(&str, &str, Kind); 19] = [
+    ("tick", "ticktime", Kind::Millis),
+    ("init_limit", "initlimit", Kind::Count(1, 1_000_000)),
+    ("sync_limit", "synclimit", Kind::Count(1, 1_000_000)),
+    ("min_session_timeout", "minsessiontimeout", Kind::Millis),
+    ("max_session_timeout", "maxsessiontimeout", Kind::Millis),
+    (
+        "sweep_interval",
+        "znodecontainercheckintervalms",
+        Kind::Millis,
+    ),
+    (
+        "unused_container",
+        "znodecontainermaxneverusedintervalms",
+        Kind::Millis,
+    ),
+    ("snap_count", "snapcount", Kind::Count(2, 1 << 31)),
+    (
+        "snap_retain",
+        "autopurgesnapretaincount",
+        Kind::Count(3, 1_000),
+    ),
+    (
+        "commit_log_count",
+        "commitlogcount",
+        Kind::Count(500, 1_000_000),
+    ),
+    (
+        "frame_bytes_max",
+        "jutemaxbuffer",
+        Kind::Count(1_000, 1 << 30),
+    ),
+    (
+        "outstanding_max",
+        "globaloutstandinglimit",
+        Kind::Count(1, 1 << 31),
+    ),
+    ("skip_acl", "skipacl", Kind::Flag("yes")),
+    ("extended_types", "extendedtypesenabled", Kind::Flag("true")),
+    ("enforce_quota", "enforcequota", Kind::Flag("true")),
+    ("read_only_mode", "readonlymodeenabled", Kind::Flag("true")),
+    ("local_sessions", "localsessionsenabled", Kind::Flag("true")),
+    (
+        "upgrade_local_sessions",
+        "localsessionsupgradingenabled",
+        Kind::Flag("true"),
+    ),
+    (
+        "super_digest",
+        "digestauthenticationprovidersuperdigest",
+        Kind::Text,
+    ),
+];
+
+/// Sets the size of the ensemble, and the settings of its first server.
+pub fn apply(servers: &[Server], scenario: &mut Node) -> Result<()> {
+    let observers = servers.iter().filter(|it| it.is_observer).count();
+    scenario.set("servers", scenario.new_plain(servers.len() - observers));
+    let Some(Server { settings, .. }) = servers.first() else {
+        return Ok(());
+    };
+    if observers > 0 {
+        scenario.set("observers", settings.new_plain(observers));
+    }
+    // These two flags are off by default in ZooKeeper, but on in a scenario.
+    scenario.set("extended_types", settings.new_plain(false));
+    if settings.flag("localsessionsenabled")? == Some(true) {
+        scenario.set("upgrade_local_sessions", settings.new_plain(false));
+    }
+    for (key, source, kind) in SETTINGS {
+        let Some(value) = settings.get(source) else {
+            continue;
+        };
+        let value = match kind {
+            Kind::Millis if integer(value)? < 1 => continue,
+            Kind::Millis => value.new_text(format!("{}ms", integer(value)?)),
+            // Java ignores a system property that is not a number, such as `jute.maxbuffer=4M`.
+            Kind::Count(..) if integer(value).is_err() => continue,
+            Kind::Count(min, max) => value.new_plain(integer(value)?.clamp(min, max)),
+            Kind::Flag("yes") => value.new_plain(value.str()? == "yes"),
+            Kind::Flag(word) => value.new_plain(value.str()?.eq_ignore_ascii_case(word)),
+            Kind::Text => value.new_text(value.str()?),
+        };
+        scenario.set(key, value);
+    }
+    let tick = settings.require("ticktime")?;
+    let shortest_ms = integer(tick)?.saturating_mul(2);
+    if shortest_ms > SESSION_TIMEOUT_MS {
+        scenario.set("session_timeout", tick.new_text(format!("{shortest_ms}ms")));
+    }
+    let server = |id: u32| {
+        let index = servers.iter().position(|it| it.id == id)?;
+        Some(settings.new_text(format!("s{}", index + 1)))
+    };
+    for (_, group) in numbered(settings, "group") {
+        let members = group.split(':').filter_map(|id| server(id.parse().ok()?));
+        scenario.add("groups", settings.new_list([settings.new_list(members)]));
+    }
+    for (id, weight) in numbered(settings, "weight") {
+        let pair = server(id).map(|it| settings.new_list([it, settings.new_plain(weight)]));
+        scenario.add("weights", settings.new_list(pair));
+    }
+    Ok(())
+}
+
+fn integer(value: &Node) -> Result<i64> {
+    let text = value.str()?.trim();
+    let parsed = text
+        .strip_prefix("0x")
+        .map_or(text.parse(), |it| i64::from_str_radix(it, 16));
+    parsed.map_err(|_| value.expected("a whole number"))
+}
