@@ -13,9 +13,19 @@ pub fn split(command: &Node, inputs: &Inputs) -> Result<Node> {
     let mut letters = command.str()?.chars();
     while let Some(letter) = letters.next() {
         match (quote, letter) {
-            (None | Some('"'), '\\') => word
-                .get_or_insert_default()
-                .push(letters.next().ok_or_else(invalid)?),
+            (None | Some('"'), '\\') => {
+                let escaped = match letters.next().ok_or_else(invalid)? {
+                    'n' => '\n',
+                    't' => '\t',
+                    other => other,
+                };
+                word.get_or_insert_default().push(escaped);
+            }
+            // A command substitution stays in one argument, but does not run.
+            (None, '(' | '`') | (Some('('), ')') | (Some('`'), '`') => {
+                quote = quote.xor(Some(letter));
+                word.get_or_insert_default().push(letter);
+            }
             (None, '"' | '\'') => {
                 quote = Some(letter);
                 word.get_or_insert_default();

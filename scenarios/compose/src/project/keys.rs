@@ -1,4 +1,4 @@
-//! Classifies the keys of the Compose specification as accepted, ignored with a warning, or refused.
+//! Classifies the keys of a Compose file as accepted, ignored with a warning, or refused.
 
 use super::inputs::Inputs;
 use crate::Result;

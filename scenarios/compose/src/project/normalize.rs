@@ -160,7 +160,7 @@ fn mount(mut long: Node, directory: &str) -> Result<(String, Node)> {
     ))
 }
 
-/// Prepares the keys of `x-zabsim` to be merged over generated keys. Lists replace, and null removes.
+/// Prepares `x-zabsim` to be merged over generated keys. Lists replace, and null removes.
 fn extension(node: &mut Node, scope: Scope) -> Result<()> {
     for (key, child) in node.children_mut() {
         let is_other_probe = key == "ready"

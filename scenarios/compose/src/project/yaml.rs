@@ -5,15 +5,26 @@ use crate::Result;
 use crate::node::{Node, Tag, Value};
 use indexmap::IndexMap;
 use libyaml_safer::{EventData, Parser, ScalarStyle};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::rc::Rc;
 
 /// Returns the documents in `text` that are not empty.
 pub fn parse(text: &str, file: &Path, inputs: &Inputs) -> Result<Vec<Node>> {
+    // The parser panics if a block scalar ends without a line break. `event` removes this one.
+    let terminated = format!("{text}\n");
     let mut parser = Parser::new();
-    parser.set_input(text.as_bytes());
+    parser.set_input(
+        if text.ends_with('\n') {
+            text
+        } else {
+            &terminated
+        }
+        .as_bytes(),
+    );
     let mut reader = Reader {
         parser,
+        text,
         inputs,
         position: Node::at(file, 0),
         anchors: IndexMap::new(),
@@ -25,6 +36,7 @@ pub fn parse(text: &str, file: &Path, inputs: &Inputs) -> Result<Vec<Node>> {
 
 struct Reader<'a> {
     parser: Parser<&'a [u8]>,
+    text: &'a str,
     inputs: &'a Inputs<'a>,
     position: Node,
     anchors: IndexMap<String, Node>,
@@ -32,7 +44,11 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn event(&mut self) -> Result<EventData> {
-        let event = self.parser.parse().map_err(|error| {
+        // The parser panics if a comma directly follows a tag, as in `[!, a]`.
+        let parsed = catch_unwind(AssertUnwindSafe(|| self.parser.parse()));
+        let invalid_tag = "invalid YAML\nhint: quote a value that starts with `!`";
+        let parsed = parsed.map_err(|_| self.position.error(invalid_tag))?;
+        let mut event = parsed.map_err(|error| {
             if let Some(mark) = error.problem_mark() {
                 self.position.line = mark.line as usize + 1;
             }
@@ -41,6 +57,13 @@ impl Reader<'_> {
                 .error(format!("invalid YAML: {}\nhint: {hint}", error.problem()))
         })?;
         self.position.line = event.start_mark.line as usize + 1;
+        if let EventData::Scalar { value, .. } = &mut event.data
+            && event.end_mark.index as usize > self.text.len()
+            && !self.text.trim_end_matches(' ').ends_with('\n')
+            && value.ends_with('\n')
+        {
+            value.pop();
+        }
         Ok(event.data)
     }
 

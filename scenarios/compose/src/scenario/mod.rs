@@ -130,7 +130,7 @@ impl<'a> Builder<'a> {
         Ok(table)
     }
 
-    /// Returns the value of `host`, which is null unless the service shares another's network stack.
+    /// Returns the value of `host`, which is null unless the service shares another's network.
     fn shared_host(&self, service: &Service) -> Result<Node> {
         let Some(mut owner) = service.host.as_ref() else {
             return Ok(Node::default());

@@ -38,9 +38,13 @@ pub fn read(service: &Service, flavor: Flavor, project: &Project) -> Result<Node
                 .filter_map(|it| it.trim_matches(['"', '\'']).strip_prefix("-D"));
             assign(&mut settings, options, value);
         }
-        match prefixes.iter().find_map(|it| name.strip_prefix(it)) {
+        match prefixes
+            .iter()
+            .find_map(|it| name.strip_prefix(it))
+            .or((name == "MYID").then_some(name))
+        {
             _ if text.is_empty() => {}
-            Some("MY_ID" | "SERVER_ID" | "ID") => settings.set("myid", value.clone()),
+            Some("MY_ID" | "MYID" | "SERVER_ID" | "ID") => settings.set("myid", value.clone()),
             // Images generate a configuration file only if none is mounted.
             _ if file.is_some() => {}
             Some("PORT" | "PORT_NUMBER") => settings.set("clientport", value.clone()),

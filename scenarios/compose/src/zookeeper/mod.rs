@@ -90,12 +90,15 @@ pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
             .iter()
             .filter(|it| it.keys.find("x-zabsim.zookeeper").is_none());
         if let Some(Service { name, keys, .. }) =
-            unmarked.find(|it| recognize::has_server_image(it))
+            unmarked.find(|it| recognize::resembles_server(it))
         {
-            inputs.warn(keys, format!(
-                "`{name}` is not checked as a ZooKeeper server, because it has another command\n\
+            inputs.warn(
+                keys,
+                format!(
+                    "`{name}` is not recognized as a ZooKeeper server, so it runs as a program\n\
                  hint: if it is one, add `x-zabsim: {{zookeeper: true}}` to the service"
-            ));
+                ),
+            );
         }
         return Ok(others);
     }
@@ -118,14 +121,15 @@ pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
         let others = Vec::from_iter(others.iter().map(|it| &*it.service.name)).join(", ");
         inputs.warn(keys, format!(
             "only the ZooKeeper ensemble of `{name}` is checked; these run as programs: {others}\n\
-             hint: select the servers with `x-zabsim: {{zookeeper: true}}` or `false` in each service"
+             hint: mark each service with `x-zabsim: {{zookeeper: true}}` or `false`"
         ));
     }
     servers.insert(0, first);
     servers.sort_by_key(|it| (it.is_observer, it.id));
     match servers.iter().find(|it| it.service.copies > 1) {
         Some(server) => Err(server.service.keys.error(
-            "`replicas` and `scale` are not supported for ZooKeeper\nhint: define a service with its own ID for each server",
+            "`replicas` and `scale` are not supported for ZooKeeper\n\
+             hint: define a service with its own ID for each server",
         )),
         None => Ok(servers),
     }

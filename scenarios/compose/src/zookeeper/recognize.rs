@@ -29,7 +29,13 @@ const START_COMMANDS: [&str; 9] = [
     "pulsar zookeeper",
 ];
 
-const ID_VARIABLES: [&str; 3] = ["ZOO_MY_ID", "ZOO_SERVER_ID", "ZOOKEEPER_SERVER_ID"];
+const ID_VARIABLES: [&str; 5] = [
+    "ZK_MYID",
+    "MYID",
+    "ZOO_MY_ID",
+    "ZOO_SERVER_ID",
+    "ZOOKEEPER_SERVER_ID",
+];
 
 fn contains_any(text: &str, parts: &[&str]) -> bool {
     parts.iter().any(|part| text.contains(part))
@@ -47,7 +53,7 @@ fn base_name(image: &str) -> &str {
 }
 
 /// Whether the name of the service's image suggests a server.
-pub fn has_server_image(service: &Service) -> bool {
+fn has_server_image(service: &Service) -> bool {
     let name = if service.keys.get("image").is_some() {
         base_name(&service.image)
     } else {
@@ -55,6 +61,14 @@ pub fn has_server_image(service: &Service) -> bool {
     };
     let name = name.trim_end_matches(|it: char| it.is_ascii_digit() || "-_".contains(it));
     name.ends_with("zookeeper") && !contains_any(name, &["kafka", "exporter", "wait", "init"])
+}
+
+/// Whether a user would expect the service to be a server, judging only by names.
+pub fn resembles_server(service: &Service) -> bool {
+    let name = service
+        .name
+        .trim_end_matches(|it: char| !it.is_alphabetic());
+    ["zookeeper", "zoo", "zk"].contains(&name) || has_server_image(service)
 }
 
 /// Returns `None` if the service is not a server. Inspects the image only if the service's own
