@@ -1,0 +1,105 @@
+//! Tests the translation of services into programs.
+
+use super::*;
+
+#[test]
+fn dependencies_and_health_checks_order_the_start() {
+    let compose = "
+services:
+  db: {image: a, healthcheck: {test: ok, interval: 1m30s, start_period: 0.5s}, restart: always}
+  init: {image: a, depends_on: {db: {condition: service_healthy}}, restart: always}
+  built: {build: ., depends_on: {init: {condition: service_completed_successfully}}}
+  side: {image: a, network_mode: 'service:built'}
+  last: {image: a, depends_on: [built], restart: always, x-zabsim: {kind: check}}";
+    check(
+        compose,
+        &[],
+        "program = [
+        { ready.run = ['/bin/sh', '-c', 'ok'], ready.every = '5s', start_timeout = '270500ms' },
+        { after = ['db'], kind = 'job', restart = '1s', restart_on = 'absent' },
+        { after = ['init'], kind = 'service', ready = { run = ['probe'], every = '2s' } },
+        { after = ['init'], host = 'built' },
+        { after = 'absent', restart = 'absent' }]",
+    );
+}
+
+#[test]
+fn original_names_still_resolve() {
+    let compose = "
+services:
+  My_App: {image: a, hostname: h, domainname: example, links: ['c1:alias']}
+  my-app: {image: a, scale: 2}
+  c1: {image: a, networks: {default: {aliases: [h]}}}";
+    check(
+        compose,
+        &[],
+        "
+        program = [{ name = 'my-app-app2' }, { name = 'my-app', copies = 2 }, { name = 'c1-app' }]
+        [names]
+        my_app = 'program:my-app-app2'
+        'h.example' = 'program:my-app-app2'
+        h = ['program:my-app-app2', 'program:c1-app']
+        alias = 'program:c1-app'
+        my-app = 'program:my-app'
+        demo-my-app-2 = 'program:my-app-2'",
+    );
+}
+
+#[test]
+fn volumes_are_shared_only_if_necessary() {
+    let compose = "
+volumes: {own: , both: }
+configs: {text: {content: '{name}'}}
+secrets: {key: {file: d/f}}
+services:
+  one: {image: a, volumes: ['own:/o', 'both:/b', './d:/d', './no.conf:/n'], configs: [text]}
+  two: {image: a, volumes: ['both:/b:ro', './d/f:/f', './a.sock:/s'], secrets: [key], cpus: 1}";
+    let result = check(
+        compose,
+        &[("d/f", "")],
+        "[[program]]
+        volumes = ['/o', 'both:/b', '/d', '/n']
+        files = { '/d'.copy = 'DIR/d', '/text' = '{lbrace}name}' }
+        [[program]]
+        volumes = ['both:/b']
+        files = { '/f'.copy = 'DIR/d/f', '/run/secrets/key'.copy = 'DIR/d/f' }",
+    );
+    let [missing, ignored] = &result.warnings[..] else {
+        panic!("{result:?}")
+    };
+    assert!(missing.contains("no.conf does not exist"));
+    assert!(ignored.contains("cpus (line 7), the mount of"));
+}
+
+#[test]
+fn extensions_override_generated_keys_and_keep_their_lines() {
+    let compose = "
+x-zabsim:
+  duration: 5s
+  fault: [{at: 1s, do: {crash: app}}]
+  program: [{name: extra}]
+services:
+  app:
+    image: a
+    command: a
+    healthcheck: {test: a}
+    x-zabsim:
+      run: ['{name}', 5]
+      ready: {port: 80}
+      kind: null";
+    let result = check(
+        compose,
+        &[],
+        "
+        duration = '5s'
+        random = 'absent'
+        fault = [{ do.crash = 'app' }]
+        program = [
+            { run = ['{name}', '5'], ready = { port = 80, run = 'absent' }, kind = 'absent' },
+            { name = 'extra' }]",
+    );
+    for (text, line) in [("duration", 3), ("ready.port", 13), ("servers", 0)] {
+        let index = result.toml.lines().position(|it| it.starts_with(text));
+        assert_eq!(result.origins[index.unwrap()].1, line);
+    }
+}

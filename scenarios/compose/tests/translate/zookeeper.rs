@@ -1,0 +1,97 @@
+//! Tests the recognition and configuration of ZooKeeper services.
+
+use super::*;
+
+#[test]
+fn only_servers_are_recognized() {
+    for (keys, servers) in [
+        ("image: 'zookeeper:3.9'", 1),
+        ("image: quay.io/debezium/zookeeper", 1),
+        ("image: coordinator", 1),
+        ("image: kafka, command: bin/zookeeper-server-start.sh a", 1),
+        ("image: a, environment: [ZK_MYID=1]", 1),
+        ("image: a, x-zabsim: {zookeeper: true}", 1),
+        ("image: zookeeper, x-zabsim: {zookeeper: false}", 0),
+        ("image: zookeeper, command: zkCli.sh", 0),
+        ("image: zookeeper-exporter, environment: [ZOO_MY_ID=1]", 0),
+    ] {
+        check(
+            &format!("services: {{zk: {{{keys}}}}}"),
+            &[],
+            &format!("servers = {servers}"),
+        );
+    }
+}
+
+#[test]
+fn voters_come_first_and_other_ensembles_are_programs() {
+    let compose = "
+x-all: &all
+  ZOO_SERVERS: server.1=za:1:2:observer;2181 server.5=zb:3:4;2182 server.3=zc:5:6;2183
+  JVMFLAGS: -Djute.maxbuffer=0x1000 -Dzookeeper.skipACL=yes
+services:
+  za: {image: 'zookeeper:3.8', environment: {<<: *all, ZOO_MY_ID: 1}}
+  zb: {image: 'zookeeper:3.9', environment: {<<: *all, ZOO_MY_ID: 5}, x-zabsim: {cpus: 4}}
+  zc: {image: 'zookeeper:3.9', environment: {<<: *all, ZOO_MY_ID: 3}}
+  other: {image: zookeeper, depends_on: {za: {condition: service_healthy}}}";
+    let result = check(
+        compose,
+        &[],
+        "
+        servers = 2
+        observers = 1
+        sync_limit = 2
+        frame_bytes_max = 4096
+        skip_acl = true
+        client_ports = [2183, 2182, 2181]
+        names = { zc = 's1', zb = 's2', za = 's3' }
+        program = [{ name = 'other', after = 'absent' }]
+        [server]
+        cpus = 4
+        quorum_ports = [5, 3, 1]
+        copy.2 = { hostname = 'zb', image = 'absent' }
+        copy.3.image = 'zookeeper:3.8'",
+    );
+    assert!(result.warnings[0].contains("run as programs: other"));
+}
+
+#[test]
+fn member_lists_can_be_positional() {
+    for (image, prefix, list) in [
+        ("cp-zookeeper", "ZOOKEEPER", "za:1:2;zb:3:4"),
+        ("bitnami/zookeeper", "ZOO", "za:1:2,zb:3:4::2"),
+    ] {
+        let [za, zb] = [1, 2].map(|id| {
+            format!(
+                "image: {image}, environment: [{prefix}_SERVER_ID={id}, '{prefix}_SERVERS={list}']"
+            )
+        });
+        check(
+            &format!("services: {{zb: {{{zb}}}, za: {{{za}}}}}"),
+            &[],
+            "server.quorum_ports = [1, 3]",
+        );
+    }
+}
+
+#[test]
+fn a_mounted_file_configures_the_built_in_servers() {
+    let compose = "
+x-zabsim: {zookeeper: built-in}
+services:
+  zk: {image: 'zookeeper:3.9', build: ., volumes: ['./c:/conf'], environment: [ZOO_TICK_TIME=1]}";
+    check(
+        compose,
+        &[(
+            "c/zoo.cfg",
+            "tickTime = 4000\r\n#tickTime=1\nclientPort=99\ngroup.1=1",
+        )],
+        "
+        tick = '4000ms'
+        session_timeout = '8000ms'
+        client_ports = [99]
+        groups = [['s1']]
+        server = 'absent'
+        workload = [{ kind = 'mixed' }]",
+    );
+}
