@@ -34,7 +34,7 @@ x-broker: &broker
       what: leader
       from: Leader records-0 .*starts
       until: Follower records-0 starts
-      role: true
+      shared: true
 
 x-client: &client
   image: oci:../../../target/images:kafka

@@ -67,6 +67,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     require_new(&file, "--out")?;
     let (mut program, mut configurations) =
         command_line::program_table(&name, &arguments.command, &arguments.environment);
+    program += "# Changes to this machine's files go to private copies.\ncopy_on_write = true\n";
     let is_guessing = configurations.is_empty() && !program.contains("{servers}");
     if is_guessing {
         configurations = Configuration::find_usual();

@@ -65,8 +65,8 @@ pub(super) fn select_servers(
     if let Some(home) = zookeeper {
         let program = ServerProgram::ZooKeeper(home.to_string());
         match real_server {
-            Some(real_server) => real_server.program = program,
-            none => *none = Some(RealServerSettings::new(program)),
+            Some(real_server) if !real_server.layers.has_image() => real_server.program = program,
+            other => *other = Some(RealServerSettings::new(program)),
         }
         // Validate again, because real servers support fewer features than simulated ones.
         zabsim_simulator::internal::validate(&scenario.plan)?;

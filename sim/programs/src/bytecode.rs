@@ -3,7 +3,7 @@
 //! Each module is compiled by a new process that runs none of the program's code. The result is a
 //! function of the interpreter and the source, so caching it cannot change a run.
 
-use crate::{cache, platform};
+use crate::{End, Launch, Options, Output, Program, Root, cache, platform, remove_directory};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::process::{Command, Stdio};
@@ -23,7 +23,7 @@ if sys.version_info >= (3, 7):
 
 /// Returns the `.pyc` file of the source file at `path`. The result is empty if the program must
 /// compile the module itself, for example to see its errors and warnings.
-pub(crate) fn compile(python: &str, path: &str) -> Vec<u8> {
+pub(crate) fn compile(python: &str, path: &str, image: Option<&Root>) -> Vec<u8> {
     let (Ok(source), Ok(executable)) = (std::fs::read(path), std::fs::metadata(python)) else {
         return Vec::new();
     };
@@ -33,7 +33,11 @@ pub(crate) fn compile(python: &str, path: &str) -> Vec<u8> {
         executable.mtime()
     );
     let key = xxh3_128_with_seed(&source, xxh3_64(compiler.as_bytes()));
-    cache::get_or_build(key, || run_compiler(python, &source)).unwrap_or_else(|error| {
+    let build = || match image {
+        Some(image) => run_compiler_in(image, python, path),
+        None => run_compiler(python, &source),
+    };
+    cache::get_or_build(key, build).unwrap_or_else(|error| {
         cache::report(format!(
             "{python} cannot compile modules outside the simulation ({error}), so programs start \
              more slowly; run `python -m compileall` on their code"
@@ -69,4 +73,53 @@ fn run_compiler(python: &str, source: &[u8]) -> io::Result<Vec<u8>> {
             Vec::new()
         }
     })
+}
+
+/// Compiles with an image's interpreter, which can run only under the shim. It gets its own root.
+fn run_compiler_in(image: &Root, python: &str, path: &str) -> io::Result<Vec<u8>> {
+    let directory = format!("{}.compiler", String::from_utf8_lossy(&image.upper));
+    let root = Root {
+        upper: format!("{directory}/root").into(),
+        lower: image.lower.clone(),
+        binds: vec![("/.source".into(), path.into())],
+        directory: "/".into(),
+        ..Root::default()
+    };
+    let options = Options {
+        root: Some(root),
+        unbuffered_text: true,
+        ..Options::default()
+    };
+    let python = python.trim_start_matches(&*String::from_utf8_lossy(&image.lower));
+    let script = format!("import sys; sys.stdin = open('/.source'){SCRIPT}sys.stdin.close()");
+    let mut launch = Launch::new([python, "-B", "-S", "-Walways", "-c", &script], &directory);
+    launch.environment.retain(|(name, _)| name != "HOME");
+    launch.limits.silence = std::time::Duration::from_secs(60);
+    let run = || {
+        let (mut program, mut now, mut streams) =
+            (Program::start_with(&launch, &options)?, 0, [vec![], vec![]]);
+        loop {
+            let step = program.step(now, u64::MAX, &[])?;
+            for (_, output) in step.outputs {
+                if let Output::Text { stream, bytes } = output {
+                    streams[stream as usize - 1].extend(bytes);
+                }
+            }
+            match step.wake {
+                Some(wake) => now = wake,
+                None => return Ok::<_, crate::Error>((step.end, streams)),
+            }
+        }
+    };
+    std::fs::create_dir(&directory)?;
+    let result = run();
+    remove_directory(directory.as_ref())?;
+    match result.map_err(io::Error::other)? {
+        (Some(End::Exited(0)), [code, warnings]) => Ok(if warnings.is_empty() {
+            code
+        } else {
+            Vec::new()
+        }),
+        (end, _) => Err(io::Error::other(format!("{end:?}"))),
+    }
 }

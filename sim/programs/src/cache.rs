@@ -74,6 +74,14 @@ pub(crate) fn get_or_build(
     Ok(contents)
 }
 
+/// Returns a private subdirectory of the cache, whose contents the caller manages.
+pub fn subdirectory(name: &str) -> io::Result<PathBuf> {
+    let (parent, path) = (directory(), directory().join(name));
+    let created = make_private(&parent).and_then(|()| make_private(&path));
+    created.map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
+    Ok(path)
+}
+
 /// Returns the cache's directory. A user without a home directory gets a temporary one.
 fn directory() -> PathBuf {
     let user = rustix::process::geteuid().as_raw();

@@ -37,6 +37,9 @@ fn mount(visible: &Path, native: &Path, private: bool) -> Mount {
 /// Returns the mount table, most specific path first, and creates the scratch directory.
 pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Result<Vec<Mount>> {
     let working_directory = launch.folder.canonicalize()?;
+    if options.image().is_some() {
+        return Ok(image_mounts(&working_directory, options));
+    }
     let mut mounts = Vec::new();
     mounts.extend(
         options
@@ -101,6 +104,27 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
     mounts.sort_by_key(|mount| std::cmp::Reverse(mount.visible.len()));
     mounts.dedup_by(|a, b| a.visible == b.visible);
     Ok(mounts)
+}
+
+/// Returns the mounts of an image, whose `/tmp` is on its disk. The shim creates their directories.
+fn image_mounts(disk: &Path, options: &Options) -> Vec<Mount> {
+    let volumes = options
+        .volumes
+        .iter()
+        .map(|(visible, native)| mount(visible, native, true));
+    let temporary = options.temporary_directories.iter().map(PathBuf::as_path);
+    let temporary = temporary.chain([Path::new("/dev/shm")]).enumerate();
+    let temporary = temporary.filter_map(|(index, visible)| {
+        let native = options.scratch_directory.as_ref()?.join(index.to_string());
+        Some(Mount {
+            volatile: true,
+            ..mount(visible, &native, true)
+        })
+    });
+    volumes
+        .chain(temporary)
+        .chain([mount(disk, disk, true)])
+        .collect()
 }
 
 /// Finds the existing entries of `directory` whose paths appear in `text`. Such entries stay

@@ -5,7 +5,7 @@
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use zabsim_shim::protocol::{IpFamily, Relocation};
+use zabsim_shim::protocol::{IpFamily, Probe, Relocation, Root};
 
 /// The output stream number of the first file in [`Options::tapped_files`]. Streams 1 and 2 are
 /// stdout and stderr.
@@ -82,4 +82,27 @@ pub struct Options {
     /// must have this machine's paths, and all other settings those of the saved run.
     #[doc(hidden)]
     pub relocation: Relocation,
+    /// The program's copy-on-write root. In an image, the command is a visible path or a name.
+    #[doc(hidden)]
+    pub root: Option<Root>,
+    /// The visible paths of an image's further temporary directories.
+    #[doc(hidden)]
+    pub temporary_directories: Vec<PathBuf>,
+    /// The commands that run alongside the program. Their streams must be those of tapped files.
+    #[doc(hidden)]
+    pub probes: Vec<Probe>,
+    /// The name that the program sees for its host, if that is not `Launch::host`.
+    #[doc(hidden)]
+    pub hostname: Option<String>,
+    /// Whether other programs have the same address, and exchange local traffic with this one.
+    #[doc(hidden)]
+    pub has_neighbors: bool,
+}
+
+impl Options {
+    /// Returns the root if its files are those of an image.
+    #[doc(hidden)]
+    pub fn image(&self) -> Option<&Root> {
+        self.root.as_ref().filter(|it| !it.lower.is_empty())
+    }
 }

@@ -55,6 +55,7 @@ mod spec;
 pub mod internal {
     pub use crate::compat::ambient;
     pub use crate::exports::*;
+    pub use crate::run::commands::image_configuration;
 }
 
 pub use compat::functions::{

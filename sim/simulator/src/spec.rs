@@ -18,6 +18,7 @@ mod hints;
 mod host_options;
 mod host_target;
 pub mod limits;
+pub(crate) mod process;
 pub(crate) mod programs;
 mod properties;
 pub(crate) mod random;
@@ -32,11 +33,13 @@ pub(crate) use aim::SiteOccurrence;
 pub use aim::{ALL_SERVERS, Aim, FaultGoal, FaultSelection, NameFilter, aims_faults};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
+pub(crate) use deployment::CLIENT_PORT;
 pub use deployment::Deployment;
 pub use file_system::FileSystem;
 pub use hints::{Hint, HintLevel, hint_warnings};
-pub use host_options::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
+pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
+pub use process::{FileSource, Layers, ProcessSettings};
 pub use relocation::Relocation;
 pub use settings::{Ensemble, Environment};
 pub use zabsim_properties::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, ViewedPart};
@@ -123,9 +126,35 @@ pub struct RealServerSettings {
     pub cpus: Option<u32>,
     /// The limit that [`HostOptions::watchdog_us`] describes.
     pub watchdog_us: Option<u64>,
+    /// The image, the settings of single servers, and the upgrade.
+    pub layers: Layers,
+    /// The ports on which leaders accept learners, in addition to 2888.
+    pub quorum_ports: Vec<u16>,
 }
 
 impl RealServerSettings {
+    /// Returns the settings of the server with this ID, followed by those after an upgrade.
+    pub fn versions(&self, id: u32) -> Vec<ProcessSettings> {
+        let mut base = ProcessSettings {
+            environment: self.environment.clone(),
+            ..ProcessSettings::default()
+        };
+        match self.program.clone() {
+            ServerProgram::ZooKeeper(release) => base.zookeeper = Some(release),
+            ServerProgram::Command(run) => base.run = Some(run),
+        }
+        self.layers.versions(base, id)
+    }
+
+    /// Returns the versions of the first server, and of each server that has its own settings.
+    pub(crate) fn all_versions(&self) -> Vec<ProcessSettings> {
+        let others = self.layers.copies.keys().filter(|id| **id != 1);
+        [&1].into_iter()
+            .chain(others)
+            .flat_map(|id| self.versions(*id))
+            .collect()
+    }
+
     pub(crate) fn selected_file_system(&self) -> FileSystem {
         FileSystem::selected(self.file_system, self.directory_sync)
     }
@@ -138,7 +167,13 @@ impl RealServerSettings {
             ServerProgram::Command(arguments) => &arguments[..],
             ServerProgram::ZooKeeper(_) => &[],
         };
-        let texts = (self.environment.iter().map(|(_, it)| it)).chain(arguments);
+        let of_copies = self.layers.copies.values().flat_map(|it| &it.environment);
+        let texts = self
+            .environment
+            .iter()
+            .chain(of_copies)
+            .map(|(_, it)| it)
+            .chain(arguments);
         let mut options = texts.flat_map(|text| text.split_whitespace()).rev();
         let configured = self.configuration.get(name).map(|value| value.trim());
         configured.or_else(|| options.find_map(|option| option.strip_prefix(&prefix)))
@@ -151,6 +186,8 @@ impl RealServerSettings {
             environment: Vec::new(),
             configuration: BTreeMap::new(),
             speaks_zab: true,
+            layers: Layers::default(),
+            quorum_ports: Vec::new(),
             directory_sync: false,
             file_system: None,
             cpus: None,

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles. The shim is exempt, because its kernel
 /// state contains the objects of its system calls, which in turn use that state.
-const ACYCLIC_CRATES: [&str; 30] = [
+const ACYCLIC_CRATES: [&str; 31] = [
     "model",
     "model/properties",
     "model/collections",

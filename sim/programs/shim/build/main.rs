@@ -21,6 +21,7 @@ const SUPPORTED_TARGET: &str = "x86_64-unknown-linux-gnu";
 
 fn main() {
     println!("cargo::rerun-if-changed=src");
+    println!("cargo::rerun-if-changed=build/adapter.rs");
     if env::var("TARGET").is_ok_and(|target| target == SUPPORTED_TARGET) {
         build();
     }
@@ -34,7 +35,7 @@ fn build() {
     );
 }
 
-/// Writes the Linux constants to `abi.rs` and compiles `shim.so`, both in `OUT_DIR`.
+/// Writes the Linux constants to `abi.rs` and compiles `adapter.so` and `shim.so`, all in `OUT_DIR`.
 #[cfg(target_arch = "x86_64")]
 fn build() {
     use std::path::PathBuf;
@@ -49,23 +50,35 @@ fn build() {
         true => "0".to_string(),
         false => env::var("OPT_LEVEL").expect("Cargo sets OPT_LEVEL"),
     };
-    let mut rustc = Command::new(env::var_os("RUSTC").expect("Cargo sets RUSTC"));
-    rustc
-        .args(["src/lib.rs", "--edition=2024", "--cap-lints=allow"])
-        .args(["--crate-name=zabsim_preload", "--crate-type=cdylib"])
-        .args(["--cfg=supported", "--cfg=preloaded"])
-        .args([&format!("-Copt-level={opt_level}"), "-Ccodegen-units=1"])
-        .args(["-Cpanic=abort", "-Cstrip=symbols"])
-        // Initialize the shim before the program's own libraries, whose constructors may read a
-        // clock or request random bytes.
-        .arg("-Clink-arg=-Wl,-z,initfirst")
+    let compile = |name: &str, source: &str, options: &[&str]| {
+        let mut rustc = Command::new(env::var_os("RUSTC").expect("Cargo sets RUSTC"));
+        rustc
+            .args([source, "--edition=2024", "--cap-lints=allow"])
+            .args(["--crate-name=zabsim_preload", "--crate-type=cdylib"])
+            .args(["-Ccodegen-units=1", "-Cpanic=abort", "-Cstrip=symbols"])
+            // Initialize the library before the program's own, whose constructors may read a clock
+            // or request random bytes.
+            .arg("-Clink-arg=-Wl,-z,initfirst")
+            .args(options)
+            .args(["--target", SUPPORTED_TARGET, "-o"])
+            .arg(out.join(format!("{name}.so")));
+        if let Some(linker) = env::var_os("RUSTC_LINKER") {
+            rustc.arg("-C").arg(format!("linker={}", linker.display()));
+        }
+        let status = rustc.status().expect("cannot start rustc");
+        assert!(status.success(), "cannot compile the {name}; see above");
+    };
+    compile(
+        "adapter",
+        "build/adapter.rs",
+        &["-O", "-Clink-arg=-nostdlib"],
+    );
+    let options = [
+        "--cfg=supported",
+        "--cfg=preloaded",
+        &format!("-Copt-level={opt_level}"),
         // The library is also an executable, which creates a host or loads a static program.
-        .arg("-Clink-arg=-Wl,-e,zabsim_start")
-        .args(["--target", SUPPORTED_TARGET, "-o"])
-        .arg(out.join("shim.so"));
-    if let Some(linker) = env::var_os("RUSTC_LINKER") {
-        rustc.arg("-C").arg(format!("linker={}", linker.display()));
-    }
-    let status = rustc.status().expect("cannot start rustc");
-    assert!(status.success(), "cannot compile the shim; see above");
+        "-Clink-arg=-Wl,-e,zabsim_start",
+    ];
+    compile("shim", "src/lib.rs", &options);
 }

@@ -13,7 +13,7 @@ use lines::Lines;
 use object::{Object, ObjectSegment};
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use zabsim_shim::protocol::{CodeSite, CodeSites, PAGE_BYTES, Query, SiteName, frame};
+use zabsim_shim::protocol::{CodeSite, CodeSites, PAGE_BYTES, SiteName};
 
 /// The starts of the names of the files that get no sites. The C and C++ runtimes implement the
 /// locks themselves. Cryptographic libraries keep data in their code, and may verify its checksum.
@@ -51,21 +51,14 @@ struct Module {
     lines: OnceLock<Option<Lines>>,
 }
 
-/// Returns the encoded response to a query. A file that cannot be read has no sites.
-pub(crate) fn respond(query: &Query) -> Vec<u8> {
-    match query {
-        Query::Sites { path, offset } => frame(
-            &module(path)
-                .and_then(|it| it.sites_at(*offset))
-                .unwrap_or_default(),
-        ),
-        Query::Bytecode { python, path } => frame(&crate::bytecode::compile(python, path)),
-        Query::Name { path, address } => frame(
-            &module(path)
-                .and_then(|it| it.name(path, *address))
-                .unwrap_or_default(),
-        ),
-    }
+/// Returns the sites of the code that is mapped from `offset` in a file, if it has any.
+pub(crate) fn sites(path: &str, offset: u64) -> Option<CodeSites> {
+    module(path)?.sites_at(offset)
+}
+
+/// Names the site or the variable at a virtual address in a file.
+pub(crate) fn name(path: &str, address: u64) -> Option<SiteName> {
+    module(path)?.name(path, address)
 }
 
 /// Returns the analysis of the file at `path`, or `None` if the file gets no sites.

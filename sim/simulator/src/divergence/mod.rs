@@ -11,6 +11,7 @@ use crate::spec::Relocation;
 use crate::spec::limits::{HostAction, HostActivity};
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The name of the file, in a saved run's directory, that records the hosts' activity.
 pub const FILE: &str = "hosts.json";
@@ -26,6 +27,9 @@ struct Record {
     files: files::Versions,
     /// The digests of the directories that the hosts listed.
     listings: files::Listings,
+    /// The hosts that ran in images, each with the digest of its image.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    images: BTreeSet<(String, String)>,
     actions: Vec<HostAction>,
 }
 
@@ -38,6 +42,7 @@ pub fn to_json(activity: HostActivity) -> Option<Vec<u8>> {
         schema: SCHEMA,
         files: files::versions(&activity.files),
         listings: activity.listings,
+        images: activity.images,
         actions: activity.actions,
     };
     Some(serde_json::to_vec(&record).expect("all keys are strings"))
@@ -71,7 +76,10 @@ pub fn compare_relocated(
             false => old.insert(current, version),
         };
     }
-    Ok(files::changes(&old, &new)
+    let images = replay.images.difference(&saved.images);
+    let images = images.map(|(host, id)| format!("changed image: {host} now has {id}\n"));
+    Ok(String::from_iter(images)
+        + &files::changes(&old, &new)
         + &files::changed_listings(&saved.listings, &replay.listings)
         + &actions::first_difference(&saved.actions, &replay.actions).unwrap_or_default())
 }

@@ -31,6 +31,10 @@ pub enum HostEvent {
     /// The levels that the scenario sets for hints (reports of suspicious client behavior) about
     /// this host.
     HintLevels(Vec<(Hint, HintLevel)>),
+    /// The program runs on the machine of the program with this zero-based index.
+    SharesMachine(u32),
+    /// The program starts with its `upgrade` settings, or without them again.
+    Upgraded(bool),
     /// The host listened on this TCP port for the first time.
     Listening(u16),
     /// The program's setup command succeeded.
@@ -195,9 +199,15 @@ pub(crate) enum HostOrder {
     /// `injection` restart one at a time.
     Restart {
         injection: u32,
+        /// Whether to use the `upgrade` settings from then on. `None` keeps the current ones.
+        upgrades: Option<bool>,
     },
     Pause,
     Resume,
+    /// Selects whether later starts use the `upgrade` settings.
+    SelectVersion {
+        is_upgraded: bool,
+    },
     /// Empties the disk of the crashed host.
     Wipe,
     /// Moves the crashed host to its next address.

@@ -40,8 +40,8 @@ pub fn resolve_commands(
     programs: &[ProgramSpec],
     servers: Option<&RealServerSettings>,
 ) -> Result<ResolvedCommands, SetupError> {
-    use crate::simulator::hosts::launch::{environment, resolve};
-    use crate::simulator::hosts::programs::{Placeholders, placed_executable};
+    use crate::simulator::hosts::launch::{environment, files, resolve};
+    use crate::simulator::hosts::programs::Placeholders;
     let mut resolved = ResolvedCommands::default();
     let mut add = |process: String, path: PathBuf, explicit: &[(String, String)]| {
         resolved
@@ -55,31 +55,40 @@ pub fn resolve_commands(
         });
     };
     for program in programs {
-        let (host, variables) = (&program.host, &program.environment);
-        let polls = host.poll_commands();
-        let commands = [program.run.first(), host.setup.first()]
-            .into_iter()
-            .chain(polls.iter().map(|poll| poll.first()))
-            .flatten();
-        // Skip executables in the host's own directory, because they do not exist until the run
-        // starts.
-        for command in commands.filter(|command| {
-            placed_executable(command, host).is_none()
-                && !["{host.directory}", "/host/"]
-                    .iter()
-                    .any(|own| command.starts_with(own))
-        }) {
-            for (index, name) in (1..).zip(program.names()) {
-                let values = Placeholders::before_run(programs, (&name, index)).values;
-                let path = resolve(&format!("the program {name}"), command, variables, &values)?;
-                add(name, path, variables);
+        let (host, polls) = (&program.host, program.host.poll_commands());
+        for (index, name) in (1..).zip(program.names()) {
+            let values = Placeholders::before_run(programs, (&name, index)).values;
+            for version in program
+                .versions(index)
+                .iter()
+                .filter(|it| it.image.is_none())
+            {
+                let commands = [version.command(), &host.setup]
+                    .into_iter()
+                    .chain(polls.iter().map(Vec::as_slice));
+                // Skip executables in the host's own directory, because they do not exist until the
+                // run starts.
+                for command in commands.filter_map(|it| it.first()).filter(|command| {
+                    files::placed_executable(command, version).is_none()
+                        && !["{host.directory}", "/host/"]
+                            .iter()
+                            .any(|own| command.starts_with(own))
+                }) {
+                    let path = resolve(
+                        &format!("the program {name}"),
+                        command,
+                        &version.environment,
+                        &values,
+                    )?;
+                    add(name.clone(), path, &version.environment);
+                }
             }
         }
     }
-    if let Some(servers) = servers
-        && let Some(path) = crate::simulator::hosts::zookeeper::executable(servers)?
-    {
-        add("[server]".to_string(), path, &servers.environment);
+    if let Some(servers) = servers {
+        for path in crate::simulator::hosts::zookeeper::executables(servers)? {
+            add("[server]".to_string(), path, &servers.environment);
+        }
     }
     Ok(resolved)
 }
@@ -97,19 +106,33 @@ pub fn resolve_commands(
 }
 
 /// Adds the `resolved` environment to each program and to the servers, so that they inherit
-/// nothing from the current shell. Skips any of them that already sets `PATH`, because such a
-/// process inherits nothing anyway.
+/// nothing from the current shell. Skips any of them that has an image or sets `PATH`, because
+/// such a process inherits nothing anyway.
 pub fn pin_commands(
     resolved: &ResolvedCommands,
     programs: &mut [ProgramSpec],
     servers: Option<&mut RealServerSettings>,
 ) {
-    let of_programs = programs.iter_mut().map(|program| &mut program.environment);
+    let of_programs = programs
+        .iter_mut()
+        .filter(|it| !it.host.layers.has_image())
+        .map(|it| &mut it.environment);
+    let servers = servers.filter(|it| !it.layers.has_image());
     for explicit in of_programs.chain(servers.map(|servers| &mut servers.environment)) {
         if explicit.iter().all(|(name, _)| name != "PATH") {
             explicit.splice(..0, resolved.environment.clone());
         }
     }
+}
+
+/// Returns the configuration of an image, or `None` if it cannot be opened on this machine.
+pub fn image_configuration(reference: &str) -> Option<zabsim_images::Config> {
+    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+    if let Ok(image) = crate::simulator::hosts::launch::image::open_image(reference) {
+        return Some(image.config.clone());
+    }
+    _ = reference;
+    None
 }
 
 impl ProgramSpec {
@@ -122,24 +145,27 @@ impl ProgramSpec {
         #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
         for program in programs {
             use crate::simulator::hosts::directory::RunDirectory;
-            use crate::simulator::hosts::programs::{Placeholders, check_files, load_security};
+            use crate::simulator::hosts::launch::{files, image};
+            use crate::simulator::hosts::programs::{Placeholders, load_security};
             let (owner, host) = (format!("the program {}", program.name), &program.host);
-            let (variables, names) = (&program.environment, program.names());
-            for (index, name) in (1..).zip(&names) {
+            let others = [
+                host.poll_commands().concat(),
+                host.setup.clone(),
+                host.logs.clone(),
+            ]
+            .concat();
+            for (index, name) in (1..).zip(&program.names()) {
                 let placeholders = Placeholders::before_run(programs, (name, index));
-                let values = variables.iter().map(|(_, value)| value);
-                let polls = host.poll_commands().concat();
-                for text in program
-                    .run
-                    .iter()
-                    .chain(&host.setup)
-                    .chain(values)
-                    .chain(&polls)
-                    .chain(&host.logs)
-                {
-                    placeholders.check(&owner, text)?;
+                let expand = &|text: &str| placeholders.expand(text);
+                for version in program.versions(index) {
+                    let templates = files::check_sources(&owner, &version, expand)?;
+                    for text in version.texts().chain(&others).chain(&templates) {
+                        placeholders.check(&owner, text)?;
+                    }
+                    if version.image.is_some() {
+                        image::resolve(&version, expand)?;
+                    }
                 }
-                check_files(&owner, host, &placeholders)?;
             }
             load_security(host)?;
             let hint = "set TMPDIR to a writable directory";

@@ -269,6 +269,12 @@ fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
     for (id, event) in (1..).map(ProgramId).zip(declarations) {
         live.input(Time::ZERO, ExternalInput::Program(id, event.into()));
     }
+    for (id, machine) in (1..).map(ProgramId).zip(ProgramSpec::machines(programs)) {
+        if id.0 as usize != machine + 1 {
+            let event = HostEvent::SharesMachine(machine as u32);
+            live.input(Time::ZERO, ExternalInput::Program(id, event.into()));
+        }
+    }
     let levels = programs
         .iter()
         .flat_map(|program| vec![program.host.hints.clone(); program.copies as usize]);

@@ -76,6 +76,22 @@ table! {
         "rolling-restart": "All servers are stopped and restarted, one at a time."
             r#"do = { rolling_restart = "5s" }"#;
     ]
+    /// Restarts hosts one at a time with their `upgrade` settings.
+    38 Upgrade "upgrade" (ONCE) {
+        /// The target hosts.
+        target: Target = Required "upgrade" Servers,
+    } [
+        "upgrade": "Hosts restart with a new version, each once the previous one is ready."
+            r#"do = { upgrade = "all" }"#;
+    ]
+    /// Restarts hosts one at a time without their `upgrade` settings.
+    39 Rollback "rollback" (ONCE) {
+        /// The target hosts.
+        target: Target = Required "rollback" Servers,
+    } [
+        "rollback": "Hosts restart with their first version, each once the previous one is ready."
+            r#"do = { rollback = "all" }"#;
+    ]
     /// Suspends servers, as a long garbage collection pause does.
     2 Pause "pause" (HAS_DURATION) {
         /// The target servers.

@@ -11,6 +11,9 @@ pub(super) const PLATFORMS: [&str; 3] = ["bare-metal", "cloud", "kubernetes"];
 /// The values of `ip_family`, starting with the default.
 pub(super) const IP_FAMILIES: [&str; 3] = ["ipv4", "ipv6", "dual"];
 
+/// ZooKeeper's default client port.
+pub(crate) const CLIENT_PORT: u16 = 2181;
+
 /// In an additional name, the placeholder for the name of each host.
 const HOST_PLACEHOLDER: &str = "%n";
 
@@ -24,6 +27,8 @@ pub struct Deployment {
     /// Additional names, each with the hosts that it resolves to. In a name, `%n` stands for
     /// the name of each host.
     pub names: BTreeMap<String, Target>,
+    /// The client port of each server. A server without an entry has the default port.
+    pub client_ports: Vec<u16>,
 }
 
 impl Default for Deployment {
@@ -32,11 +37,20 @@ impl Default for Deployment {
             platform: PLATFORMS[0].to_string(),
             ip_family: IP_FAMILIES[0].to_string(),
             names: BTreeMap::new(),
+            client_ports: Vec::new(),
         }
     }
 }
 
 impl Deployment {
+    /// Returns the client port of the server with this zero-based index.
+    pub(crate) fn client_port(&self, server: usize) -> u16 {
+        self.client_ports
+            .get(server)
+            .copied()
+            .unwrap_or(CLIENT_PORT)
+    }
+
     /// Whether hosts resolve each other through a DNS server, which can fail. Otherwise all names
     /// are in `/etc/hosts`.
     pub(crate) fn has_dns(&self) -> bool {

@@ -3,8 +3,8 @@
 
 use super::FileSystem;
 use super::hints::{Hint, HintLevel};
+use super::process::{FileSource, Layers};
 use serde::{Deserialize, Serialize};
-use std::path::{Component, Path};
 use std::sync::LazyLock;
 use zabsim_properties::{ClaimOptions, Expectation, HistorySpec};
 
@@ -66,19 +66,16 @@ pub struct HostOptions {
     /// The SASL accounts and TLS certificates that the servers use for this program's connections.
     #[serde(default)]
     pub security: super::SecuritySettings,
-}
-
-/// The contents of a file on a host. Relative paths are resolved against zabsim's working
-/// directory.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum FileSource {
-    /// This text, with its placeholders expanded.
-    Text(String),
-    /// The text file at this path, with its placeholders expanded.
-    Template(String),
-    /// An exact copy of the file or directory at this path.
-    Copy(String),
+    /// The image, the settings of single copies, and the upgrade.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Layers::is_empty")]
+    pub layers: Layers,
+    /// Whether changes to the machine's files go to private copies.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub copy_on_write: bool,
+    /// The program whose machines this one shares, copy by copy. `None` gives each copy its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shared_with: Option<String>,
 }
 
 /// The condition that shows that a program has finished starting.
@@ -91,6 +88,15 @@ pub enum Readiness {
     Line(String),
     /// The program calls `setup_complete` of an Antithesis SDK.
     Sdk,
+    /// A command succeeds on the program's host.
+    Command {
+        /// The executable and its arguments.
+        run: Vec<String>,
+        /// The pause between two attempts, in microseconds.
+        every_us: u64,
+        /// The time allowed for one attempt, in microseconds.
+        timeout_us: u64,
+    },
 }
 
 /// The exits after which a program is restarted, like systemd's `Restart=`.
@@ -132,27 +138,22 @@ impl HostOptions {
         FileSystem::selected(self.file_system, self.directory_sync)
     }
 
-    /// Returns the command of each polled claim.
+    /// Returns the command of each polled claim, and of the health check.
     pub(crate) fn poll_commands(&self) -> Vec<Vec<String>> {
         let polls = self.claims.iter().flat_map(|claim| &claim.poll);
-        polls.map(|poll| poll.command()).collect()
+        let health_check = match &self.ready {
+            Some(Readiness::Command { run, .. }) => Some(run.clone()),
+            _ => None,
+        };
+        polls
+            .map(|poll| poll.command())
+            .chain(health_check)
+            .collect()
     }
 
     /// Whether the host has a startup phase that faults must wait for.
     pub fn delays_faults(&self) -> bool {
         self.kind != Some(ProgramKind::Check)
             && (self.ready.is_some() || !self.setup.is_empty() || !self.after.is_empty())
-    }
-
-    /// Finds the first file or volume whose path leaves the host's directory. Returns its scenario
-    /// key and the path.
-    pub(super) fn invalid_path(&self) -> Option<(&'static str, &str)> {
-        let is_inside = |path: &str| {
-            let mut parts = Path::new(path).components();
-            !path.is_empty() && parts.all(|part| matches!(part, Component::Normal(_)))
-        };
-        let files = self.files.iter().map(|(path, _)| ("files", path.as_str()));
-        let volumes = self.volumes.iter().map(|path| ("volumes", path.as_str()));
-        files.chain(volumes).find(|(_, path)| !is_inside(path))
     }
 }

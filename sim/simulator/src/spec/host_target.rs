@@ -63,7 +63,7 @@ impl Target {
     }
 
     /// Whether the target selects programs and no server.
-    pub(crate) fn is_programs(&self) -> bool {
+    pub fn is_programs(&self) -> bool {
         let is_programs = |it: &Target| it.as_hosts().is_some_and(|it| *it != HostTarget::Servers);
         self.members().into_iter().all(is_programs)
     }
@@ -139,6 +139,30 @@ impl Action {
         }
     }
 
+    /// Returns `Some(true)` for an upgrade, and `Some(false)` for a rollback.
+    pub fn upgrades(&self) -> Option<bool> {
+        match self {
+            Action::Upgrade { .. } => Some(true),
+            Action::Rollback { .. } => Some(false),
+            _ => None,
+        }
+    }
+
+    /// Whether the action spares the other programs on the machines of its targets.
+    pub(crate) fn affects_one_process(&self) -> bool {
+        use Action::{Crash, Pause, Preempt, Restart};
+        let kills = matches!(
+            self,
+            Crash {
+                unsynced: super::Unsynced::Kept,
+                ..
+            }
+        );
+        kills
+            || self.upgrades().is_some()
+            || matches!(self, Restart { .. } | Pause { .. } | Preempt { .. })
+    }
+
     /// Whether the action affects only programs and real servers.
     pub(crate) fn needs_processes(&self) -> bool {
         matches!(
@@ -156,6 +180,8 @@ impl Action {
         match self {
             Action::Crash { target, .. }
             | Action::Restart { target }
+            | Action::Upgrade { target }
+            | Action::Rollback { target }
             | Action::Pause { target }
             | Action::NewAddress { target }
             | Action::SlowDisk { target, .. }

@@ -6,6 +6,7 @@ use super::Action;
 use super::host_options::{HostOptions, ProgramKind, RestartPolicy};
 use super::host_target::HostTarget;
 use super::limits::PatternBudget;
+use super::process::ProcessSettings;
 use super::properties::{validate_claim, validate_host};
 use crate::spec::{Fault, Target};
 use regex::Regex;
@@ -70,6 +71,32 @@ impl ProgramSpec {
     pub fn set_host(&mut self, mut host: HostOptions) {
         host.protected |= host.kind == Some(ProgramKind::Check);
         self.host = host;
+    }
+
+    /// Returns the settings of the copy with this one-based number, followed by those after an
+    /// upgrade if there is one.
+    pub(crate) fn versions(&self, copy: u32) -> Vec<ProcessSettings> {
+        let base = ProcessSettings {
+            run: Some(self.run.clone()),
+            environment: self.environment.clone(),
+            files: self.host.files.clone(),
+            volumes: self.host.volumes.clone(),
+            user: self.host.user.map(|id| id.to_string()),
+            ..ProcessSettings::default()
+        };
+        self.host.layers.versions(base, copy)
+    }
+
+    /// For each copy of each program, returns the index of the copy whose machine it runs on.
+    pub(crate) fn machines(programs: &[ProgramSpec]) -> Vec<usize> {
+        let machines = programs.iter().flat_map(|program| {
+            let owner = program.host.shared_with.as_ref().unwrap_or(&program.name);
+            let earlier = programs
+                .iter()
+                .take_while(|it| it.name != *owner || it.copies != program.copies);
+            (earlier.map(|it| it.copies as usize).sum()..).take(program.copies as usize)
+        });
+        machines.collect()
     }
 
     /// Whether `name` is the name of the program or of one of its copies.
@@ -221,12 +248,23 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
             message,
         };
         let host = &program.host;
-        if let Some((key, path)) = host.invalid_path() {
-            let hint = "use a path inside the host's directory, such as \"conf/app\"";
-            return Err(invalid(
-                key,
-                format!("invalid path {}\nhint: {hint}", quoted(path)),
-            ));
+        for copy in host.layers.copies.keys().chain([&1, &program.copies]) {
+            ProcessSettings::validate(&program.versions(*copy))
+                .map_err(|(key, message)| invalid(key, message))?;
+        }
+        if let Some(name) = &host.shared_with {
+            let owner = indexes.get(name.as_str()).map(|index| &programs[*index]);
+            let owner =
+                owner.ok_or_else(|| invalid("host", unknown_program_message(name, programs)))?;
+            let is_alike = owner.copies == program.copies && owner.host.protected == host.protected;
+            if !is_alike || owner.host.shared_with.is_some() {
+                let hint =
+                    "name a program without `host`, and with the same `copies` and `protected`";
+                return Err(invalid(
+                    "host",
+                    format!("cannot share the hosts of {name}\nhint: {hint}"),
+                ));
+            }
         }
         if host.restart_on != RestartPolicy::Failure && program.restart_us.is_none() {
             let message = "`restart_on` requires a restart delay\nhint: add restart = \"1s\"";
@@ -347,6 +385,13 @@ pub fn validate_host_targets(
         HostTarget::Program(name) | HostTarget::AnyCopy(name) => {
             match programs.iter().find(|program| program.matches_name(name)) {
                 None => Some(unknown_program_message(name, programs)),
+                Some(program)
+                    if action.upgrades().is_some() && program.host.layers.upgrade.is_none() =>
+                {
+                    Some(format!(
+                        "{name} has no second version\nhint: add `upgrade` to its [[program]]"
+                    ))
+                }
                 Some(program) => (affects_machine && program.host.protected).then(|| {
                     format!("{name} is protected\nhint: use a network fault, or remove `protected`")
                 }),

@@ -227,7 +227,14 @@ pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenar
     // The targets and goals of `[random]` can name a copy.
     let selection = &scenario.fault_selection;
     let has_targets = selection.targets != Default::default() || !selection.goals.is_empty();
+    let mut sharing = scenario
+        .programs
+        .iter()
+        .filter_map(|it| it.host.shared_with.as_ref());
     if has_targets
+        || !program.host.layers.copies.is_empty()
+        || program.host.shared_with.is_some()
+        || sharing.any(|it| *it == program.name)
         || !(1..program.copies).contains(&copies)
         || scenario.programs.iter().any(counts_copies)
     {
@@ -287,6 +294,13 @@ pub fn without_workload(scenario: &Scenario, at: usize) -> Scenario {
 pub fn fewer_servers(plan: &Plan) -> Vec<(u8, u8)> {
     let (voters, observers) = (plan.ensemble.voters, plan.ensemble.observers);
     let mut sizes = Vec::new();
+    // Servers with their own settings list each other there.
+    let mut real = plan.ensemble.real_servers.iter();
+    if real.any(|it| {
+        it.layers.has_image() || !it.layers.copies.is_empty() || !it.quorum_ports.is_empty()
+    }) {
+        return sizes;
+    }
     for fewer in (1..voters).filter(|n| n % 2 == 1 || *n == voters - 1) {
         sizes.push((fewer, 0));
         sizes.push((fewer, observers));
@@ -325,6 +339,7 @@ pub fn with_servers(scenario: &Scenario, (voters, observers): (u8, u8)) -> Scena
 fn retarget_to_remaining_servers(out: &mut Scenario) {
     let servers = out.plan.ensemble.servers() as u8;
     let observers = out.plan.ensemble.observers;
+    out.plan.deployment.client_ports.truncate(servers.into());
     out.plan.deployment.names.retain(|_, hosts| {
         let exists = |host: &&Target| !matches!(host, Target::Server(id) if id.0 > servers);
         let remaining = Vec::from_iter(hosts.members().into_iter().filter(exists).cloned());

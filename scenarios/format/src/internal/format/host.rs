@@ -2,11 +2,12 @@
 //! readiness, supervision, limits and security. A *host* is the simulated machine on which one copy
 //! of the program runs.
 
+use super::layers::{read_run, string, write_files, write_list};
 use super::reader::{FormatError, Table, Value};
 use super::{duration_text, hints, properties, quoted};
 use zabsim_simulator::internal::spec::limits::PatternBudget;
 use zabsim_simulator::internal::spec::{
-    FileSource, FileSystem, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
+    FileSystem, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
 };
 
 /// The keywords of `restart_on`. The first is the default.
@@ -43,12 +44,6 @@ pub(super) fn read(
             .transpose()
     };
     let mut host = HostOptions::default();
-    for (path, source) in table
-        .get("files")
-        .map_or(Ok(Vec::new()), |files| files.entries())?
-    {
-        host.files.push((path.to_string(), read_file(&source)?));
-    }
     host.setup = strings("setup")?;
     host.after = strings("after")?;
     host.ready = table
@@ -64,16 +59,13 @@ pub(super) fn read(
         .get("kind")
         .map(|value| value.word(&KINDS))
         .transpose()?;
-    host.volumes = strings("volumes")?;
+    host.copy_on_write = flag("copy_on_write")?;
+    host.shared_with = table.get("host").as_ref().map(string).transpose()?;
     host.protected = flag("protected")?;
     (host.directory_sync, host.file_system) = read_file_system(table)?;
     if let Some(levels) = table.get("hints") {
         host.hints = hints::read(&levels)?;
     }
-    host.user = table
-        .get("user")
-        .map(|value| value.int(0, 65_534))
-        .transpose()?;
     host.memory_mib = table
         .get("memory_mib")
         .map(|value| value.int(64, 1 << 20))
@@ -114,10 +106,6 @@ pub(super) fn read_file_system(
     }
 }
 
-fn string(value: &Value<'_>) -> Result<String, FormatError> {
-    value.str().map(String::from)
-}
-
 fn read_timeout(key: &str, value: &Value<'_>) -> Result<u64, FormatError> {
     match value.duration_us()? {
         us @ 1_000..=3_600_000_000 => Ok(us),
@@ -125,25 +113,23 @@ fn read_timeout(key: &str, value: &Value<'_>) -> Result<u64, FormatError> {
     }
 }
 
-/// Reads an entry of `files`: the file's text, or a table with the path of a `template` or a
-/// `copy`.
-fn read_file(value: &Value<'_>) -> Result<FileSource, FormatError> {
-    if value.is_str() {
-        return string(value).map(FileSource::Text);
-    }
-    let table = value.table("an entry of `files`")?;
-    let keys = (table.get("template"), table.get("copy"));
-    table.finish()?;
-    match keys {
-        (Some(path), None) => string(&path).map(FileSource::Template),
-        (None, Some(path)) => string(&path).map(FileSource::Copy),
-        _ => Err(value.error("a file needs either `template` or `copy`")),
-    }
-}
-
 /// Reads `ready`, the condition under which a program counts as started.
 fn read_ready(value: &Value<'_>, budget: &mut PatternBudget) -> Result<Readiness, FormatError> {
     let table = value.table("`ready`")?;
+    if let Some(run) = table.get("run") {
+        let time = |key, default_us| {
+            table
+                .get(key)
+                .map_or(Ok(default_us), |it| read_timeout(key, &it))
+        };
+        let (every_us, timeout_us) = (time("every", 1_000_000)?, time("timeout", 30_000_000)?);
+        table.finish()?;
+        return read_run(&run).map(|run| Readiness::Command {
+            run,
+            every_us,
+            timeout_us,
+        });
+    }
     let keys = (table.get("port"), table.get("line"), table.get("sdk"));
     table.finish()?;
     match keys {
@@ -155,16 +141,13 @@ fn read_ready(value: &Value<'_>, budget: &mut PatternBudget) -> Result<Readiness
                 .map_err(|error| line.error(error.to_string()))?;
             string(&line).map(Readiness::Line)
         }
-        _ => Err(value.error("`ready` needs either `port` or `line`, or `sdk = true`")),
+        _ => Err(value.error("`ready` needs either `port` or `line`, or `run`, or `sdk = true`")),
     }
 }
 
 /// Formats the keys that differ from their defaults.
 pub(super) fn write(host: &HostOptions) -> String {
-    let list = |items: &[String]| {
-        let items: Vec<String> = items.iter().map(|item| quoted(item)).collect();
-        (!items.is_empty()).then(|| format!("[{}]", items.join(", ")))
-    };
+    let list = |items: &[String]| items.first().map(|_| write_list(items));
     let time = |us: Option<u64>| us.map(|us| quoted(&duration_text(us)));
     let flag = |is_set: bool| is_set.then(|| "true".to_string());
     let policy = POLICIES[1..]
@@ -183,6 +166,8 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("restart_on", policy.map(|(word, _)| quoted(word))),
         ("kind", kind.map(|(word, _)| quoted(word))),
         ("volumes", list(&host.volumes)),
+        ("copy_on_write", flag(host.copy_on_write)),
+        ("host", host.shared_with.as_deref().map(quoted)),
         ("protected", flag(host.protected)),
         ("directory_sync", flag(host.directory_sync)),
         ("file_system", host.file_system.map(|it| quoted(it.name()))),
@@ -204,27 +189,25 @@ pub(super) fn write(host: &HostOptions) -> String {
     let lines = keys
         .into_iter()
         .filter_map(|(key, value)| Some(format!("{key} = {}\n", value?)));
-    let files = host
-        .files
-        .iter()
-        .map(|(path, source)| format!("files.{} = {}\n", quoted(path), write_file(source)));
-    lines.chain(files).collect()
+    String::from_iter(lines) + &write_files(&host.files)
 }
 
 fn write_ready(ready: &Readiness) -> String {
     match ready {
         Readiness::Port(port) => format!("{{ port = {port} }}"),
+        Readiness::Command {
+            run,
+            every_us,
+            timeout_us,
+        } => {
+            let [every, timeout] = [*every_us, *timeout_us].map(|us| quoted(&duration_text(us)));
+            format!(
+                "{{ run = {}, every = {every}, timeout = {timeout} }}",
+                write_list(run)
+            )
+        }
         Readiness::Sdk => "{ sdk = true }".to_string(),
         Readiness::Line(pattern) => format!("{{ line = {} }}", quoted(pattern)),
-        other => unreachable!("{other:?} has no scenario syntax"),
-    }
-}
-
-fn write_file(source: &FileSource) -> String {
-    match source {
-        FileSource::Text(text) => quoted(text),
-        FileSource::Template(path) => format!("{{ template = {} }}", quoted(path)),
-        FileSource::Copy(path) => format!("{{ copy = {} }}", quoted(path)),
         other => unreachable!("{other:?} has no scenario syntax"),
     }
 }

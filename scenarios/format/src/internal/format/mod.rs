@@ -15,7 +15,9 @@ mod branching;
 mod claims;
 mod client_options;
 mod command;
+mod compose;
 mod expect;
+mod extends;
 mod fault_origin;
 mod fault_selection;
 mod field;
@@ -23,6 +25,7 @@ mod hints;
 mod host;
 mod java_properties;
 pub(crate) mod key_names;
+mod layers;
 mod limits;
 #[cfg(test)]
 mod listing;
@@ -46,6 +49,7 @@ mod zoo_cfg;
 
 pub use action::ACTIONS;
 pub use command::{read_command, read_fault, write_fault};
+pub(crate) use compose::is_compose_file;
 pub use expect::{Expect, ExpectedNode, FaultOutcome, HoldOutcome};
 pub use op::OPS;
 pub use op::is_expressible;
@@ -147,11 +151,12 @@ impl Scenario {
     /// key that makes the parser read another file, so such a key is an error.
     pub fn parse_saved(file: &str, text: &str) -> Result<Scenario, FormatError> {
         let document = DeTable::parse(text).ok();
-        if document.is_some_and(|top| top.get_ref().keys().any(|key| key.get_ref() == "zoo_cfg")) {
+        let mut keys = document.iter().flat_map(|top| top.get_ref().keys());
+        if let Some(key) = keys.find(|key| ["zoo_cfg", "extends"].contains(&&**key.get_ref())) {
             return Err(FormatError {
                 file: file.into(),
                 line: 0,
-                message: "a saved scenario cannot have `zoo_cfg`\nhint: save the run again".into(),
+                message: format!("a saved scenario cannot have `{key}`\nhint: save the run again"),
             });
         }
         Scenario::parse(file, text)
@@ -163,7 +168,6 @@ impl Scenario {
         text: &str,
         dialect: Dialect,
     ) -> Result<Scenario, FormatError> {
-        let source = Source::new(file, text);
         if text.trim().is_empty() {
             return Err(FormatError {
                 file: file.into(),
@@ -171,10 +175,18 @@ impl Scenario {
                 message: "the scenario is empty".into(),
             });
         }
-        let document = DeTable::parse(text)
-            .map_err(|e| source.error(e.span().unwrap_or(0..0), not_toml(text, &e)))?;
-        let top = Table::new(&source, document.get_ref(), 0..0, "the scenario");
+        let mut source = Source::new(file, text);
+        let own = source.parse(text)?;
+        let bases = extends::load(&source, &own)?;
+        source.bases = &bases;
+        let document = extends::merge(&source, own)?;
+        let top = Table::new(&source, &document, 0..0, "the scenario");
+        top.get("extends");
         let mut scenario = read_scenario(&top)?;
+        scenario
+            .warnings
+            .0
+            .extend(bases.iter().flat_map(|it| it.warnings.clone()));
         let locations = SourceLocations {
             file,
             faults: optional_list(&top, "fault")?,
@@ -291,6 +303,7 @@ const GENERATED_KEYS: &[&str] = &[
     "groups",
     "weights",
     "names",
+    "client_ports",
     "tree",
     "zoo_cfg",
     "workload",
@@ -341,6 +354,8 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         plan.session_timeout_ms = plan.session_timeout_ms.max(2 * plan.ensemble.tick_ms);
     }
     read_settings(top, SETTINGS, &mut plan)?;
+    plan.deployment.client_ports =
+        server::read_ports(top, "client_ports", plan.ensemble.servers())?;
     plan.client_options = client_options::read(top)?;
     let environment = top.get_with_alias("environment", "climate")?;
     if let Some(value) = environment {
@@ -493,7 +508,7 @@ fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensem
         joiners,
         groups,
         weights,
-        real_servers: server::read(top)?,
+        real_servers: server::read(top, (voters + observers + joiners).into())?,
         ..defaults
     })
 }

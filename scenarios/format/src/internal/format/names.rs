@@ -7,7 +7,7 @@ use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::spec::{Deployment, Target};
 
 /// The maximum number of entries. Each lookup visits all names.
-const NAMES_MAX: usize = 100;
+const NAMES_MAX: usize = 1_000;
 
 /// Reads `[names]` into a scenario that already has its servers and programs.
 pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), FormatError> {

@@ -2,8 +2,9 @@
 
 use super::reader::{FormatError, Table, Value};
 use super::source_locations::{SourceLocations, in_table};
-use super::{Scenario, action, duration_text, host, properties, quoted};
+use super::{Scenario, action, duration_text, host, layers, properties, quoted};
 use std::collections::BTreeSet;
+use std::mem::take;
 use zabsim_simulator::internal::spec::limits::{
     PROCESSES_MAX, PatternBudget, PatternError, RESTART_US_MIN,
 };
@@ -21,13 +22,19 @@ pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
     let entries = super::optional_list(top, "program")?;
     for value in &entries {
         let table = value.table("[[program]]")?;
+        let name = read_name(&table.require("name")?)?;
+        let copies = table
+            .get("copies")
+            .map_or(Ok(1), |v| v.int(1, COPIES_MAX.into()))?;
+        let mut layers = layers::read(&table, copies, false)?;
+        if layers.common.image.is_none() {
+            table.require("run")?;
+        }
         let mut program = ProgramSpec {
-            name: read_name(&table.require("name")?)?,
-            run: read_run(&table.require("run")?)?,
-            copies: table
-                .get("copies")
-                .map_or(Ok(1), |v| v.int(1, COPIES_MAX.into()))?,
-            environment: read_environment(&table)?,
+            name,
+            run: layers.common.run.take().unwrap_or_default(),
+            copies,
+            environment: take(&mut layers.common.environment),
             restart_us: table.get("restart").map(|v| read_restart(&v)).transpose()?,
             claims: Vec::new(),
             host: Default::default(),
@@ -36,6 +43,17 @@ pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
             .get("claims")
             .map_or(Ok(Vec::new()), |v| read_claims(v, &mut budget))?;
         let mut host = host::read(&table, &mut budget)?;
+        (host.files, host.volumes) = (
+            take(&mut layers.common.files),
+            take(&mut layers.common.volumes),
+        );
+        let id = |user: &str| user.parse().ok().filter(|id| *id <= 65_534);
+        host.user = layers
+            .common
+            .user
+            .take_if(|it| id(it).is_some())
+            .and_then(|it| id(&it));
+        host.layers = layers;
         (program.claims, host.claims) = claims.into_iter().unzip();
         // Store no options if every claim has the defaults, so that the program equals one that was
         // built without host options.
@@ -126,6 +144,14 @@ pub(super) fn expand_program_names(
     }
     for (index, fault) in scenario.plan.faults.iter().enumerate() {
         let entry = PlanEntry::Fault(index, Part::Action);
+        let servers = scenario.plan.ensemble.real_servers.as_ref();
+        if let Action::Upgrade { target } | Action::Rollback { target } = &fault.action
+            && !target.is_programs()
+            && servers.is_some_and(|it| it.layers.upgrade.is_none())
+        {
+            let reason = "the servers have no second version\nhint: add `upgrade` to [server]";
+            return Err(locations.error(Some(entry), reason.into()));
+        }
         validate_fault_hosts(fault, programs)
             .map_err(|reason| locations.error(Some(entry), reason.to_string()))?;
     }
@@ -139,47 +165,10 @@ fn read_name(value: &Value<'_>) -> Result<String, FormatError> {
     Ok(name.to_string())
 }
 
-/// Reads the variables in the table's `environment` key, as pairs of name and value.
-pub(super) fn read_environment(table: &Table<'_>) -> Result<Vec<(String, String)>, FormatError> {
-    let Some(variables) = table.get("environment") else {
-        return Ok(Vec::new());
-    };
-    let variables = variables.entries()?;
-    let read = |(name, value): &(_, Value<'_>)| -> Result<_, FormatError> {
-        let name: &&str = name;
-        if name.starts_with('=') {
-            return Err(value.error(format!("invalid variable name {}", quoted(name))));
-        }
-        Ok((name.to_string(), value.str()?.to_string()))
-    };
-    variables.iter().map(read).collect()
-}
-
 fn read_restart(value: &Value<'_>) -> Result<u64, FormatError> {
     match value.duration_us()? {
         RESTART_US_MIN.. => value.duration_us(),
         _ => Err(value.error("`restart` must be at least 100ms")),
-    }
-}
-
-/// Reads `run`: the executable, followed by its arguments.
-pub(super) fn read_run(value: &Value<'_>) -> Result<Vec<String>, FormatError> {
-    if value.is_str() {
-        return Err(value.error(
-            "`run` must be a list of arguments, because no shell parses it\nhint: for \
-             example, [\"python3\", \"{here}/worker.py\"]",
-        ));
-    }
-    let arguments = value.list()?;
-    let arguments: Vec<String> = arguments
-        .iter()
-        .map(|word| word.str().map(String::from))
-        .collect::<Result<_, _>>()?;
-    match arguments.first().map(String::as_str) {
-        None | Some("") => Err(value.error(
-            "`run` names no program\nhint: for example, [\"python3\", \"{here}/worker.py\"]",
-        )),
-        _ => Ok(arguments),
     }
 }
 
@@ -287,16 +276,15 @@ fn pattern_groups(
 }
 
 pub(super) fn write(program: &ProgramSpec) -> String {
-    let arguments: Vec<String> = program.run.iter().map(|word| quoted(word)).collect();
-    let mut out = format!(
-        "\n[[program]]\nname = {}\nrun = [{}]\n",
-        quoted(&program.name),
-        arguments.join(", ")
-    );
+    let mut out = format!("\n[[program]]\nname = {}\n", quoted(&program.name));
+    if !program.run.is_empty() {
+        out += &format!("run = {}\n", layers::write_list(&program.run));
+    }
+    out += &layers::write(&program.host.layers);
     if program.copies != 1 {
         out.push_str(&format!("copies = {}\n", program.copies));
     }
-    out.push_str(&write_environment(&program.environment));
+    out.push_str(&layers::write_environment(&program.environment));
     let host = &program.host;
     out.push_str(&host::write(host));
     if let Some(restart_us) = program.restart_us {
@@ -314,18 +302,6 @@ pub(super) fn write(program: &ProgramSpec) -> String {
         claims => out.push_str(&format!("claims = [{}]\n", claims.join(", "))),
     }
     out
-}
-
-/// Formats the `environment` line, or returns an empty string if there are no variables.
-pub(super) fn write_environment(environment: &[(String, String)]) -> String {
-    let variables: Vec<String> = environment
-        .iter()
-        .map(|(name, value)| format!("{} = {}", quoted(name), quoted(value)))
-        .collect();
-    match variables.is_empty() {
-        true => String::new(),
-        false => format!("environment = {{ {} }}\n", variables.join(", ")),
-    }
 }
 
 fn write_claim(claim: &ClaimSpec, options: &ClaimOptions) -> String {

@@ -36,10 +36,23 @@ impl fmt::Display for FormatError {
     }
 }
 
+/// A file that a scenario extends.
+pub(crate) struct Base {
+    pub(crate) file: String,
+    /// The TOML text, after `offset` spaces. Its byte ranges then differ from all other files'.
+    pub(crate) text: String,
+    pub(crate) offset: usize,
+    /// For a Compose project, the file and line from which each line of `text` was translated.
+    pub(crate) origins: Vec<(String, usize)>,
+    pub(crate) warnings: Vec<String>,
+}
+
 /// A file's text, for turning byte offsets into lines.
 pub(crate) struct Source<'a> {
     pub(crate) file: &'a str,
     pub(crate) text: &'a str,
+    /// The files that this one extends, in the order in which they apply.
+    pub(crate) bases: &'a [Base],
     /// The names of the scenario's programs and their copies, which faults may use as targets.
     /// Unset until the programs have been read.
     hosts: OnceCell<BTreeSet<String>>,
@@ -50,12 +63,30 @@ impl<'a> Source<'a> {
         Source {
             file,
             text,
+            bases: &[],
             hosts: OnceCell::new(),
         }
     }
 
+    /// Parses the text of this file, or of one of its bases.
+    pub(crate) fn parse(&self, text: &'a str) -> Result<DeTable<'a>, FormatError> {
+        let parsed = DeTable::parse(text).map(Spanned::into_inner);
+        parsed.map_err(|error| self.error(error.span().unwrap_or(0..0), not_toml(text, &error)))
+    }
+
     /// Builds an error located at the line on which the byte range `at` starts.
     pub(crate) fn error(&self, at: Range<usize>, message: impl Into<String>) -> FormatError {
+        if let Some(base) = self
+            .bases
+            .iter()
+            .find(|it| (it.offset..=it.text.len()).contains(&at.start))
+        {
+            let mut error = Source::new(&base.file, &base.text).error(at, message);
+            if let Some(origin) = base.origins.get(error.line - 1) {
+                (error.file, error.line) = origin.clone();
+            }
+            return error;
+        }
         let start = at.start.min(self.text.len());
         let line = self.text.as_bytes()[..start]
             .iter()

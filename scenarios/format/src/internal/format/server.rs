@@ -1,14 +1,17 @@
 //! Reads and writes `[server]`, which replaces the built-in servers with real ones.
 
-use super::program::{read_environment, read_run, write_environment};
+use super::layers::{self, write_environment};
 use super::reader::{FormatError, Table, Value};
 use super::{duration_text, quoted};
 use std::collections::BTreeMap;
-use zabsim_simulator::internal::spec::{RealServerSettings, ServerProgram};
+use zabsim_simulator::internal::spec::{ProcessSettings, RealServerSettings, ServerProgram};
 
 /// Reads `[server]`. Returns `None` if the scenario has no such table and so uses the built-in
 /// servers.
-pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, FormatError> {
+pub(super) fn read(
+    top: &Table<'_>,
+    servers: u32,
+) -> Result<Option<RealServerSettings>, FormatError> {
     let Some(value) = top.get("server") else {
         return Ok(None);
     };
@@ -18,22 +21,17 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, Format
          `servers` to set the number of servers",
         )
     })?;
-    let program = match (table.get("zookeeper"), table.get("run")) {
-        (Some(home), None) => match home.str()? {
-            "" => {
-                let reason = "`zookeeper` is empty\nhint: specify a release's directory or version, or \
-                     a class path";
-                return Err(home.error(reason));
-            }
-            home => ServerProgram::ZooKeeper(home.to_string()),
-        },
-        (None, Some(run)) => ServerProgram::Command(read_run(&run)?),
-        (Some(_), Some(run)) => {
-            return Err(run.error("`zookeeper` and `run` cannot be used together"));
+    let mut layers = layers::read(&table, servers, true)?;
+    let program = match (layers.common.zookeeper.take(), layers.common.run.take()) {
+        (Some(_), _) if layers.common.image.is_some() => {
+            return Err(table.error("`zookeeper` and `image` cannot be used together"));
         }
+        (Some(home), _) => ServerProgram::ZooKeeper(home),
+        (None, Some(run)) => ServerProgram::Command(run),
+        (None, None) if layers.common.image.is_some() => ServerProgram::Command(Vec::new()),
         (None, None) => {
             return Err(table.error(
-                "`[server]` needs `zookeeper` or `run`\nhint: for example, zookeeper = \
+                "`[server]` needs `zookeeper` or `run`, or `image`\nhint: for example, zookeeper = \
                  \"apache-zookeeper-3.9.5-bin\"",
             ));
         }
@@ -42,7 +40,9 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, Format
     let (cpus, watchdog_us) = super::host::read_cpu_limits(&table)?;
     let server = RealServerSettings {
         program,
-        environment: read_environment(&table)?,
+        environment: std::mem::take(&mut layers.common.environment),
+        layers,
+        quorum_ports: read_ports(&table, "quorum_ports", servers)?,
         configuration: match table.get("configuration") {
             None => BTreeMap::new(),
             Some(lines) => lines
@@ -58,7 +58,32 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, Format
         watchdog_us,
     };
     table.finish()?;
+    for versions in (1..=servers).map(|id| server.versions(id)) {
+        ProcessSettings::validate(&versions).map_err(|(_, reason)| value.error(reason))?;
+        if versions[0].image.is_none() && !versions[0].volumes.is_empty() {
+            return Err(value.error("only a server with an `image` can have `volumes`"));
+        }
+    }
     Ok(Some(server))
+}
+
+/// Reads a list with one port for each server, which is empty if `key` is absent.
+pub(super) fn read_ports(
+    table: &Table<'_>,
+    key: &'static str,
+    servers: u32,
+) -> Result<Vec<u16>, FormatError> {
+    let Some(value) = table.get(key) else {
+        return Ok(Vec::new());
+    };
+    match value.list()? {
+        ports if ports.len() == servers as usize => {
+            ports.iter().map(|it| it.int(1, u16::MAX.into())).collect()
+        }
+        _ => Err(value.error(format!(
+            "`{key}` must have one port for each of the {servers} servers"
+        ))),
+    }
 }
 
 /// Reads one entry of `configuration`, which becomes a line of the real servers' `zoo.cfg`.
@@ -87,10 +112,12 @@ pub(super) fn write(server: &RealServerSettings) -> String {
     let mut out = "\n[server]\n".to_string();
     match &server.program {
         ServerProgram::ZooKeeper(home) => out.push_str(&format!("zookeeper = {}\n", quoted(home))),
-        ServerProgram::Command(arguments) => {
-            let arguments: Vec<String> = arguments.iter().map(|word| quoted(word)).collect();
-            out.push_str(&format!("run = [{}]\n", arguments.join(", ")));
-        }
+        ServerProgram::Command(run) if run.is_empty() => {}
+        ServerProgram::Command(run) => out += &format!("run = {}\n", layers::write_list(run)),
+    }
+    out += &layers::write(&server.layers);
+    if !server.quorum_ports.is_empty() {
+        out += &format!("quorum_ports = {:?}\n", server.quorum_ports);
     }
     if !server.speaks_zab {
         out.push_str("zab = false\n");

@@ -70,6 +70,9 @@ impl Scenario {
             out.push('\n');
         };
         line(format!("servers = {}", ensemble.voters));
+        if !plan.deployment.client_ports.is_empty() {
+            line(format!("client_ports = {:?}", plan.deployment.client_ports));
+        }
         for (key, value, default) in [
             ("observers", ensemble.observers, 0),
             ("joiners", ensemble.joiners, 0),

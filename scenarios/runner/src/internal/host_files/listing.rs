@@ -58,6 +58,10 @@ impl Listing {
             });
         } else if metadata.is_symlink() {
             let link = fs::read_link(&full)?;
+            // In a copy-on-write root, such a link stands for an unchanged file.
+            if link.parent().is_some_and(|it| it.starts_with("/dev/null")) {
+                return Ok(());
+            }
             // Report the target relative to `root`. A link to a volume has an absolute path, which
             // no longer exists after the run.
             let link = link.strip_prefix(root).unwrap_or(&link);

@@ -2,6 +2,7 @@
 //! program's own clock, which may drift from the simulator's.
 
 use super::codec::{Field, encode_enum, encode_struct};
+use super::container::{Probe, Root};
 use super::host::{Epoch, IpFamily};
 use super::inspection;
 use super::messages::{Control, Event, Input, Output};
@@ -68,11 +69,18 @@ pub struct Setup {
     pub pause_before: Option<String>,
     /// The classes that a JVM loads before its main class, as in [`Event::ClassLoaded`].
     pub preloaded_classes: Vec<(String, u32)>,
+    /// The host's root file system. With `None`, the program uses the machine's files directly.
+    pub root: Option<Root>,
+    /// The commands that run alongside the program.
+    pub probes: Vec<Probe>,
+    /// Whether *neighbors*, which are separately started programs, have the same IP address. Local
+    /// traffic without a receiver then goes to the simulator.
+    pub has_neighbors: bool,
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
-    tapped_files pause_before preloaded_classes instruments relocation
+    tapped_files pause_before preloaded_classes instruments relocation root probes has_neighbors
 });
 
 impl Setup {

@@ -1,12 +1,13 @@
 //! The protocol between the simulator and the shim. Both sides are compiled from this module.
 //!
 //! Messages are length-prefixed frames on a Unix socket. The simulator sends a [`Setup`], and the
-//! shim responds with an error number, which is 0 if the command can be executed. After that, each
-//! step is one [`Request`] followed by one or more [`Report`]s. `checkpoint.rs` describes the
-//! messages of checkpoints.
+//! shim responds with an error number, which is 0 if the command can be executed, and a description
+//! that may be empty. After that, each step is one [`Request`] followed by one or more [`Report`]s.
+//! `checkpoint.rs` describes the messages of checkpoints.
 
 mod checkpoint;
 mod codec;
+mod container;
 pub mod dns;
 mod files;
 mod frames;
@@ -19,6 +20,7 @@ mod relocation;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
+pub use container::{END_OF_PROBE, Probe, Root, STUB_PREFIX};
 pub use files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
 pub use frames::{DiskSetup, Mount, Report, Request, Resume, Setup};
 pub use host::{Boot, Epoch, IpFamily, ipv6_address};

@@ -92,6 +92,9 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::UnfinishedLine { text, .. } => format!("has printed without a newline: {text}"),
         HostEvent::Triggered(label) => format!("triggers the fault {label}"),
         HostEvent::EndedEarly => "the run ends early, because it has failed".into(),
+        HostEvent::SharesMachine(_) => "shares the machine of another program".into(),
+        HostEvent::Upgraded(true) => "is upgraded".into(),
+        HostEvent::Upgraded(false) => "is rolled back".into(),
         HostEvent::AimsFaults => "gets aimed faults".into(),
         HostEvent::Aimed(aim) => format!("gets an aimed fault: {}", aim.kind),
         HostEvent::Resources {

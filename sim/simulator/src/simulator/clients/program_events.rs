@@ -31,6 +31,8 @@ pub(crate) struct ProgramProcess {
     program: String,
     /// Whether only network faults apply to the program.
     pub(in crate::simulator) is_protected: bool,
+    /// The index of the program whose machine this one shares, if any.
+    pub(in crate::simulator) machine: Option<usize>,
     has_started: bool,
     /// Whether the program has communicated with another program or host.
     has_peers: bool,
@@ -277,9 +279,14 @@ impl Simulator {
                 self.faults.begin_shutdown(id, now);
                 self.log_text(Topic::Process, name, summary);
             }
-            HostEvent::SetUp | HostEvent::Ready | HostEvent::NewAddress => {
-                self.log_text(Topic::Process, name, summary)
+            HostEvent::SharesMachine(index) => {
+                self.clients.external_mut().programs[id.0 as usize - 1].machine =
+                    Some(index as usize)
             }
+            HostEvent::Upgraded(_)
+            | HostEvent::SetUp
+            | HostEvent::Ready
+            | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),
             HostEvent::EndedEarly => {
                 // A later restart might have succeeded.
                 for program in &mut self.clients.external_mut().programs {

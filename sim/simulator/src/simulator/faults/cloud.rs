@@ -83,12 +83,13 @@ impl Simulator {
     /// machine crashes or an operator restarts it. A pod whose process fails keeps its address.
     pub(in crate::simulator) fn replace_pod(&mut self, host: usize) {
         if self.plan.deployment.has_pods() {
-            self.faults.replaced_pods.insert(host);
+            self.faults.replaced_pods.insert(self.machine_of(host));
         }
     }
 
     /// Moves a host that is about to start if its pod was replaced, and returns whether it moved.
     pub(in crate::simulator) fn move_replaced_pod(&mut self, host: usize) -> bool {
+        let host = self.machine_of(host);
         let is_replaced = self.faults.replaced_pods.remove(&host);
         if is_replaced {
             self.move_host(host);

@@ -69,7 +69,23 @@ impl Simulator {
             }
             selected.extend(matches);
         }
+        if !self.plan.faults[context.fault].action.affects_one_process() {
+            let machine = |index: usize| self.machine_of(self.servers.len() + index);
+            let machines = BTreeSet::from_iter(selected.iter().copied().map(machine));
+            selected
+                .extend((0..self.programs().len()).filter(|it| machines.contains(&machine(*it))));
+        }
         selected
+    }
+
+    /// Returns the host whose machine `host` runs on, which is usually `host` itself.
+    pub(super) fn machine_of(&self, host: usize) -> usize {
+        let shared = || {
+            self.programs()
+                .get(host.checked_sub(self.servers.len())?)?
+                .machine
+        };
+        shared().map_or(host, |program| self.servers.len() + program)
     }
 
     /// Applies a process, disk or clock fault to the programs that it selects. Returns a
@@ -111,6 +127,8 @@ impl Simulator {
             } => format!("kills {names}"),
             Action::Crash { .. } => format!("crashes {names}"),
             Action::Restart { .. } => format!("restarts {names}"),
+            Action::Upgrade { .. } => format!("upgrades {names}"),
+            Action::Rollback { .. } => format!("rolls back {names}"),
             Action::Pause { .. } => format!("pauses {names}"),
             Action::NewAddress { .. } => format!("changes the address of {names}"),
             Action::Wipe { .. } => format!("wipes the disk of {names}"),
@@ -147,7 +165,12 @@ impl Simulator {
                 self.program_faults(program).crashed_by.clear();
                 HostOrder::Start
             }
-            Action::Restart { .. } => HostOrder::Restart { injection },
+            Action::Restart { .. } | Action::Upgrade { .. } | Action::Rollback { .. } => {
+                HostOrder::Restart {
+                    injection,
+                    upgrades: action.upgrades(),
+                }
+            }
             Action::SlowDisk { extra_us, .. } => HostOrder::SlowDisk {
                 injection,
                 extra_us,
@@ -227,6 +250,9 @@ impl Simulator {
     ) {
         let servers = self.servers.len() as Node;
         for &(from, to) in paths {
+            if from != to && self.machine_of(from as usize) == self.machine_of(to as usize) {
+                continue;
+            }
             self.impair_host_path(injection, (from as usize, to as usize), impairment);
             let (server, other) = (from.min(to), from.max(to));
             if server < servers && other >= servers {
@@ -285,6 +311,9 @@ impl Simulator {
     /// if either host runs a program. The count appears in the fault's description, which must be
     /// the same in a replay, and a replay does not know a program's connections.
     pub(super) fn reset_pair(&mut self, host: usize, peer: usize, half_open: bool) -> usize {
+        if host != peer && self.machine_of(host) == self.machine_of(peer) {
+            return 0;
+        }
         let (servers, host_resets) = (
             self.servers.len(),
             self.reset_host_connections(host, peer, half_open),

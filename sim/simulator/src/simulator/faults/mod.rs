@@ -20,6 +20,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod triggers;
+mod upgrade;
 
 use super::Simulator;
 use crate::environment::disk::DiskFault;
@@ -377,6 +378,8 @@ impl Simulator {
             } => self.crash(context, target, *after_effects, *unsynced),
             Action::NewAddress { target } => self.give_new_address(context, target),
             Action::Restart { target } => self.restart(context, target),
+            Action::Upgrade { target } => self.upgrade(context, target, "upgrades"),
+            Action::Rollback { target } => self.upgrade(context, target, "rolls back"),
             Action::Pause { target } => self.pause(context, target),
             Action::Preempt { target, site, .. } => {
                 return self.preempt(context, target, site.as_deref());
@@ -481,6 +484,9 @@ impl Simulator {
     /// Performs the next step of a multi-step fault.
     pub(super) fn continue_injection(&mut self, injection: u32, step: u32) {
         let injection = injection as usize;
+        if let Some(upgrade) = self.faults.upgrades.remove(&injection) {
+            return self.continue_upgrade(injection, upgrade);
+        }
         if self.faults.injections[injection].is_undone {
             return;
         }

@@ -115,6 +115,15 @@ impl Simulator {
         })
     }
 
+    /// Stops a running server as an operator would, and starts it again.
+    pub(super) fn restart_gracefully(&mut self, server: usize) {
+        if self.servers[server].is_up() {
+            let restart = self.downtime_us(server, None);
+            self.replace_pod(server);
+            self.servers.backend().restart(self, server, restart);
+        }
+    }
+
     /// Restarts the server at index `step` as part of a rolling restart, and schedules the next
     /// step.
     pub(super) fn restart_next(&mut self, injection: usize, step: u32) {
@@ -124,11 +133,7 @@ impl Simulator {
             unreachable!("the fault is not a rolling restart");
         };
         let server = step as usize;
-        if self.servers[server].is_up() {
-            let restart = self.downtime_us(server, None);
-            self.replace_pod(server);
-            self.servers.backend().restart(self, server, restart);
-        }
+        self.restart_gracefully(server);
         if server + 1 < self.servers.len() {
             let (injection, step) = (injection as u32, step + 1);
             self.queue.push(

@@ -33,6 +33,8 @@ pub(crate) struct Faults {
     pub(super) periods: FaultPeriods,
     /// The indexes of the hosts that get a new address when they next start.
     pub(super) replaced_pods: LookupSet<usize>,
+    /// The upgrades and rollbacks of servers that are in progress, by injection.
+    pub(super) upgrades: std::collections::BTreeMap<usize, super::upgrade::ServerUpgrade>,
     /// The time at which faults stopped firing, or `None` during the safety phase.
     healed_at: Option<Time>,
 }
@@ -54,6 +56,7 @@ impl Faults {
             new_client_faults: Vec::new(),
             periods: FaultPeriods::default(),
             replaced_pods: LookupSet::new(),
+            upgrades: Default::default(),
             healed_at: None,
         }
     }

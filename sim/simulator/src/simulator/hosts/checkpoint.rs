@@ -109,9 +109,6 @@ impl Hosts {
     /// unusable.
     pub(crate) fn freeze(&mut self) -> Result<HostsCheckpoint, String> {
         self.machines_mut().for_each(|it| it.guest.finish_step());
-        if self.ensemble.standalone_log.is_some() {
-            return Err("a standalone server cannot be saved".to_string());
-        }
         let files = Snapshot::take(self.directory.path()).map_err(|error| error.to_string())?;
         let hosts = self.machines_mut().map(|host| {
             let frozen = host.freeze(&files);

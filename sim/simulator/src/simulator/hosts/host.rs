@@ -46,6 +46,11 @@ const BACKLOG_BYTES: u64 = 4 << 20;
 /// delay divided by this number.
 const WRITE_DELAY_DIVISOR: u64 = 10;
 
+pub(super) const SIGTERM: i32 = 15;
+
+/// The environment and the hostname of a host before the scenario's settings apply.
+type Defaults = (Vec<(String, String)>, Option<String>);
+
 /// An action of a host's processes that the simulator must handle.
 pub(crate) enum Effect {
     /// A TCP operation or printed text.
@@ -64,6 +69,16 @@ pub(crate) struct Host {
     pub(crate) launch: Launch,
     /// The isolation settings that the next call to [`Host::start`] uses.
     pub(crate) options: Options,
+    /// `None` until the first start.
+    pub(super) defaults: Option<Defaults>,
+    /// Whether the latest start used the `upgrade` settings.
+    pub(super) is_upgraded: bool,
+    /// Whether the next start uses the `upgrade` settings.
+    pub(super) wants_upgrade: bool,
+    /// The signal that begins a graceful stop.
+    pub(super) stop_signal: i32,
+    /// The digest that identifies the host's image, if it has one.
+    pub(super) image_id: Option<String>,
     pub(crate) disk: Disk,
     /// A digest of what has happened to `disk`, which is not updated while a tape is playing.
     pub(super) disk_history: u64,
@@ -142,6 +157,11 @@ impl Host {
             launch,
             options,
             disk,
+            defaults: None,
+            is_upgraded: false,
+            wants_upgrade: false,
+            stop_signal: SIGTERM,
+            image_id: None,
             disk_history: 0,
             guest: Guest::default(),
             shares_files: false,
@@ -173,6 +193,9 @@ impl Host {
         self.classes.clear();
         (self.options.report_reads, self.options.report_file_events) = (true, true);
         self.options.report_actions = capture.keeps_host_activity;
+        if let Some(id) = &self.image_id {
+            capture.update_activity(|it| _ = it.images.insert((launch.host.clone(), id.clone())));
+        }
         self.identity.power_on(self.clock.read(at) * 1_000);
         self.guest.start(launch, &self.options)?;
         self.processes = Some(ProcessTree {
@@ -273,6 +296,7 @@ impl Host {
                 self.slow_disk_faults.retain(|(id, _)| *id != injection);
                 self.disk_full_faults.retain(|id| *id != injection);
             }
+            HostOrder::SelectVersion { is_upgraded } => self.wants_upgrade = is_upgraded,
             HostOrder::BadRead => self.has_bad_read = true,
             HostOrder::FailNextSync => self.fails_next_sync = true,
             _ => unreachable!("expected a pause, clock or disk order, got {order:?}"),
@@ -348,6 +372,13 @@ impl Host {
             self.guest.control(control);
         }
         self.request_step();
+    }
+
+    /// Sends the signal that begins a graceful stop.
+    pub(super) fn terminate(&mut self) {
+        self.control(Control::Signal {
+            signal: self.stop_signal,
+        });
     }
 
     /// Makes the host runnable immediately.

@@ -39,7 +39,11 @@ impl Hosts {
                 // The manifest of a JAR can name an agent.
                 spec.host.kind == Some(ProgramKind::Check)
                     && spec.run.iter().all(|it| it != "-jar")
-                    && Path::new(&spec.run[0]).ends_with("java")
+                    && spec
+                        .run
+                        .first()
+                        .is_some_and(|it| Path::new(it).ends_with("java"))
+                    && !spec.host.layers.has_image()
             });
             let sources = loaded
                 .iter()

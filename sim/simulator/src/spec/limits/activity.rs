@@ -18,6 +18,8 @@ pub struct HostActivity {
     /// For each directory on the real machine that a host listed, a digest of the names in the
     /// first listing.
     pub listings: BTreeMap<String, u64>,
+    /// The name of each host that ran in an image, with the digest of that image.
+    pub images: BTreeSet<(String, String)>,
     /// The first [`HOST_ACTIONS_MAX`] actions. Each host's actions are in order of time.
     pub actions: Vec<HostAction>,
 }

@@ -2,7 +2,7 @@
 
 use super::Relocation;
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{FileSource, Plan, ServerProgram};
+use crate::spec::{FileSource, Layers, Plan, ServerProgram};
 use std::env;
 use std::path::Path;
 
@@ -19,26 +19,48 @@ impl<'a> Strings<'a> {
     fn of(plan: &'a mut Plan, programs: &'a mut [ProgramSpec]) -> Self {
         let mut strings = Strings::default();
         for program in programs {
-            strings.add_command(&mut program.run);
-            strings.add_command(&mut program.host.setup);
-            strings.add_environment(&mut program.environment);
-            for (_, source) in &mut program.host.files {
-                match source {
-                    FileSource::Text(text) => strings.passed.push(text),
-                    FileSource::Template(path) | FileSource::Copy(path) => {
-                        strings.opened.push(path)
-                    }
-                }
+            if !program.host.layers.has_image() {
+                strings.add_command(&mut program.run);
+                strings.add_command(&mut program.host.setup);
+                strings.add_environment(&mut program.environment);
             }
+            strings.add_files(&mut program.host.files);
+            strings.add_layers(&mut program.host.layers);
         }
         if let Some(servers) = &mut plan.ensemble.real_servers {
-            strings.add_environment(&mut servers.environment);
-            match &mut servers.program {
-                ServerProgram::ZooKeeper(release) => strings.opened.push(release),
-                ServerProgram::Command(argv) => strings.add_command(argv),
+            if !servers.layers.has_image() {
+                strings.add_environment(&mut servers.environment);
+                match &mut servers.program {
+                    ServerProgram::ZooKeeper(release) => strings.opened.push(release),
+                    ServerProgram::Command(argv) => strings.add_command(argv),
+                }
             }
+            strings.add_layers(&mut servers.layers);
         }
         strings
+    }
+
+    /// The commands and variables of an image refer to its own files, so they never change.
+    fn add_layers(&mut self, layers: &'a mut Layers) {
+        let has_image = layers.has_image();
+        for layer in layers.iter_mut() {
+            self.opened
+                .extend(layer.image.iter_mut().chain(&mut layer.zookeeper));
+            self.add_files(&mut layer.files);
+            if !has_image {
+                self.add_command(layer.run.as_deref_mut().unwrap_or_default());
+                self.add_environment(&mut layer.environment);
+            }
+        }
+    }
+
+    fn add_files(&mut self, files: &'a mut [(String, FileSource)]) {
+        for (_, source) in files {
+            match source {
+                FileSource::Text(text) => self.passed.push(text),
+                FileSource::Template(path) | FileSource::Copy(path) => self.opened.push(path),
+            }
+        }
     }
 
     fn add_command(&mut self, argv: &'a mut [String]) {

@@ -6,11 +6,26 @@ use super::shapes::*;
 use serde_json::Value;
 use zabsim_simulator::internal::spec::{FileSystem, Hint, Requirement};
 
-/// Adds the keys that programs and real servers share.
-fn with_host(mut others: Keys) -> Keys {
-    others.extend(keys([
-        ("run", list(text())),
+/// Returns the keys that a `copy` or an `upgrade` can change.
+fn process_keys(is_server: bool) -> Keys {
+    let file = table(&[], keys([("template copy", text())]));
+    let mut all = keys([
+        ("image working_directory stop_signal hostname", text()),
+        ("entrypoint run volumes", list(text())),
         ("environment", map(text())),
+        ("files", map(either(text(), file))),
+        ("user", either(integer(), text())),
+    ]);
+    all.extend(is_server.then(|| ("zookeeper".into(), text())));
+    all
+}
+
+/// Adds the keys that programs and real servers share.
+fn with_host(is_server: bool, mut others: Keys) -> Keys {
+    others.extend(process_keys(is_server));
+    others.extend(keys([
+        ("copy", map(table(&[], process_keys(is_server)))),
+        ("upgrade", table(&[], process_keys(is_server))),
         ("file_system", keyword(&FileSystem::NAMES)),
         ("directory_sync", flag()),
         ("cpus", integer()),
@@ -47,37 +62,44 @@ fn expectation() -> Value {
 }
 
 pub(super) fn program() -> Value {
-    let file = table(&[], keys([("template copy", text())]));
-    let ready = keys([("port", integer()), ("line", text()), ("sdk", flag())]);
+    let ready = keys([
+        ("port", integer()),
+        ("line", text()),
+        ("sdk", flag()),
+        ("run", list(text())),
+        ("every timeout", duration()),
+    ]);
     let history = keys([("model initial", text()), ("permits", integer())]);
     let level = || keyword(&hints::LEVELS);
     let levels = Hint::ALL
         .iter()
         .map(|hint| (hint.name().to_string(), level()));
-    let keys = with_host(keys([
-        ("name jaas tls", text()),
-        ("copies user memory_mib", integer()),
-        ("restart start_timeout stop_timeout", duration()),
-        ("setup after volumes logs", list(text())),
-        ("protected", flag()),
-        ("claims", one_or_more(claim())),
-        ("expect", one_or_more(expectation())),
-        ("files", map(either(text(), file))),
-        ("ready", table(&[], ready)),
-        ("history", table(&["model"], history)),
-        ("restart_on", keyword(&host::POLICIES)),
-        ("kind", keyword(&host::KINDS)),
-        ("hints", either(level(), table(&[], levels.collect()))),
-        ("require", list(keyword(&Requirement::NAMES))),
-    ]));
-    documented("[[program]]", &["name", "run"], keys)
+    let keys = with_host(
+        false,
+        keys([
+            ("name host jaas tls", text()),
+            ("copies memory_mib", integer()),
+            ("restart start_timeout stop_timeout", duration()),
+            ("setup after logs", list(text())),
+            ("protected copy_on_write", flag()),
+            ("claims", one_or_more(claim())),
+            ("expect", one_or_more(expectation())),
+            ("ready", table(&[], ready)),
+            ("history", table(&["model"], history)),
+            ("restart_on", keyword(&host::POLICIES)),
+            ("kind", keyword(&host::KINDS)),
+            ("hints", either(level(), table(&[], levels.collect()))),
+            ("require", list(keyword(&Requirement::NAMES))),
+        ]),
+    );
+    documented("[[program]]", &["name"], keys)
 }
 
 pub(super) fn server() -> Value {
     let keys = keys([
-        ("zookeeper", text()),
+        ("quorum_ports", list(integer())),
         ("configuration", map(text())),
         ("zab", flag()),
     ]);
-    documented("[server]", &[], with_host(keys))
+    documented("[server]", &[], with_host(true, keys))
 }

@@ -26,11 +26,12 @@ pub fn json_schema() -> Value {
     let branch = keys([("parent_seed", seed()), ("at", duration())]);
     let mut top = keys([
         ("name about tree zoo_cfg", text()),
+        ("extends", one_or_more(text())),
         ("seed", seed()),
         ("strict wire varied_clients", flag()),
         ("servers observers joiners clients", integer()),
         ("duration", duration()),
-        ("read_only_clients", list(integer())),
+        ("read_only_clients client_ports", list(integer())),
         ("bugs", list(text())),
         ("groups", list(list(text()))),
         ("weights", list(list(either(text(), integer())))),
@@ -51,7 +52,8 @@ pub fn json_schema() -> Value {
         ("expect", expectations()),
     ]);
     top.extend(settings(SETTINGS));
-    let mut schema = documented("", &["name"], top);
+    let mut schema = documented("", &[], top);
+    schema["anyOf"] = serde_json::json!([{ "required": ["name"] }, { "required": ["extends"] }]);
     schema["$schema"] = "http://json-schema.org/draft-07/schema#".into();
     schema["title"] = "zabsim scenario".into();
     schema

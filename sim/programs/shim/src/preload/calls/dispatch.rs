@@ -3,6 +3,7 @@
 #![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
 
 use super::fs::metadata::{self, TimeFormat};
+use super::fs::open::lookup_flags;
 use super::process::credentials::Id::{Group, User};
 use super::time::Format::{Timespec, Timeval};
 use crate::abi::nr::*;
@@ -73,6 +74,9 @@ impl Task {
         }
         if self.setup.has_simulator && self.may_be_irreversible(call, a) {
             self.await_simulator();
+        }
+        if self.setup.root.is_some() {
+            self.follow_copy(call, a)?;
         }
         let (caller, last_wait) = (self.tid, self.thread().wait_serial);
         let result = self.io_call(call, a, context);
@@ -219,14 +223,23 @@ impl Task {
         let fd = a[0] as i32;
         // `path(i)` resolves the path in argument `i`. `at(i, flags)` resolves the directory
         // descriptor in argument `i` and the path in argument `i + 1`. `opened()` returns the path
-        // of the descriptor in argument 0.
+        // of the descriptor in argument 0. `entry(i)` is like `path(i)`, but follows no last link.
         let path = move |i: usize| self.path_at(AT_FDCWD, a[i], 0);
         let at = move |i: usize, flags| self.path_at(a[i] as i32, a[i + 1], flags);
         let opened = move || self.descriptor_path(fd);
+        let entry = move |i: usize| self.path_at(AT_FDCWD, a[i], NOFOLLOW);
+        // These prepare a path in a copy-on-write root for a change.
+        let own = move |it: SysResult<_>| self.changeable(it?);
+        let old = move |it: SysResult<_>| self.replaceable(it?);
+        let new = move |it: SysResult<_>| self.creatable(it?);
         let owner = |i: usize| [a[i] as u32, a[i + 1] as u32];
         match call {
-            open => self.open_path(path(0)?, a[1], a[2]),
-            openat => self.open_path(at(0, 0)?, a[2], a[3]),
+            open => self.open_path(
+                self.path_at(AT_FDCWD, a[0], lookup_flags(a[1]))?,
+                a[1],
+                a[2],
+            ),
+            openat => self.open_path(at(0, lookup_flags(a[2]))?, a[2], a[3]),
             creat => self.open_path(path(0)?, O_CREAT | O_WRONLY | O_TRUNC, a[1]),
             memfd_create => self.memfd_create(a[0], a[1]),
             lseek => self.lseek(fd, a[1], a[2]),
@@ -236,7 +249,7 @@ impl Task {
             fchdir => self.chdir(&opened()?),
 
             stat => user::write(a[1], self.stat(&path(0)?, 0)?),
-            lstat => user::write(a[1], self.stat(&path(0)?, NOFOLLOW)?),
+            lstat => user::write(a[1], self.stat(&entry(0)?, NOFOLLOW)?),
             fstat => user::write(a[1], self.fstat(fd)?),
             newfstatat => user::write(a[2], self.stat_at(fd, a[1], a[3])?),
             statx => metadata::write_statx(a[4], &self.stat_at(fd, a[1], a[2])?),
@@ -245,42 +258,51 @@ impl Task {
             access => self.access(&path(0)?, a[1], 0),
             faccessat => self.access(&at(0, 0)?, a[2], 0),
             faccessat2 => self.access(&at(0, a[3])?, a[2], a[3]),
-            readlink => self.readlink(&path(0)?, a[1], a[2]),
-            readlinkat => self.readlink(&at(0, 0)?, a[2], a[3]),
-            chmod => self.chmod(&path(0)?, a[1], 0),
-            fchmod => self.chmod(&opened()?, a[1], 0),
-            fchmodat => self.chmod(&at(0, 0)?, a[2], 0),
-            fchmodat2 => self.chmod(&at(0, a[3])?, a[2], a[3]),
-            chown => self.chown(&path(0)?, owner(1), 0),
-            lchown => self.chown(&path(0)?, owner(1), NOFOLLOW),
-            fchown => self.chown(&opened()?, owner(1), 0),
-            fchownat => self.chown(&at(0, a[4])?, owner(2), a[4]),
-            utime => self.set_times(&path(0)?, TimeFormat::Seconds, a[1], 0),
-            utimes => self.set_times(&path(0)?, TimeFormat::Microseconds, a[1], 0),
-            futimesat => self.set_times(&at(0, 0)?, TimeFormat::Microseconds, a[2], 0),
-            utimensat if a[1] == 0 => self.set_times(&opened()?, TimeFormat::Nanoseconds, a[2], 0),
-            utimensat => self.set_times(&at(0, a[3])?, TimeFormat::Nanoseconds, a[2], a[3]),
-            getxattr | lgetxattr | listxattr | llistxattr => self.xattr(call, &path(0)?, a, false),
-            setxattr | lsetxattr | removexattr | lremovexattr => {
-                self.xattr(call, &path(0)?, a, true)
+            readlink => self.readlink(&entry(0)?, a[1], a[2]),
+            readlinkat => self.readlink(&at(0, NOFOLLOW)?, a[2], a[3]),
+            chmod => self.chmod(&own(path(0))?, a[1], 0),
+            fchmod => self.chmod(&own(opened())?, a[1], 0),
+            fchmodat => self.chmod(&own(at(0, 0))?, a[2], 0),
+            fchmodat2 => self.chmod(&own(at(0, a[3]))?, a[2], a[3]),
+            chown => self.chown(path(0)?, owner(1), 0),
+            lchown => self.chown(entry(0)?, owner(1), NOFOLLOW),
+            fchown => self.chown(opened()?, owner(1), 0),
+            fchownat => self.chown(at(0, a[4])?, owner(2), a[4]),
+            utime => self.set_times(&own(path(0))?, TimeFormat::Seconds, a[1], 0),
+            utimes => self.set_times(&own(path(0))?, TimeFormat::Microseconds, a[1], 0),
+            futimesat => self.set_times(&own(at(0, 0))?, TimeFormat::Microseconds, a[2], 0),
+            utimensat if a[1] == 0 => {
+                self.set_times(&own(opened())?, TimeFormat::Nanoseconds, a[2], 0)
             }
+            utimensat => self.set_times(&own(at(0, a[3]))?, TimeFormat::Nanoseconds, a[2], a[3]),
+            getxattr | listxattr => self.xattr(call, &path(0)?, a, false),
+            lgetxattr | llistxattr => self.xattr(call, &entry(0)?, a, false),
+            setxattr | removexattr => self.xattr(call, &own(path(0))?, a, true),
+            lsetxattr | lremovexattr => self.xattr(call, &own(entry(0))?, a, true),
 
-            mkdir => self.mkdir(&path(0)?, a[1]),
-            mkdirat => self.mkdir(&at(0, 0)?, a[2]),
-            mknod => self.mknod(&path(0)?, a[1] as u32),
-            mknodat => self.mknod(&at(0, 0)?, a[2] as u32),
-            symlink => self.symlink(a[0], &path(1)?),
-            symlinkat => self.symlink(a[0], &at(1, 0)?),
-            link => self.hard_link(&path(0)?, &path(1)?, 0),
-            linkat => self.hard_link(&at(0, a[4])?, &at(2, 0)?, a[4]),
-            unlink => self.unlink(&path(0)?, 0),
-            rmdir => self.unlink(&path(0)?, AT_REMOVEDIR),
-            unlinkat => self.unlink(&at(0, 0)?, a[2]),
-            rename => self.rename(&path(0)?, &path(1)?, 0),
-            renameat => self.rename(&at(0, 0)?, &at(2, 0)?, 0),
-            renameat2 => self.rename(&at(0, 0)?, &at(2, 0)?, a[4]),
+            mkdir => self.mkdir(&new(entry(0))?, a[1]),
+            mkdirat => self.mkdir(&new(at(0, NOFOLLOW))?, a[2]),
+            mknod => self.mknod(&new(entry(0))?, a[1] as u32),
+            mknodat => self.mknod(&new(at(0, NOFOLLOW))?, a[2] as u32),
+            symlink => self.symlink(a[0], &new(entry(1))?),
+            symlinkat => self.symlink(a[0], &new(at(1, NOFOLLOW))?),
+            link => self.hard_link(&own(entry(0))?, &new(entry(1))?, 0),
+            linkat => {
+                let follow = if a[4] & AT_SYMLINK_FOLLOW == 0 {
+                    NOFOLLOW
+                } else {
+                    0
+                };
+                self.hard_link(&own(at(0, a[4] | follow))?, &new(at(2, NOFOLLOW))?, a[4])
+            }
+            unlink => self.unlink(&old(entry(0))?, 0),
+            rmdir => self.unlink(&old(entry(0))?, AT_REMOVEDIR),
+            unlinkat => self.unlink(&old(at(0, NOFOLLOW))?, a[2]),
+            rename => self.rename(&old(own(entry(0)))?, &old(entry(1))?, 0),
+            renameat => self.rename(&old(own(at(0, NOFOLLOW)))?, &old(at(2, NOFOLLOW))?, 0),
+            renameat2 => self.rename(&old(own(at(0, NOFOLLOW)))?, &old(at(2, NOFOLLOW))?, a[4]),
 
-            truncate => self.truncate(path(0)?, a[1]),
+            truncate => self.truncate(own(path(0))?, a[1]),
             ftruncate => self.ftruncate(fd, a[1]),
             fallocate => self.fallocate(fd, a[1], a[2], a[3]),
             fsync | fdatasync => self.fsync(fd, WHOLE_FILE, call == fdatasync),
@@ -295,6 +317,9 @@ impl Task {
 
             inotify_init => self.inotify_init(0),
             inotify_init1 => self.inotify_init(a[0]),
+            inotify_add_watch if a[2] as u32 & IN_DONT_FOLLOW != 0 => {
+                self.inotify_add_watch(fd, &entry(1)?, a[2] as u32)
+            }
             inotify_add_watch => self.inotify_add_watch(fd, &path(1)?, a[2] as u32),
             inotify_rm_watch => self.inotify_rm_watch(fd, a[1] as u32),
             _ => self.signal_or_time_call(call, a, context),

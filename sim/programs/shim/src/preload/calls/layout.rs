@@ -11,9 +11,9 @@ use crate::preload::sys::{PAGE, arch};
 use std::ops::Range;
 
 /// The addresses of the `brk` heap. Even with 32 bits of ASLR, Linux puts executables below them.
-const BREAK: Range<usize> = 0x6600_0000_0000..0x6700_0000_0000;
+pub const BREAK: Range<usize> = 0x6600_0000_0000..0x6700_0000_0000;
 /// The addresses of mappings, which are used from the top. Linux puts libraries above them.
-const MAPPINGS: Range<usize> = BREAK.end..0x6f00_0000_0000;
+pub const MAPPINGS: Range<usize> = BREAK.end..0x6f00_0000_0000;
 /// The space that Linux keeps free below a mapping with `MAP_GROWSDOWN`.
 const STACK_GAP: usize = 1 << 20;
 const HUGE_PAGE: usize = 2 << 20;

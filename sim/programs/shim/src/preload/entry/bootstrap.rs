@@ -14,21 +14,26 @@ use crate::preload::sys::{fs, heap};
 /// Boots the kernel, reports whether the command can start, and executes it.
 pub fn run() -> ! {
     if let Err(error) = reserve_descriptors() {
-        // The heap may not exist, so build the message without allocating: a length of 4, followed
-        // by the error number.
-        let frame = [4, error.0];
+        // The heap may not exist, so build the message without allocating: its length, the error
+        // number, and the length of an empty description.
+        let frame = [8, error.0, 0];
         let _ = native!(write, 1, frame.as_ptr(), size_of_val(&frame));
         exit();
     }
     let mut task = Task::boot(link::receive());
-    let prepared = create_first_process(task).and_then(|()| {
-        let arguments = std::mem::take(&mut task.setup.command);
-        let environment = std::mem::take(&mut task.setup.environment);
-        let path = task.resolve(AT_FDCWD, &arguments[0])?;
-        task.prepare_exec(path, arguments[0].clone(), arguments, environment)
-    });
-    link::send(&prepared.err().map_or(0, |error| error.0));
-    if prepared.is_ok() {
+    let undescribed = |error| (error, String::new());
+    let prepared = create_first_process(task)
+        .map_err(undescribed)
+        .and_then(|()| {
+            task.enter_root()?;
+            let command = std::mem::take(&mut task.setup.command);
+            let environment = std::mem::take(&mut task.setup.environment);
+            task.prepare_command(command, environment)
+                .map_err(undescribed)
+        });
+    let (Errno(error), description) = prepared.err().unwrap_or(undescribed(Errno(0)));
+    link::send(&(error, description));
+    if error == 0 {
         let Errno(error) = task.commit_exec();
         task.fail(&format!("the native execve failed (errno {error})"));
     }

@@ -3,9 +3,11 @@
 //! The dynamic linker starts the shim as the executable. The shim then maps the program into the
 //! same process, and builds the initial stack that Linux would have provided.
 
+use crate::preload::preemption::jvm_exports;
 use crate::preload::prelude::*;
+use crate::preload::sys::adapter;
 use crate::preload::sys::elf::Executable;
-use crate::preload::sys::fs::{self, OwnedFd};
+use crate::preload::sys::fs::OwnedFd;
 
 /// Maps the program and returns its entry point and stack pointer.
 ///
@@ -22,12 +24,13 @@ pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(u
         .parse()
         .or(Err(EINVAL))?;
     let executable = Executable::parse(OwnedFd(fd))?;
-    let program = executable.map()?;
+    let reserve = |length| Task.map_anonymous(length, PROT_NONE, 0);
+    let program = executable.map(reserve)?;
     task.process().image.load_bias = Some(program.bias);
     let linker = match executable.interpreter() {
-        Some(path) => {
-            Some(Executable::parse(fs::open(&task.native_path(&path), O_RDONLY)?)?.map()?)
-        }
+        Some(path) => Some(
+            Executable::parse(task.resolve(AT_FDCWD, &path)?.open(O_RDONLY, 0)?)?.map(reserve)?,
+        ),
         None => None,
     };
 
@@ -58,4 +61,21 @@ pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(u
     let stack = stack.next_multiple_of(16);
     user::write_slice(stack, &initial)?;
     Ok((linker.unwrap_or(program).entry, stack))
+}
+
+/// Exchanges symbols with the adapter, and hides the variables that made the program load it.
+pub fn connect_adapter(mut task: Task, imports: usize, exports: usize) -> SysResult {
+    adapter::connect(imports);
+    let next_value = super::random_device::next_value as *const () as usize;
+    user::write_slice(exports, &[&jvm_exports()[..], &[next_value]].concat())?;
+    let stack = task.process().image.stack_start.next_multiple_of(16);
+    let environment = stack + 8 * (user::read::<usize>(stack)? + 2);
+    let [_, _, own @ .., _, _] = &user::pointers(environment)?[..] else {
+        return Err(EINVAL);
+    };
+    // The auxiliary vector must directly follow the environment.
+    user::write_slice(
+        environment,
+        &[own, &[0, AT_IGNORE, 0, AT_IGNORE, 0]].concat(),
+    )
 }

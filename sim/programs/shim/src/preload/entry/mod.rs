@@ -4,7 +4,7 @@
 pub mod bootstrap;
 mod loader;
 mod loops;
-#[cfg(preloaded)]
+mod probes;
 mod random_device;
 pub mod stall;
 mod startup;

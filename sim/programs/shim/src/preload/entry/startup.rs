@@ -5,9 +5,9 @@
     allow(dead_code, reason = "only the shared library has entry points")
 )]
 
-use super::{bootstrap, loader, traps, vdso};
+use super::{bootstrap, loader, probes, traps, vdso};
 use crate::preload::prelude::*;
-use crate::preload::sys::{arch, cpuid, fs, heap};
+use crate::preload::sys::{arch, cpuid, fs, heap, imports};
 
 /// Makes the dynamic linker call `constructor` when it preloads the shim.
 #[cfg(preloaded)]
@@ -42,11 +42,9 @@ struct Library {
 }
 
 unsafe extern "C" {
-    static stdout: *mut u8;
     static environ: usize;
     /// The start of `struct r_debug`: a version and the first [`Library`].
     static _r_debug: [usize; 2];
-    fn setvbuf(stream: *mut u8, buffer: *mut u8, mode: i32, size: usize) -> i32;
     safe fn getauxval(kind: usize) -> usize;
 }
 
@@ -59,7 +57,10 @@ extern "C" fn start_as_executable(stack: usize) -> ! {
     }
     let (task, argument_count) = attach(stack);
     match loader::load(task, stack, argument_count) {
-        Ok((entry, stack)) => arch::start_program(entry, stack),
+        Ok((entry, stack)) => {
+            probes::start(task);
+            arch::start_program(entry, stack)
+        }
         // Linux also kills a process whose executable turns out to be malformed this late.
         Err(ENOEXEC) => task.exit_process(SIGSEGV),
         Err(Errno(error)) => task.fail(&format!(
@@ -70,15 +71,12 @@ extern "C" fn start_as_executable(stack: usize) -> ! {
 
 /// Runs when the shim is preloaded, before the constructors of all other libraries.
 extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize) {
-    // Make stdout line-buffered. Each line then gets its own timestamp, and no complete line is
-    // lost if the program is killed.
-    const LINE_BUFFERED: i32 = 1;
-    // SAFETY: the stream has not been used yet.
-    unsafe { setvbuf(stdout, std::ptr::null_mut(), LINE_BUFFERED, 0) };
+    imports::buffer_lines();
     let (task, _) = attach(arguments - 8);
     if adopt_glibc(task, environment).is_err() {
         task.fail("the shim does not support this version of glibc");
     }
+    probes::start(task);
     arch::clear_wide_registers();
 }
 

@@ -12,6 +12,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::arch::{self, CLONE_CHILD_TRAP, CLONE_PARENT_TRAP};
 use crate::preload::sys::context::{Action, Context};
 use crate::preload::sys::heap::watch_word;
+use crate::preload::sys::imports::ADAPTER_CALL;
 use crate::protocol::watch;
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -61,6 +62,7 @@ extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context) {
         CLONE_PARENT_TRAP => {
             Task.finish_clone_in_parent(context, arch::decode(arguments[0]), arguments[5])
         }
+        ADAPTER_CALL => super::loader::connect_adapter(Task, arguments[0], arguments[1]),
         _ => {
             Task.cancel_probe(context);
             match is_agent_call(call) {

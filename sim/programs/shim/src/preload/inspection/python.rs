@@ -5,17 +5,8 @@
 #![allow(unsafe_code, reason = "calls into glibc and CPython")]
 
 use crate::preload::prelude::*;
-use std::ffi::{CStr, CString, c_char};
-
-unsafe extern "C" {
-    fn dlsym(library: usize, name: *const c_char) -> usize;
-    fn pthread_create(
-        thread: *mut usize,
-        attributes: usize,
-        start: extern "C" fn(usize) -> usize,
-        argument: usize,
-    ) -> i32;
-}
+use crate::preload::sys::adapter::API;
+use std::ffi::{CStr, CString};
 
 /// Calls the function `name` of the running process, or returns `None` if it has none.
 ///
@@ -24,7 +15,8 @@ unsafe extern "C" {
 unsafe fn call(name: &CStr, argument: usize) -> Option<i32> {
     type Function = unsafe extern "C" fn(usize, usize) -> i32;
     // SAFETY: library 0 is `RTLD_DEFAULT`, and a null result becomes `None`.
-    let function: Option<Function> = unsafe { std::mem::transmute(dlsym(0, name.as_ptr())) };
+    let function: Option<Function> =
+        unsafe { std::mem::transmute(API.find_symbol?(0, name.as_ptr())) };
     // SAFETY: the caller guarantees that the function accepts these arguments.
     function.map(|function| unsafe { function(argument, 0) })
 }
@@ -62,8 +54,8 @@ impl Task {
         );
         let statement = CString::new(statement).or(Err(EINVAL))?.into_raw();
         let mut thread = 0;
-        // SAFETY: the statement is never freed.
-        match unsafe { pthread_create(&raw mut thread, 0, run, statement as usize) } {
+        // The statement is never freed.
+        match API.create_thread.ok_or(ENOEXEC)?(&raw mut thread, 0, run, statement as usize) {
             0 => Ok(pipes.map(|(channel, _)| channel).to_vec()),
             error => Err(Errno(error)),
         }

@@ -127,8 +127,11 @@ impl Task {
                 return Ok(Reply::Done);
             }
             Request::Spawn { command } => self.spawn(command)?,
-            // The shim cannot call into a program that has its own copy of the C library.
-            Request::RunPython { .. } if self.process().image.load_bias.is_some() => {
+            // The shim cannot call into a static executable.
+            Request::RunPython { .. }
+                if self.process().image.load_bias.is_some()
+                    && !crate::preload::sys::adapter::is_connected() =>
+            {
                 return Err(ENOEXEC);
             }
             Request::RunPython { code, .. } => self.run_python(code)?,

@@ -45,11 +45,6 @@ impl Task {
         }
         let home = self.fs.home.clone();
         self.chdir(&self.resolve(AT_FDCWD, &home)?)?;
-        let variables = self.process().image.environment.split(|byte| *byte == 0);
-        let variables = variables.filter(|entry| !entry.is_empty());
-        let environment = variables.map(<[u8]>::to_vec).collect();
-        let name = command.first().ok_or(EINVAL)?.clone();
-        self.prepare_exec(self.resolve(AT_FDCWD, &name)?, name, command, environment)?;
-        Err(self.commit_exec())
+        Err(self.execute_command(command))
     }
 }

@@ -29,6 +29,7 @@ mod spin_loops;
 pub use agent::is_agent_call;
 pub use deadlock::CONTENDED_MUTEX;
 pub use jvm::Preloading;
+pub use jvm::jvm_exports;
 
 use crate::preload::kernel::scheduler::CLOCK_COST;
 use crate::preload::prelude::*;

@@ -14,9 +14,11 @@ use super::breakpoints::{HLT, make_writable, patch};
 use super::sites::{Place, SiteIndex, Weight};
 use crate::preload::prelude::*;
 use crate::preload::sys::PAGE;
+use crate::preload::sys::adapter::API;
 use crate::preload::sys::context::Context;
+use crate::preload::sys::imports::{Object, Profiler};
 use crate::protocol::{SiteName, hash_name, source_location};
-use std::ffi::{CStr, c_char};
+use std::ffi::CStr;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// The number of calls that the agent sees in each period, and after each new thread.
@@ -29,61 +31,6 @@ const FRAMES_MAX: usize = 64;
 const CALL: i32 = 0;
 /// `PyTrace_C_RETURN`.
 const C_RETURN: i32 = 6;
-
-/// A `PyObject *` or another pointer of CPython.
-type Object = usize;
-type Profiler = Option<extern "C" fn(Object, Object, i32, Object) -> i32>;
-
-/// Declares the functions of CPython as weak symbols, which are null in other programs.
-macro_rules! python_api {
-    ($($field:ident $symbol:literal: fn($($argument:ty),*) $(-> $result:ty)?;)*) => {
-        #[repr(C)]
-        struct Api {
-            $($field: Option<extern "C" fn($($argument),*) $(-> $result)?>,)*
-        }
-        std::arch::global_asm!(
-            ".pushsection .data.rel.ro.zabsim_python, \"aw\"",
-            ".balign 8",
-            ".globl zabsim_python",
-            ".hidden zabsim_python",
-            "zabsim_python:",
-            $(concat!(".weak ", $symbol), concat!(".quad ", $symbol),)*
-            ".popsection",
-        );
-    };
-}
-
-python_api! {
-    save_thread "PyEval_SaveThread": fn(Object) -> Object;
-    release_thread "PyEval_ReleaseThread": fn(Object) -> Object;
-    restore_thread "PyEval_RestoreThread": fn(Object);
-    has_gil "PyGILState_Check": fn() -> i32;
-    audit "PySys_Audit": fn(*const c_char, *const c_char) -> i32;
-    profile_own "PyEval_SetProfile": fn(Profiler, Object);
-    own_thread "PyThreadState_Get": fn() -> Object;
-    profile_all "PyEval_SetProfileAllThreads": fn(Profiler, Object);
-    profile_one "_PyEval_SetProfile": fn(Object, Profiler, Object) -> i32;
-    interpreter "PyInterpreterState_Get": fn() -> Object;
-    first_thread "PyInterpreterState_ThreadHead": fn(Object) -> Object;
-    next_thread "PyThreadState_Next": fn(Object) -> Object;
-    current_frame "PyEval_GetFrame": fn() -> Object;
-    caller "PyFrame_GetBack": fn(Object) -> Object;
-    code "PyFrame_GetCode": fn(Object) -> Object;
-    line "PyFrame_GetLineNumber": fn(Object) -> i32;
-    attribute "PyObject_GetAttrString": fn(Object, *const c_char) -> Object;
-    from_sys "PySys_GetObject": fn(*const c_char) -> Object;
-    call "PyObject_CallNoArgs": fn(Object) -> Object;
-    utf8 "PyUnicode_AsUTF8": fn(Object) -> usize;
-    release "Py_DecRef": fn(Object);
-    error "PyErr_Occurred": fn() -> Object;
-    clear_error "PyErr_Clear": fn();
-    none "_Py_NoneStruct": fn();
-}
-
-unsafe extern "C" {
-    #[link_name = "zabsim_python"]
-    safe static API: Api;
-}
 
 /// The address of the flags.
 static FLAGS: AtomicUsize = AtomicUsize::new(0);

@@ -219,7 +219,7 @@ pub fn intercepted_syscall(number: usize, first: usize, second: usize, third: us
     // SAFETY: the arguments come from the program.
     unsafe {
         asm!("syscall", inlateout("rax") number => result, in("rdi") first, in("rsi") second,
-            in("rdx") third, lateout("rcx") _, lateout("r11") _);
+            in("rdx") third, in("r10") 0usize, lateout("rcx") _, lateout("r11") _);
     }
     result
 }

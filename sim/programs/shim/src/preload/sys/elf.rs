@@ -188,8 +188,8 @@ impl Executable {
         chunks.take_while(|chunk| !chunk.is_empty())
     }
 
-    /// Maps the loadable segments into this process.
-    pub fn map(&self) -> SysResult<Mapped> {
+    /// Maps the loadable segments into this process. `reserve` finds free addresses for a length.
+    pub fn map(&self, reserve: impl Fn(usize) -> SysResult) -> SysResult<Mapped> {
         let loaded = || {
             self.segments
                 .iter()
@@ -212,7 +212,7 @@ impl Executable {
             )
         };
         let bias = match self.header.kind {
-            POSITION_INDEPENDENT => map(0, high - low, PROT_NONE, MAP_ANONYMOUS, 0)?,
+            POSITION_INDEPENDENT => reserve(high - low)?,
             _ => map(
                 low,
                 high - low,

@@ -1,5 +1,6 @@
 //! The shim's lowest layer: access to the real Linux kernel, the CPU and the program's memory.
 
+pub mod adapter;
 pub mod arch;
 pub mod context;
 pub mod continuation;
@@ -7,6 +8,7 @@ pub mod cpuid;
 pub mod elf;
 pub mod fs;
 pub mod heap;
+pub mod imports;
 pub mod rights;
 pub mod stash;
 pub mod user;

@@ -1,7 +1,7 @@
 //! The server backend for real servers. They run as processes on simulated machines, and the
 //! simulator sees only their traffic and files.
 
-use super::{SIGTERM, STOP_TIMEOUT_US};
+use super::STOP_TIMEOUT_US;
 use crate::environment::host_event::HostEvent;
 use crate::environment::network::{Arrival, Termination};
 use crate::environment::server_process::ServerProcess;
@@ -13,7 +13,6 @@ use crate::simulator::servers::backend::{Crash, ServerBackend};
 use crate::simulator::{Finding, Simulator};
 use crate::spec::{Action, FIRST_REAL_VERSION, Target, Unsynced};
 use zab::PeerState;
-use zabsim_programs::Control;
 use zabsim_properties::internal::sanitizers;
 use zabsim_types::internal::run::{CheckReport, Topic, Violation};
 use zabsim_types::recording::ServerState;
@@ -58,9 +57,7 @@ impl ServerBackend for HostBackend {
             kill_at,
             downtime_us,
         });
-        simulator
-            .host(server)
-            .control(Control::Signal { signal: SIGTERM });
+        simulator.host(server).terminate();
         log_host_event(simulator, server, HostEvent::Terminating);
         simulator.schedule_host(server);
     }
@@ -218,7 +215,7 @@ fn sanitizer_finding(simulator: &Simulator, checks: &mut Vec<CheckReport>) -> Op
 }
 
 /// Adds a timeline entry for an event of a server's host.
-fn log_host_event(simulator: &mut Simulator, server: usize, event: HostEvent) {
+pub(super) fn log_host_event(simulator: &mut Simulator, server: usize, event: HostEvent) {
     let text = describe_program_event(&event.into());
     simulator.log_text(Topic::Process, simulator.servers[server].id, text);
 }

@@ -7,7 +7,7 @@ use crate::simulator::hosts::Host;
 use crate::simulator::hosts::launch::HOST_DIRECTORY;
 use crate::simulator::hosts::zookeeper::{tune_compiler, warm_up_requests};
 use crate::spec::random::Stream;
-use crate::spec::{ServerProgram, streams};
+use crate::spec::streams;
 use zabsim_types::{ServerId, Time};
 
 impl Simulator {
@@ -26,18 +26,16 @@ impl Simulator {
     /// Returns the hosts of Apache ZooKeeper servers. It is empty for other real servers, whose
     /// options and data directory zabsim does not know.
     fn apache_servers(&mut self) -> impl Iterator<Item = &mut Host> {
-        let program = self
-            .plan
-            .ensemble
-            .real_servers
-            .as_ref()
-            .map(|it| &it.program);
-        let count = match program {
-            Some(ServerProgram::ZooKeeper(_)) => self.servers.len(),
-            _ => 0,
-        };
+        let settings = self.plan.ensemble.real_servers.as_ref();
         let machines = self.hosts.iter_mut().flat_map(|hosts| &mut hosts.machines);
-        machines.take(count).flatten()
+        let servers = (1..=self.plan.ensemble.servers()).zip(machines);
+        servers.filter_map(move |(id, machine)| {
+            let is_apache = settings?
+                .versions(id)
+                .iter()
+                .all(|it| it.zookeeper.is_some());
+            machine.as_mut().filter(|_| is_apache)
+        })
     }
 
     /// Makes the servers' JVMs compile early, if clients will warm them up. Call it before they

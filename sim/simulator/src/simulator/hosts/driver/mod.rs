@@ -55,8 +55,6 @@ use zabsim_types::timeline::TimelineEvent;
 /// A service that fails this many times after all faults have ended is in a crash loop.
 const CRASH_LOOP_FAILURES: u32 = 3;
 
-const SIGTERM: i32 = 15;
-
 impl Simulator {
     fn hosts(&mut self) -> &mut Hosts {
         self.hosts.as_mut().expect("the run has hosts")
@@ -76,6 +74,13 @@ impl Simulator {
                 .and_then(|hosts| hosts.machines.get(host)),
             Some(Some(_))
         )
+    }
+
+    /// Returns the client port of each server.
+    fn client_ports(&self) -> Vec<u16> {
+        (0..self.servers.len())
+            .map(|it| self.plan.deployment.client_port(it))
+            .collect()
     }
 
     fn is_server(&self, host: HostId) -> bool {

@@ -63,10 +63,11 @@ impl Simulator {
     /// Gives a host a new address, which the other hosts see at their next lookup.
     pub(in crate::simulator) fn move_host(&mut self, moved: HostId) {
         let Some(hosts) = &mut self.hosts else { return };
-        hosts.network.move_host(moved);
-        let program = moved.checked_sub(self.servers.len());
-        if let Some(unit) = program.and_then(|index| hosts.programs.units.get_mut(index)) {
-            unit.has_moved = true;
+        for moved in hosts.network.move_host(moved) {
+            let program = moved.checked_sub(self.servers.len());
+            if let Some(unit) = program.and_then(|index| hosts.programs.units.get_mut(index)) {
+                unit.has_moved = true;
+            }
         }
         for host in 0..hosts.machines.len() {
             if self.has_machine(host) && (self.is_server(moved) || !self.is_server(host)) {

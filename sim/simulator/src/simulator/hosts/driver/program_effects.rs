@@ -9,7 +9,6 @@ use crate::environment::event_queue::Event;
 use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::launch::CLIENT_PORT;
 use crate::simulator::hosts::network::{Delivery, Flow, HostId};
 use crate::simulator::hosts::programs::{Phase, Programs, Unit, program_host};
 use crate::simulator::hosts::shared_files;
@@ -26,6 +25,7 @@ const WARNINGS_MAX: usize = 20;
 impl Simulator {
     /// Creates a host for each copy of each program. Nothing starts yet.
     pub(crate) fn add_programs(&mut self, specs: Vec<ProgramSpec>) -> Result<(), String> {
+        let ports = self.client_ports();
         let hosts = match &mut self.hosts {
             Some(hosts) => hosts,
             none => {
@@ -33,26 +33,35 @@ impl Simulator {
                 none.insert(Box::new(hosts))
             }
         };
-        let names = ProgramSpec::all_names(&specs);
+        let (names, owners) = (
+            ProgramSpec::all_names(&specs),
+            ProgramSpec::machines(&specs),
+        );
         let mut programs = Programs::new(specs, self.seed);
         for unit in &mut programs.units {
             unit.security = crate::simulator::hosts::programs::load_security(&unit.options)
                 .map_err(|error| format!("cannot be started: {}", error.problem))?;
         }
-        for (number, (name, unit)) in (0_u32..).zip(names.into_iter().zip(&programs.units)) {
+        for (number, (name, unit)) in names.iter().zip(&programs.units).enumerate() {
+            let owner = owners[number];
             let root = hosts.directory.path();
             let machine = program_host(
                 &self.plan,
                 self.seed,
                 root,
-                (&name, number.into()),
+                ([name, &names[owner]], number as u64),
                 &unit.options,
             );
-            let machine = machine.map_err(|error| format!("cannot be started: {error}"))?;
-            hosts.add(name, program_address(ProgramId(number + 1)), Some(machine));
+            let mut machine = machine.map_err(|error| format!("cannot be started: {error}"))?;
+            machine.options.has_neighbors = owners.iter().filter(|it| **it == owner).count() > 1;
+            hosts.add(
+                name.clone(),
+                program_address(ProgramId(owner as u32 + 1)),
+                Some(machine),
+            );
         }
         hosts.assign_tapes(self.servers.len(), &self.branches.checkpoint_use);
-        hosts.network.use_gateways(self.servers.len(), CLIENT_PORT);
+        hosts.network.use_gateways(ports);
         hosts.programs = programs;
         Ok(())
     }

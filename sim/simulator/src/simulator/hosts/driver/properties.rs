@@ -85,7 +85,7 @@ impl Simulator {
                 Some(Tap::Assertions) if is_cut => HostEvent::CutAssertion(text),
                 Some(Tap::Assertions) => HostEvent::Assertion(text),
                 Some(Tap::History) => HostEvent::Operation(text),
-                Some(Tap::Poll(_)) => continue,
+                Some(Tap::Poll(_) | Tap::Health) => continue,
                 None => {
                     self.warn_of_unfinished_claim(host, written_at, &text);
                     HostEvent::UnfinishedLine { text, is_cut }
@@ -142,6 +142,9 @@ impl Simulator {
                 }
             }
             Tap::History => self.report(host, HostEvent::Operation(decode_history(bytes))),
+            Tap::Health if line != zabsim_programs::END_OF_PROBE => unit.health_output = line,
+            Tap::Health if unit.phase == Phase::Running => self.on_program_ready(host),
+            Tap::Health => {}
             Tap::Poll(claim) => {
                 for event in unit.claims.read_polled(claim, &line) {
                     self.report(host, event);

@@ -313,8 +313,15 @@ impl Simulator {
         &mut self,
         read: impl FnOnce(&mut LogFiles) -> io::Result<Vec<CommittedTxn>>,
     ) {
-        let log = self.hosts().ensemble.standalone_log.as_mut();
-        match log.map_or(Ok(Vec::new()), read) {
+        let Some(mut log) = self.hosts().ensemble.standalone_log.clone() else {
+            return;
+        };
+        let read = || (read(&mut log).map_err(|error| error.to_string()), log);
+        let Some((result, log)) = self.host(0).guest.tape.exchange("standalone log", read) else {
+            return;
+        };
+        self.hosts().ensemble.standalone_log = Some(log);
+        match result {
             Ok(txns) => {
                 for txn in txns {
                     self.observe_serving(0);

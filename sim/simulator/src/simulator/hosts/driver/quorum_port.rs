@@ -7,7 +7,6 @@ use super::quorum::packet_name;
 use crate::faults::EventKind;
 use crate::record::trace::{Actor, Entry};
 use crate::simulator::Simulator;
-use crate::simulator::hosts::launch::CLIENT_PORT;
 use crate::simulator::hosts::network::{Delivery, Flow, is_incoming};
 use crate::simulator::hosts::zookeeper::QUORUM_PORT;
 use zab::{Epoch, PeerId};
@@ -21,7 +20,9 @@ const HOST_LINK_FLAG: u32 = 1 << 31;
 impl Simulator {
     /// Whether leaders exchange ZAB packets with their learners on this port.
     fn is_quorum_port(&self, port: u16) -> bool {
-        port == QUORUM_PORT && !self.plan.ensemble.is_opaque()
+        let mut servers = self.plan.ensemble.real_servers.iter();
+        (port == QUORUM_PORT || servers.any(|it| it.quorum_ports.contains(&port)))
+            && !self.plan.ensemble.is_opaque()
     }
 
     /// Whether followers relay the leader's packets to observers on this port.
@@ -39,11 +40,12 @@ impl Simulator {
     /// Infers a server's state from the ports that it listens on and the packets that it sends.
     /// Fires the faults that wait for those packets.
     pub(super) fn observe_quorum_output(&mut self, server: usize, output: &Output) {
+        let client_port = self.plan.deployment.client_port(server);
         match *output {
-            Output::Listen { port: CLIENT_PORT } if self.plan.ensemble.is_opaque() => {
+            Output::Listen { port } if port == client_port && self.plan.ensemble.is_opaque() => {
                 self.assume_serving(server)
             }
-            Output::Listen { port: CLIENT_PORT } if self.servers.len() == 1 => {
+            Output::Listen { port } if port == client_port && self.servers.len() == 1 => {
                 self.observe_established(server, Epoch(1))
             }
             Output::Listen { port } if self.is_quorum_port(port) => self.observe_candidate(server),

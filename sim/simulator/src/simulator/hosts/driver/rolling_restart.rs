@@ -2,18 +2,19 @@
 //! and each host runs one copy of a program. The next host gets SIGTERM when the previous one is
 //! ready again.
 
-use super::{SIGTERM, STOP_TIMEOUT_US};
+use super::STOP_TIMEOUT_US;
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{Phase, RollingRestart};
-use zabsim_programs::Control;
 
 impl Simulator {
     /// Adds `host` to the queue of the fault injection with the ID `injection`.
-    pub(super) fn queue_restart(&mut self, injection: u32, host: HostId) {
+    pub(super) fn queue_restart(&mut self, injection: u32, host: HostId, upgrades: Option<bool>) {
         let restarts = &mut self.hosts().programs.rolling_restarts;
-        restarts.entry(injection).or_default().queue.push_back(host);
+        let restart = restarts.entry(injection).or_default();
+        restart.queue.push_back(host);
+        restart.upgrades = upgrades;
     }
 
     /// Advances every rolling restart, and removes those that have finished.
@@ -31,7 +32,12 @@ impl Simulator {
         {
             restart.current = restart.queue.pop_front();
             match restart.current {
-                Some(host) => self.terminate(host),
+                Some(host) => {
+                    if let Some(upgrades) = restart.upgrades {
+                        self.host(host).wants_upgrade = upgrades;
+                    }
+                    self.terminate(host)
+                }
                 None => return false,
             }
         }
@@ -53,7 +59,7 @@ impl Simulator {
         if unit.phase == Phase::Running {
             let timeout_us = unit.options.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US);
             (unit.phase, unit.is_ready) = (Phase::Stopping(now.plus(timeout_us)), false);
-            self.host(host).control(Control::Signal { signal: SIGTERM });
+            self.host(host).terminate();
             self.report(host, HostEvent::Terminating);
             self.schedule_host(host);
         }

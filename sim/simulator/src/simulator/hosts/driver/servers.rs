@@ -3,18 +3,18 @@
 //! operations that trigger faults. `server` is a zero-based index, which is also the server's host
 //! ID.
 
-use super::backend::HostBackend;
+use super::backend::{HostBackend, log_host_event};
 use super::disks::DiskOperation;
 use crate::environment::external::{ProgramEnd, ProgramEvent, WALL_CLOCK_START_US};
+use crate::environment::host_event::HostEvent;
 use crate::environment::network::{Arrival, Item, Node};
 use crate::environment::server_process::NO_ROLE;
 use crate::faults::EventKind;
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Simulator;
 use crate::simulator::clients::put_in_order;
-use crate::simulator::hosts::launch::CLIENT_PORT;
 use crate::simulator::hosts::zookeeper::{
-    ClientSocket, LogFiles, ObservedServer, Observer, RunOnce, add_own_entry, server_hosts,
+    ClientSocket, LogFiles, ObservedServer, Observer, RunOnce, configure_server, server_hosts,
 };
 use crate::simulator::hosts::{Effect, Hosts};
 use crate::simulator::servers::CLOCK_START_US;
@@ -42,14 +42,18 @@ impl Simulator {
         let prepared = Hosts::new(&self.plan, self.seed, checkpoint_use).and_then(|mut hosts| {
             let machines = server_hosts(&self.plan, spec, self.seed, hosts.directory.path(), run);
             let machines = machines.map_err(|failure| format!("cannot be started: {failure}"))?;
-            if let ([only], true) = (&machines[..], spec.speaks_zab) {
+            if let ([(only, _)], true) = (&machines[..], spec.speaks_zab) {
                 hosts.ensemble.standalone_log = Some(LogFiles::new(&only.launch.folder));
             }
-            hosts
-                .ensemble
-                .servers
-                .resize_with(machines.len(), ObservedServer::default);
-            hosts.machines = machines.into_iter().map(Some).collect();
+            for (server, (machine, versions)) in machines.into_iter().enumerate() {
+                let client_port = self.plan.deployment.client_port(server);
+                hosts.ensemble.servers.push(ObservedServer {
+                    versions,
+                    client_port,
+                    ..ObservedServer::default()
+                });
+                hosts.machines[server] = Some(machine);
+            }
             hosts.assign_tapes(0, checkpoint_use);
             Ok(hosts)
         });
@@ -103,9 +107,17 @@ impl Simulator {
         self.observed_server(server).output.restart();
         self.inherit_time_wait(server);
         self.update_wall_clock(server);
-        let launch = &self.host(server).launch;
-        let prepared =
-            add_own_entry(&launch.folder, &launch.host).map_err(|error| error.to_string());
+        let (versions, relocation) = (
+            self.observed_server(server).versions.clone(),
+            self.plan.relocation.clone(),
+        );
+        let machine = self.host(server);
+        let was_upgraded = machine.is_upgraded;
+        let prepared = configure_server(machine, server, &versions, &relocation)
+            .map_err(|error| error.to_string());
+        if machine.is_upgraded != was_upgraded {
+            log_host_event(self, server, HostEvent::Upgraded(!was_upgraded));
+        }
         let started = prepared.and_then(|()| {
             self.start_host(server, 0)
                 .map_err(|error| error.to_string())
@@ -331,7 +343,7 @@ impl Simulator {
         let from = SocketAddrV4::new(address, 32_768 + (link % 28_000) as u16);
         Input::Incoming {
             connection,
-            port: CLIENT_PORT,
+            port: self.plan.deployment.client_port(server),
             from,
         }
     }
@@ -435,7 +447,9 @@ pub(in crate::simulator) fn accepts_client(hosts: Option<&Hosts>, server: Node, 
             .get(server as usize)
             .is_none_or(|observed| {
                 observed.by_link.contains_key(&link)
-                    || hosts.network.is_listening(server as usize, CLIENT_PORT)
+                    || hosts
+                        .network
+                        .is_listening(server as usize, observed.client_port)
             })
     })
 }

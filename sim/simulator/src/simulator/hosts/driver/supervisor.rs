@@ -7,9 +7,10 @@ use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::faults::aimed::Usage;
 use crate::simulator::Simulator;
+use crate::simulator::hosts::launch::{image, select_version};
 use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{
-    Phase, Placeholders, START_TIMEOUT_US, add_pollers, configure, provision, tap_files,
+    Phase, Placeholders, START_TIMEOUT_US, add_probes, configure, provision, tap_files,
     update_address,
 };
 use crate::spec::{ProgramKind, Readiness, Unsynced};
@@ -122,6 +123,12 @@ impl Simulator {
             self.report(host, HostEvent::NeverReady);
             if let Some(Readiness::Port(port)) = self.unit(host).options.ready {
                 self.warn(host, format!("nothing listened on port {port}"));
+            } else if let Some(Readiness::Command { .. }) = self.unit(host).options.ready {
+                let output = zabsim_types::text::quoted(&self.unit(host).health_output);
+                self.warn(
+                    host,
+                    format!("its health check never succeeded, and last printed {output}"),
+                );
             }
         }
     }
@@ -170,6 +177,7 @@ impl Simulator {
     fn prepare_command(&mut self, host: HostId) -> std::io::Result<()> {
         let capture = self.recorder.trace().capture.clone();
         let servers = self.servers.len();
+        let ports = self.client_ports();
         let relocation = self.plan.relocation.clone();
         let hosts = self.hosts();
         let machine = hosts.machines[host]
@@ -183,33 +191,46 @@ impl Simulator {
             (&*hosts.names[host], unit.index),
             (machine.options.ip_family).first_address(hosts.network.address(host)),
         );
-        let placeholders = Placeholders::new(specs, servers, copy, address).relocated(&relocation);
-        if std::mem::take(&mut unit.has_moved) && unit.is_set_up {
+        let placeholders = Placeholders::new(specs, &ports, copy, address).relocated(&relocation);
+        let (is_new, was_upgraded) = (!unit.is_set_up, machine.is_upgraded);
+        if is_new {
+            machine.flush_disk("provision");
+            zabsim_programs::empty_directory(&machine.launch.folder)?;
+        }
+        let settings = select_version(machine, &unit.versions, &|it| placeholders.expand(it))?;
+        let has_image = settings.image.is_some();
+        if std::mem::take(&mut unit.has_moved) && !is_new {
             // Detaching a volume from the old machine syncs it.
             machine.flush_disk("move");
-            update_address(&machine.launch.folder, &unit.options, &placeholders)?;
+            if !has_image {
+                update_address(&machine.launch.folder, settings, &placeholders)?;
+            }
         }
-        if !unit.is_set_up {
-            machine.flush_disk("provision");
-            let sources = provision(&machine.launch.folder, &unit.options, &placeholders)?;
-            machine.add_files_to_tape();
+        if is_new && !has_image {
+            if unit.options.copy_on_write {
+                image::protect_machine(machine)?;
+            }
+            let sources = provision(machine, settings, &placeholders)?;
             capture.update_activity(|activity| activity.files.extend(sources));
+        }
+        if is_new {
+            machine.add_files_to_tape();
             unit.is_set_up = unit.options.setup.is_empty();
         }
-        let spec = &specs[unit.spec];
-        let (phase, argv) = match unit.is_set_up {
-            true => (Phase::Running, &spec.run),
-            false => (Phase::SettingUp, &unit.options.setup),
-        };
-        unit.phase = phase;
-        if phase == Phase::SettingUp {
+        let setup = (!unit.is_set_up).then_some(&unit.options.setup[..]);
+        configure(&mut machine.launch, settings, setup, &placeholders);
+        tap_files(machine, &unit.options, &placeholders);
+        machine.options.probes.clear();
+        if unit.is_set_up {
+            unit.phase = Phase::Running;
+            add_probes(machine, &unit.options, settings, &placeholders);
+        } else {
+            unit.phase = Phase::SettingUp;
             // The classes are those of the program, and a setup command may not be a JVM.
             machine.options.preloaded_classes.clear();
         }
-        configure(&mut machine.launch, spec, argv, &placeholders);
-        tap_files(machine, &unit.options, &placeholders);
-        if phase == Phase::Running {
-            add_pollers(machine, &unit.options, &placeholders);
+        if machine.is_upgraded != was_upgraded {
+            self.report(host, HostEvent::Upgraded(!was_upgraded));
         }
         Ok(())
     }
@@ -252,7 +273,9 @@ impl Simulator {
         let (now, has_succeeded) = (self.now, end == ProgramEnd::Exited(0));
         self.unit(host).deadlock.take_if(|_| has_succeeded);
         self.stop_unit(host, Unsynced::Kept);
-        if matches!(self.unit(host).phase, Phase::Stopping(_)) {
+        if matches!(self.unit(host).phase, Phase::Stopping(_))
+            && !self.host(host).options.has_neighbors
+        {
             self.replace_pod(host);
         }
         let is_late = self.faults.are_healed() && now >= self.unit(host).excused_until;
@@ -330,8 +353,12 @@ impl Simulator {
             HostOrder::Crash(_) | HostOrder::Start | HostOrder::ServerMoved(_) => {}
             HostOrder::BitRot { fault } => unit.bit_rot.push(fault),
             HostOrder::Wipe => unit.is_set_up = false,
+            HostOrder::NewAddress if unit.options.shared_with.is_some() => {}
             HostOrder::NewAddress => self.move_host(host),
-            HostOrder::Restart { injection } => self.queue_restart(injection, host),
+            HostOrder::Restart {
+                injection,
+                upgrades,
+            } => self.queue_restart(injection, host, upgrades),
             HostOrder::MoveClock(_) | HostOrder::Drift { .. } if unit.options.history.is_some() => {
                 self.order_host(host, order);
                 self.report(host, HostEvent::ClockFault);

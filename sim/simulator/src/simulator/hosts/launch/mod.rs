@@ -2,6 +2,8 @@
 //! real server.
 
 pub(crate) mod environment;
+pub(crate) mod files;
+pub(crate) mod image;
 mod placeholders;
 mod resolve;
 
@@ -9,19 +11,17 @@ pub(crate) use placeholders::{escape_unknown, expand, relocate};
 pub(crate) use resolve::resolve;
 
 use super::disk::{Disk, Files};
-use super::host::Host;
+use super::host::{Host, SIGTERM};
 use super::identity::Identity;
 use super::name_server;
 use crate::environment::setup_error::SetupError;
+use crate::spec::process::signal_number;
 use crate::spec::random::Stream;
-use crate::spec::{Action, FileSystem, Plan};
+use crate::spec::{Action, FileSystem, Plan, ProcessSettings};
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
 use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
-
-/// The client port of every ZooKeeper server.
-pub(crate) const CLIENT_PORT: u16 = 2181;
 
 /// The path at which every host sees its own directory.
 pub(crate) const HOST_DIRECTORY: &str = "/host";
@@ -36,12 +36,13 @@ pub(crate) fn min_latency_us(plan: &Plan) -> u64 {
 }
 
 /// Creates the host `name`, with an empty directory below `root` and no command yet. `crash_stream`
-/// decides which unsynced changes survive a crash.
+/// decides which unsynced changes survive a crash. `machine` is the host whose identity it shares,
+/// which is usually `name` itself.
 pub(super) fn new_host(
     plan: &Plan,
     seed: u64,
     root: &Path,
-    name: &str,
+    [name, machine]: [&str; 2],
     crash_stream: Stream,
     file_system: FileSystem,
 ) -> io::Result<Host> {
@@ -61,10 +62,11 @@ pub(super) fn new_host(
         }),
         ..Launch::new(Vec::<String>::new(), &directory)
     };
-    let identity = Identity::new(seed, name, plan.environment.clock_offset_us_max);
+    let identity = Identity::new(seed, machine, plan.environment.clock_offset_us_max);
     let mut options = Options::default();
     options.instruments = plan.has_random_preemptions
         || (plan.faults.iter()).any(|fault| matches!(fault.action, Action::Preempt { .. }));
+    options.hostname = (machine != name).then(|| machine.to_string());
     options.machine_id = identity.machine_id;
     options.name_server = (plan.deployment.has_dns()).then_some(*name_server::ADDRESS.ip());
     options.ip_family = match plan.deployment.ip_family.as_str() {
@@ -90,6 +92,47 @@ pub(super) fn new_host(
     );
     host.disk_history = file_system as u64;
     Ok(host)
+}
+
+/// Selects the settings of the host's next start among its `versions`, and returns them. If they
+/// differ from those of its previous start, replaces its files. `expand` replaces placeholders.
+pub(crate) fn select_version<'a>(
+    host: &mut Host,
+    versions: &'a [ProcessSettings],
+    expand: &dyn Fn(&str) -> String,
+) -> io::Result<&'a ProcessSettings> {
+    host.wants_upgrade &= versions.len() > 1;
+    let [old, new] = [host.is_upgraded, host.wants_upgrade].map(|it| &versions[usize::from(it)]);
+    if std::mem::replace(&mut host.is_upgraded, host.wants_upgrade) != host.wants_upgrade {
+        host.options.preloaded_classes.clear();
+        if new.image.is_some() {
+            host.flush_disk("upgrade");
+            image::discard_changes(&host.launch.folder, false)?;
+        } else if old.files != new.files {
+            host.flush_disk("upgrade");
+            files::replace(&host.launch.folder, [old, new], expand)?;
+        }
+    }
+    let defaults = || {
+        (
+            host.launch.environment.clone(),
+            host.options.hostname.clone(),
+        )
+    };
+    let (environment, hostname) = host.defaults.get_or_insert_with(defaults).clone();
+    host.launch.environment = environment;
+    host.options.hostname = new.hostname.as_deref().map(expand).or(hostname);
+    host.stop_signal = new
+        .stop_signal
+        .as_deref()
+        .and_then(signal_number)
+        .unwrap_or(SIGTERM);
+    if new.image.is_some() {
+        image::configure(host, new, expand)?;
+    } else if let Some(user) = &new.user {
+        host.options.user = user.parse().ok();
+    }
+    Ok(new)
 }
 
 /// Applies a scenario's `cpus` and `watchdog` keys, or their defaults.
@@ -128,18 +171,16 @@ pub(crate) fn set_environment(
     }
 }
 
-/// Checks that a command and its environment use only the placeholders in `placeholders`. `owner`
-/// names the process in the error.
+/// Checks that `texts` use only these `placeholders`. `owner` names the process in the error.
 pub(crate) fn check_placeholders(
     owner: &str,
-    argv: &[String],
-    environment: &[(String, String)],
+    texts: &[String],
     placeholders: &[(&str, String)],
 ) -> Result<(), SetupError> {
-    let mut texts = argv
+    let Some(found) = texts
         .iter()
-        .chain(environment.iter().map(|(_, value)| value));
-    let Some(found) = texts.find_map(|text| placeholders::find_unknown(text, placeholders)) else {
+        .find_map(|text| placeholders::find_unknown(text, placeholders))
+    else {
         return Ok(());
     };
     let known: Vec<&str> = placeholders

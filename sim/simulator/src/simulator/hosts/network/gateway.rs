@@ -45,15 +45,13 @@ pub(crate) enum GatewayOutput {
 }
 
 impl Network {
-    /// Makes the programs reach `port` of the servers through gateways. `servers` is the number of
-    /// servers.
-    pub(crate) fn use_gateways(&mut self, servers: usize, port: u16) {
-        self.gateways = (servers, port);
+    /// Makes the programs reach the servers through gateways. `ports` has each server's port.
+    pub(crate) fn use_gateways(&mut self, ports: Vec<u16>) {
+        self.gateways = ports;
     }
 
     pub(super) fn uses_gateway(&self, (from, to): (HostId, HostId), port: u16) -> bool {
-        let (servers, client_port) = self.gateways;
-        from >= servers && to < servers && port == client_port
+        from >= self.gateways.len() && self.gateways.get(to) == Some(&port)
     }
 
     /// Whether `socket` is the gateway's end of a connection.

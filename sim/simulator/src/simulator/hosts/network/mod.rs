@@ -119,7 +119,8 @@ enum State {
 /// The network stacks of all hosts, and the paths and connections between them.
 pub(crate) struct Network {
     interfaces: Vec<Interface>,
-    by_address: Lookup<Ipv4Addr, HostId>,
+    /// The hosts with each address. Programs that share a machine are *neighbors*.
+    by_address: Lookup<Ipv4Addr, Vec<HostId>>,
     paths: Paths,
     /// The TCP connections that have an open end, by ID.
     connections: Lookup<u64, connection::Connection>,
@@ -128,8 +129,8 @@ pub(crate) struct Network {
     /// The sockets whose last window update was lost.
     lost_windows: BTreeSet<Socket>,
     middleboxes: Vec<middlebox::Middlebox>,
-    /// The number of servers that programs reach through gateways, and their client port.
-    gateways: (usize, u16),
+    /// The client port of each server that programs reach through gateways.
+    gateways: Vec<u16>,
     /// The active datagram faults, as (injection ID, lost per 1,000, duplicated per 1,000).
     datagram_faults: Vec<(u32, u32, u32)>,
     /// Whether the datagrams and ICMP errors that are queued now use IPv6.
@@ -151,7 +152,7 @@ impl Network {
             retransmitting: BTreeSet::new(),
             lost_windows: BTreeSet::new(),
             middleboxes: Vec::new(),
-            gateways: (0, 0),
+            gateways: Vec::new(),
             datagram_faults: Vec::new(),
             is_sending_ipv6: false,
             last_sequence: 0,
@@ -161,7 +162,10 @@ impl Network {
 
     /// Adds a host, which gets the next ID.
     pub(crate) fn add_host(&mut self, address: Ipv4Addr) {
-        self.by_address.insert(address, self.interfaces.len());
+        self.by_address
+            .entry(address)
+            .or_default()
+            .push(self.interfaces.len());
         self.interfaces.push(Interface {
             address,
             state: State::Idle,
@@ -183,7 +187,15 @@ impl Network {
     }
 
     pub(crate) fn host_at(&self, address: Ipv4Addr) -> Option<HostId> {
-        self.by_address.get(&address).copied()
+        self.hosts_at(address).first().copied()
+    }
+
+    fn hosts_at(&self, address: Ipv4Addr) -> &[HostId] {
+        self.by_address.get(&address).map_or(&[], Vec::as_slice)
+    }
+
+    fn has_neighbors(&self, host: HostId) -> bool {
+        self.hosts_at(self.address(host)).len() > 1
     }
 
     /// Returns the host that had `address` before it moved, if there is one.
@@ -195,16 +207,22 @@ impl Network {
         })
     }
 
-    /// Moves a host to its next address. For example, 10.1.0.3 follows 10.0.0.3.
-    pub(crate) fn move_host(&mut self, host: HostId) {
-        let interface = &mut self.interfaces[host];
-        interface.moves += 1;
-        interface.ports.clear_time_wait();
-        let address = &mut interface.address;
-        self.by_address.remove(address);
-        let [net, moves, group, id] = address.octets();
-        *address = Ipv4Addr::new(net, moves % u8::MAX + 1, group, id);
-        self.by_address.insert(*address, host);
+    /// Moves a host and its neighbors to their next address, and returns them. For example,
+    /// 10.1.0.3 follows 10.0.0.3.
+    pub(crate) fn move_host(&mut self, host: HostId) -> Vec<HostId> {
+        let [net, moves, group, id] = self.address(host).octets();
+        let address = Ipv4Addr::new(net, moves % u8::MAX + 1, group, id);
+        let moved = self
+            .by_address
+            .remove(&self.address(host))
+            .unwrap_or_default();
+        for host in &moved {
+            let interface = &mut self.interfaces[*host];
+            (interface.address, interface.moves) = (address, interface.moves + 1);
+            interface.ports.clear_time_wait();
+        }
+        self.by_address.insert(address, moved.clone());
+        moved
     }
 
     /// Records that a process starts on `host`. If the host had lost power, the next

@@ -32,6 +32,8 @@ struct Backlog {
 pub(super) struct Ports {
     /// The ports on which the host listens, by any version of IP.
     listening: LookupSet<u16>,
+    /// The last time at which the host began to listen on each port.
+    opened_at: Lookup<u16, Time>,
     /// The backlogs, by port and by whether they are for IPv6.
     backlogs: Lookup<(u16, bool), Backlog>,
     /// The sockets in `TIME_WAIT`, oldest first. Each has the end of that state, and its connection
@@ -71,6 +73,18 @@ impl Network {
         self.interfaces[host].ports.listening.contains(&port)
     }
 
+    /// Returns the host that receives a connection from `sender`. Among neighbors, that is the one
+    /// that listens on the port, or has last listened on it.
+    pub(super) fn listener_at(&self, sender: HostId, to: SocketAddrV4) -> Option<HostId> {
+        let hosts = self.hosts_at(*to.ip()).iter().copied();
+        hosts.max_by_key(|host| {
+            (
+                *host != sender,
+                self.interfaces[*host].ports.opened_at.get(&to.port()),
+            )
+        })
+    }
+
     /// Applies an event of the processes on `host` that concerns its ports or IPv6. Ignores other
     /// events.
     pub(crate) fn apply_socket_event(&mut self, now: Time, host: HostId, event: &Event) {
@@ -94,6 +108,7 @@ impl Network {
                     capacity,
                     is_reusable,
                 };
+                ports.opened_at.insert(port, now);
                 ports.backlogs.insert((port, is_ipv6), backlog);
             }
             Event::Dequeued { port, is_ipv6 } => {
@@ -119,7 +134,15 @@ impl Network {
     /// listens on its destination.
     fn backlog(&mut self, socket: Socket) -> Option<&mut Backlog> {
         let connection = self.connections.get(&socket.connection)?;
-        let ports = &mut self.interfaces[connection.ends[1].host].ports;
+        let [sender, host] = [0, 1].map(|side| connection.ends[side].host);
+        // A socket on loopback has a backlog only for neighbors.
+        if self.has_neighbors(host)
+            && self.address(sender) != self.address(host)
+            && !self.is_listening(host, connection.port)
+        {
+            return None;
+        }
+        let ports = &mut self.interfaces[host].ports;
         ports
             .backlogs
             .get_mut(&(connection.port, connection.is_ipv6))
@@ -138,16 +161,18 @@ impl Network {
             self.enter_gateway(socket);
             return None;
         }
+        let (host, peer) = self.path_of(socket);
+        let (own, other) = (self.address(host), self.address(peer));
         let Some(backlog) = self.backlog(socket).filter(|_| is_new) else {
             self.reject(now, socket);
             return None;
         };
-        backlog.length += 1;
+        // The shim does not limit or report local connections.
+        backlog.length += u32::from(own != other);
         let is_reusable = backlog.is_reusable;
-        let (flow, (host, peer)) = (self.flow_of(socket), self.path_of(socket));
+        let flow = self.flow_of(socket);
         let (connection, port) = (self.next_incoming(host), flow.port);
         self.interfaces[host].sockets.insert(connection, socket);
-        let (own, other) = (self.address(host), self.address(peer));
         let state = self.connection(socket);
         let (ip, delivery): (IpAddr, _) = if state.is_ipv6 {
             let from = SocketAddrV6::new(ipv6_address(other), state.source_port, 0, 0);

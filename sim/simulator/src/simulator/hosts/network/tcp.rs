@@ -48,7 +48,7 @@ impl Network {
         source_port: u16,
         to: SocketAddrV4,
     ) {
-        let (route, peer) = match self.host_at(*to.ip()) {
+        let (route, peer) = match self.listener_at(host, to) {
             Some(peer) if self.uses_gateway((host, peer), to.port()) => (Route::Gateway, peer),
             Some(peer) => (Route::Direct, peer),
             None => (Route::Nowhere, host),

@@ -23,21 +23,21 @@ impl Network {
         to: SocketAddrV4,
         bytes: Vec<u8>,
     ) {
-        let Some(peer) = self
-            .host_at(*to.ip())
-            .filter(|peer| self.paths.is_open((host, *peer)))
-        else {
-            return;
-        };
-        let copies = self.sample_copies((host, peer));
         let from = SocketAddrV4::new(self.address(host), source_port);
-        for bytes in std::iter::repeat_n(bytes, copies) {
-            let at = self.paths.arrival(now, (host, peer), bytes.len());
-            self.schedule(
-                at,
-                peer,
-                QueuedEvent::Packet(host, Control::Datagram { from, to, bytes }),
-            );
+        for peer in self.hosts_at(*to.ip()).to_vec() {
+            let copies = match from.ip() == to.ip() {
+                true => usize::from(peer != host),
+                false if self.paths.is_open((host, peer)) => self.sample_copies((host, peer)),
+                false => 0,
+            };
+            for bytes in std::iter::repeat_n(bytes.clone(), copies) {
+                let at = self.paths.arrival(now, (host, peer), bytes.len());
+                self.schedule(
+                    at,
+                    peer,
+                    QueuedEvent::Packet(host, Control::Datagram { from, to, bytes }),
+                );
+            }
         }
     }
 
@@ -101,7 +101,11 @@ impl Network {
         from: SocketAddrV4,
         to: SocketAddrV4,
     ) {
-        if let Some(sender) = self.host_at(*from.ip()) {
+        // A neighbor may have received the datagram.
+        if self.has_neighbors(host) {
+            return;
+        }
+        for sender in self.hosts_at(*from.ip()).to_vec() {
             let at = self.paths.arrival(now, (host, sender), 0);
             let error = Control::PortUnreachable { from, to };
             self.schedule(at, sender, QueuedEvent::Packet(host, error));

@@ -3,7 +3,6 @@
 //! start and end each claim. A *polled* rule reads the result of a command that runs periodically,
 //! instead of the program's output.
 
-use super::taps::END_OF_POLL;
 use crate::environment::external::ProgramEvent;
 use crate::environment::host_event::{ClaimChange, HostEvent};
 use crate::spec::programs::{ClaimSpec, Lapse, WHAT, regex, without_escapes};
@@ -11,6 +10,7 @@ use crate::spec::{ClaimOptions, HostOptions};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use zabsim_programs::END_OF_PROBE;
 use zabsim_properties::TOKEN;
 use zabsim_types::UNLIMITED_GRACE_US;
 
@@ -101,7 +101,7 @@ impl ClaimReader {
         let Some(rule) = self.rules.get_mut(index).filter(|_| !line.is_empty()) else {
             return Vec::new();
         };
-        if line != END_OF_POLL {
+        if line != END_OF_PROBE {
             return self.apply(line, |rule| rule.index == index);
         }
         let unmatched = rule

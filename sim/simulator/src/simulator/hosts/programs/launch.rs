@@ -1,16 +1,14 @@
 //! Builds the host for one copy of a program. A *host* is a simulated machine. Also builds the
 //! command and environment each time that the program starts.
 
-use super::files::{placed_executable, volume_directory};
-use super::placeholders::Placeholders;
+use super::placeholders::{HOST_ADDRESS, Placeholders};
 use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{
-    HOST_DIRECTORY, command, new_host, set, set_cpu_limits, set_environment,
+    HOST_DIRECTORY, command, files, new_host, set, set_cpu_limits, set_environment,
 };
-use crate::spec::programs::ProgramSpec;
 use crate::spec::random::Stream;
-use crate::spec::{Action, HostOptions, Plan, ProgramKind, streams};
-use std::path::Path;
+use crate::spec::{Action, HostOptions, Plan, ProcessSettings, ProgramKind, streams};
+use std::path::{Path, PathBuf};
 use std::{env, io};
 use zabsim_programs::Launch;
 
@@ -18,13 +16,13 @@ use zabsim_programs::Launch;
 /// to run as root.
 const DEFAULT_USER: u32 = 1_000;
 
-/// Creates the host `name`, with its directory below `root`. `number` is the zero-based index of
+/// Creates a host below `root`, with `names` as for [`new_host`]. `number` is the zero-based index of
 /// this copy among the copies of all programs.
 pub(crate) fn program_host(
     plan: &Plan,
     seed: u64,
     root: &Path,
-    (name, number): (&str, u64),
+    (names, number): ([&str; 2], u64),
     options: &HostOptions,
 ) -> io::Result<Host> {
     let crash_stream = Stream::new(seed, streams::PROGRAM_DISK, number);
@@ -32,7 +30,7 @@ pub(crate) fn program_host(
         plan,
         seed,
         root,
-        name,
+        names,
         crash_stream,
         options.selected_file_system(),
     )?;
@@ -52,18 +50,11 @@ pub(crate) fn program_host(
     // not vary with the seed.
     let hash_seed = 1_000_000_000 + stream.below(3_000_000_000);
     set(launch, "PYTHONHASHSEED".to_string(), hash_seed.to_string());
-    for volume in &options.volumes {
-        let real = volume_directory(&launch.folder, volume);
-        host.options
-            .volumes
-            .push((Path::new(HOST_DIRECTORY).join(volume), real));
-    }
-    host.options.user = Some(options.user.unwrap_or(DEFAULT_USER));
+    host.options.user = Some(DEFAULT_USER);
     if options.protected || options.kind == Some(ProgramKind::Check) {
         host.exempt_from_preemptions();
     }
     host.options.unbuffered_text = true;
-    host.shares_files = !options.volumes.is_empty();
     // A crash rolls back what ran ahead, and a random fault may as well be late.
     host.has_disk_triggers = plan.faults.iter().any(|fault| {
         fault
@@ -75,24 +66,81 @@ pub(crate) fn program_host(
     Ok(host)
 }
 
-/// Sets the command and the environment for the next start.
-pub(crate) fn configure(
-    launch: &mut Launch,
-    spec: &ProgramSpec,
+/// Fills the empty directory of a host without an image. Returns the paths of the files' sources.
+pub(crate) fn provision(
+    host: &mut Host,
+    settings: &ProcessSettings,
+    placeholders: &Placeholders<'_>,
+) -> io::Result<Vec<PathBuf>> {
+    let (root, volumes) = (&host.launch.folder, &settings.volumes);
+    files::create_volumes(root, volumes, host.options.root.is_none())?;
+    let paths = |it: &String| {
+        (
+            Path::new(HOST_DIRECTORY).join(it),
+            files::volume_directory(root, it),
+        )
+    };
+    host.options.volumes = volumes.iter().map(paths).collect();
+    host.shares_files = !volumes.is_empty();
+    let place = |file| files::place(root, file, &|it| placeholders.expand(it)).transpose();
+    settings.files.iter().filter_map(place).collect()
+}
+
+/// Renders the files in `root` again whose templates contain the host's address, as an init
+/// container would after a move. Skips a file that the program has put behind a link.
+pub(crate) fn update_address(
+    root: &Path,
+    settings: &ProcessSettings,
+    placeholders: &Placeholders<'_>,
+) -> io::Result<()> {
+    let expand = &|text: &str| placeholders.expand(text);
+    for file @ (path, source) in &settings.files {
+        let template = files::template(source, expand)?.unwrap_or_default();
+        if template.contains(HOST_ADDRESS) && files::create_parents(root, path).is_ok() {
+            files::place(root, file, expand)?;
+        }
+    }
+    Ok(())
+}
+
+/// Expands a command that runs on a host, and makes the path of its executable absolute unless it
+/// is in an image.
+pub(super) fn host_command(
+    settings: &ProcessSettings,
     argv: &[String],
     placeholders: &Placeholders<'_>,
-) {
-    let here = env::current_dir().unwrap_or_default();
-    let mut argv: Vec<String> = argv
-        .iter()
-        .map(|word| placeholders.expand_lists(word))
-        .collect();
+) -> Vec<String> {
+    if settings.image.is_some() {
+        return argv.iter().map(|word| placeholders.expand(word)).collect();
+    }
+    let mut argv = Vec::from_iter(argv.iter().map(|word| placeholders.expand_lists(word)));
     if let Some(executable) = argv.first_mut()
-        && let Some(placed) = placed_executable(executable, &spec.host)
+        && let Some(placed) = files::placed_executable(executable, settings)
     {
         *executable = format!("{HOST_DIRECTORY}/{}", placed.display());
     }
-    launch.command = command(&argv, &placeholders.values, &here);
+    command(
+        &argv,
+        &placeholders.values,
+        &env::current_dir().unwrap_or_default(),
+    )
+}
+
+/// Sets the command and the environment for the next start. `setup` replaces the command.
+pub(crate) fn configure(
+    launch: &mut Launch,
+    settings: &ProcessSettings,
+    setup: Option<&[String]>,
+    placeholders: &Placeholders<'_>,
+) {
+    let command = host_command(settings, setup.unwrap_or(settings.command()), placeholders);
+    if settings.image.is_some() {
+        if setup.is_some() {
+            launch.command = command;
+        }
+        return;
+    }
+    launch.command = command;
     // zabsim opens the executable from outside the simulation, so translate the path inside the
     // simulated host to the real path.
     if let Some(executable) = launch.command.first_mut()
@@ -100,7 +148,7 @@ pub(crate) fn configure(
     {
         *executable = launch.folder.join(own).display().to_string();
     }
-    let mut variables = spec.environment.clone();
+    let mut variables = settings.environment.clone();
     for (_, value) in &mut variables {
         *value = placeholders.expand_lists(value);
     }

@@ -3,7 +3,6 @@
 
 mod claims;
 mod connections;
-mod files;
 mod launch;
 mod line_buffers;
 mod output_filter;
@@ -12,18 +11,17 @@ mod security;
 mod taps;
 mod traffic;
 
-pub(crate) use files::{check_files, placed_executable, provision, update_address};
-pub(crate) use launch::{configure, program_host};
+pub(crate) use launch::{configure, program_host, provision, update_address};
 pub(crate) use placeholders::Placeholders;
 pub(crate) use security::load_security;
-pub(crate) use taps::{Tap, add_pollers, log_streams, tap_files};
+pub(crate) use taps::{Tap, add_probes, log_streams, tap_files};
 
 use super::network::HostId;
 use super::zookeeper::EnsembleConnection;
 use crate::environment::external::{ConnectionId, ProgramEnd};
 use crate::spec::programs::{ProgramSpec, regex, without_escapes};
 use crate::spec::random::Stream;
-use crate::spec::{HostOptions, ProgramKind, Readiness, RestartPolicy, streams};
+use crate::spec::{HostOptions, ProcessSettings, ProgramKind, Readiness, RestartPolicy, streams};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -70,6 +68,8 @@ pub(crate) struct RollingRestart {
     pub(crate) current: Option<HostId>,
     /// The hosts that have yet to restart, in order.
     pub(crate) queue: VecDeque<HostId>,
+    /// Whether the hosts restart with their `upgrade` settings. `None` keeps their current ones.
+    pub(crate) upgrades: Option<bool>,
 }
 
 /// A stage in the life of one copy of a program.
@@ -97,6 +97,10 @@ pub(crate) struct Unit {
     /// The copy's one-based number.
     pub(crate) index: u32,
     pub(crate) options: Arc<HostOptions>,
+    /// The copy's settings, followed by those after an upgrade if there is one.
+    pub(crate) versions: Vec<ProcessSettings>,
+    /// The last line that a failed health check printed.
+    pub(crate) health_output: String,
     pub(crate) phase: Phase,
     /// Whether the copy's files are in place and its setup command has succeeded.
     pub(crate) is_set_up: bool,
@@ -190,6 +194,8 @@ impl Programs {
                 spec: number,
                 index,
                 options: options.clone(),
+                versions: spec.versions(index),
+                health_output: String::new(),
                 phase: Phase::Waiting,
                 is_set_up: false,
                 has_moved: false,

@@ -1,9 +1,7 @@
 //! The placeholders in a program's commands, environment and files.
 
 use crate::environment::setup_error::SetupError;
-use crate::simulator::hosts::launch::{
-    CLIENT_PORT, HOST_DIRECTORY, check_placeholders, expand, relocate,
-};
+use crate::simulator::hosts::launch::{HOST_DIRECTORY, check_placeholders, expand, relocate};
 use crate::spec::Relocation;
 use crate::spec::programs::ProgramSpec;
 use regex::{Captures, Regex};
@@ -30,16 +28,17 @@ pub(crate) struct Placeholders<'a> {
 }
 
 impl<'a> Placeholders<'a> {
-    /// Computes the values for the copy with this name and one-based index. `servers` is the number
-    /// of ZooKeeper servers.
+    /// Computes the values for the copy with this name and one-based index. `ports` has the client
+    /// port of each ZooKeeper server.
     pub(crate) fn new(
         programs: &'a [ProgramSpec],
-        servers: usize,
+        ports: &[u16],
         (name, index): (&str, u32),
         address: IpAddr,
     ) -> Self {
-        let servers: Vec<_> = (1..=servers)
-            .map(|id| format!("s{id}:{CLIENT_PORT}"))
+        let servers: Vec<_> = (1..)
+            .zip(ports)
+            .map(|(id, port)| format!("s{id}:{port}"))
             .collect();
         let here = env::current_dir().unwrap_or_default();
         let values = [
@@ -56,7 +55,7 @@ impl<'a> Placeholders<'a> {
     /// Returns the placeholders for checks before a run, when the host does not exist yet. `copy`
     /// is the name and one-based index of the copy.
     pub(crate) fn before_run(programs: &'a [ProgramSpec], copy: (&str, u32)) -> Self {
-        Placeholders::new(programs, 0, copy, Ipv4Addr::UNSPECIFIED.into())
+        Placeholders::new(programs, &[], copy, Ipv4Addr::UNSPECIFIED.into())
     }
 
     /// Gives `{here}` the value that it had in the saved run, if this run is a replay.
@@ -109,7 +108,7 @@ impl<'a> Placeholders<'a> {
                 format!("the programs are {}", known.join(", ")),
             ));
         }
-        check_placeholders(owner, &[text.to_string()], &[], &self.values)
+        check_placeholders(owner, &[text.to_string()], &self.values)
     }
 }
 
@@ -129,7 +128,7 @@ mod tests {
             host: Default::default(),
         }];
         let address = IpAddr::from([10, 0, 1, 2]);
-        let placeholders = Placeholders::new(&programs, 2, ("db-2", 2), address);
+        let placeholders = Placeholders::new(&programs, &[2181; 2], ("db-2", 2), address);
         for (text, expected) in [
             ("{servers}/root", "s1:2181,s2:2181/root"),
             (

@@ -4,21 +4,22 @@
 //! resource, such as a lock. By default, all tapped files except the logs are in the host's
 //! `/dev/shm`, where no disk fault affects them.
 
+use super::launch::host_command;
 use super::placeholders::Placeholders;
 use crate::simulator::hosts::host::Host;
-use crate::simulator::hosts::launch::{HOST_DIRECTORY, command, set};
-use crate::spec::HostOptions;
-use std::env;
+use crate::simulator::hosts::launch::{HOST_DIRECTORY, set};
+use crate::spec::{HostOptions, ProcessSettings, Readiness};
 use std::path::{Path, PathBuf};
-use zabsim_programs::FIRST_TAPPED_STREAM;
+use zabsim_programs::{FIRST_TAPPED_STREAM, Probe};
 
 /// The environment variable that names the file to which an Antithesis SDK writes.
 const SDK_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// The environment variable that names the file to which a program writes its history.
 const HISTORY_VARIABLE: &str = "ZABSIM_HISTORY";
 
-/// The line that follows the result of each poll: an ASCII record separator.
-pub(super) const END_OF_POLL: &str = "\x1e";
+/// The positions of the health check and of the first poll among the tapped streams.
+const HEALTH: usize = 2;
+const FIRST_POLL: usize = 3;
 
 /// The contents of a tapped file other than a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,6 +28,8 @@ pub(crate) enum Tap {
     Assertions,
     /// The program's history of operations.
     History,
+    /// The results of the health check.
+    Health,
     /// The poll results of the claim with this index.
     Poll(usize),
 }
@@ -38,7 +41,10 @@ impl Tap {
         match stream.checked_sub(FIRST_TAPPED_STREAM)? as usize {
             0 => Some(Tap::Assertions),
             1 => Some(Tap::History),
-            index => (index - 2 < options.claims.len()).then_some(Tap::Poll(index - 2)),
+            HEALTH => Some(Tap::Health),
+            index => {
+                (index - FIRST_POLL < options.claims.len()).then_some(Tap::Poll(index - FIRST_POLL))
+            }
         }
     }
 }
@@ -47,11 +53,6 @@ impl Tap {
 pub(crate) fn log_streams(options: &HostOptions) -> impl Iterator<Item = (u32, &String)> {
     let streams = (FIRST_TAPPED_STREAM..).filter(|stream| Tap::of(*stream, options).is_none());
     streams.zip(&options.logs)
-}
-
-/// Returns the path that receives the poll results of the claim with this index.
-fn poll_file(claim: usize) -> String {
-    format!("/dev/shm/zabsim-poll-{claim}")
 }
 
 /// Selects the files to observe, and passes the paths of the SDK and history files in environment
@@ -78,67 +79,52 @@ pub(crate) fn tap_files(host: &mut Host, options: &HostOptions, placeholders: &P
         }
         files.push(file);
     }
-    files.extend((0..options.claims.len()).map(poll_file));
+    // Probes report their results directly.
+    files.resize(FIRST_POLL + options.claims.len(), "/dev/null".into());
     files.extend(options.logs.iter().map(|log| placeholders.expand(log)));
-    let absolute = |file| PathBuf::from_iter(Path::new(HOST_DIRECTORY).join(file).components());
+    let directory = host.options.image().map_or(HOST_DIRECTORY.into(), |it| {
+        String::from_utf8_lossy(&it.directory)
+    });
+    let absolute = |file| PathBuf::from_iter(Path::new(&*directory).join(file).components());
     host.options.tapped_files = files.iter().map(absolute).collect();
 }
 
-/// Wraps the host's command in a shell script that first starts a background polling loop for each
-/// polled claim. The loops are not children of the program, and they pause and end with the host.
-pub(crate) fn add_pollers(host: &mut Host, options: &HostOptions, placeholders: &Placeholders<'_>) {
-    // The shell starts the executables, so a replay must name them as the saved run did.
-    let relocate = |argv: &mut [String]| {
-        if let Some(path) = argv.first_mut() {
-            let saved = host.options.relocation.saved_path(path.as_bytes());
-            *path = String::from_utf8_lossy(&saved).into_owned();
-        }
-    };
-    let mut script = String::new();
-    for (index, claim) in options.claims.iter().enumerate() {
-        let Some(poll) = &claim.poll else { continue };
-        let argv: Vec<_> = poll
-            .command()
-            .iter()
-            .map(|word| placeholders.expand_lists(word))
-            .collect();
-        let mut argv = command(
-            &argv,
-            &placeholders.values,
-            &env::current_dir().unwrap_or_default(),
-        );
-        relocate(&mut argv);
-        let argv: Vec<_> = argv
-            .iter()
-            .map(|word| format!("'{}'", word.replace('\'', r"'\''")))
-            .collect();
-        script += &format!(
-            "(while :; do result=$({} 2>/dev/null) || result=; \
-             printf '%s\\n{END_OF_POLL}\\n' \"$result\" >{}; command -p sleep {}; done &)\n",
-            argv.join(" "),
-            poll_file(index),
-            poll.every_us as f64 / 1e6
-        );
-    }
-    if script.is_empty() {
-        return;
-    }
-    relocate(&mut host.launch.command);
-    script += "exec \"$0\" \"$@\"";
-    let mut wrapper = vec!["/bin/sh".to_string(), "-c".into(), script];
-    // dash drops variables with names such as `node.name`, so `env` sets them again.
-    let is_dropped = |name: &str| name.contains(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    let dropped = host
-        .launch
-        .environment
+/// Makes the host run its polls and its health check alongside the program.
+pub(crate) fn add_probes(
+    host: &mut Host,
+    options: &HostOptions,
+    settings: &ProcessSettings,
+    placeholders: &Placeholders<'_>,
+) {
+    let polls = options
+        .claims
         .iter()
-        .filter(|(name, _)| is_dropped(name));
-    let assignments: Vec<_> = dropped
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect();
-    if !assignments.is_empty() {
-        wrapper.push("/usr/bin/env".into());
-        wrapper.extend(assignments);
+        .enumerate()
+        .filter_map(|(index, claim)| {
+            let poll = claim.poll.as_ref()?;
+            Some((FIRST_POLL + index, poll.command(), poll.every_us, None))
+        });
+    let health_check = match &options.ready {
+        Some(Readiness::Command {
+            run,
+            every_us,
+            timeout_us,
+        }) => Some((HEALTH, run.clone(), *every_us, Some(timeout_us * 1_000))),
+        _ => None,
+    };
+    for (tap, argv, every_us, timeout_ns) in polls.chain(health_check) {
+        let argv = host_command(settings, &argv, placeholders);
+        let mut command = Vec::from_iter(argv.into_iter().map(String::into_bytes));
+        // A replay must name the executable as the saved run did.
+        if let Some(path) = command.first_mut() {
+            *path = host.options.relocation.saved_path(path);
+        }
+        let (stream, every_ns) = (FIRST_TAPPED_STREAM + tap as u32, every_us * 1_000);
+        host.options.probes.push(Probe {
+            command,
+            stream,
+            every_ns,
+            timeout_ns,
+        });
     }
-    host.launch.command.splice(..0, wrapper);
 }

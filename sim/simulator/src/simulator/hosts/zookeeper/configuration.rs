@@ -3,22 +3,23 @@
 
 use super::class_archive::{self, RunOnce};
 use super::members;
-use super::placeholders::placeholders;
+use super::placeholders::{placeholders, uses_own_directory};
 use super::release::{executable, resolve_class_path};
 use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{
-    CLIENT_PORT, command, new_host, relocate, set_cpu_limits, set_environment,
+    HOST_DIRECTORY, command, expand, files, image, new_host, relocate, select_version,
+    set_cpu_limits, set_environment,
 };
 use crate::spec::random::Stream;
 use crate::spec::streams;
-use crate::spec::{Plan, RealServerSettings, ServerProgram};
+use crate::spec::{Plan, ProcessSettings, RealServerSettings, Relocation};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 use std::{env, fs, io};
 use zabsim_types::internal::access::OPTIONAL_PROVIDERS;
 
-/// Creates the servers' hosts below `root`, each with its configuration and command. `run` executes
+/// Creates the servers' hosts below `root`, each with its configuration and versions. `run` executes
 /// a training run if the JVM's class archive must be built.
 pub(crate) fn server_hosts(
     plan: &Plan,
@@ -26,16 +27,37 @@ pub(crate) fn server_hosts(
     seed: u64,
     root: &Path,
     run: RunOnce,
-) -> Result<Vec<Host>, String> {
+) -> Result<Vec<(Host, Vec<ProcessSettings>)>, String> {
     let here = env::current_dir().unwrap_or_default();
-    let argv = command_of(plan, settings, &here, root.parent().unwrap_or(root), run)?;
-    let create = |server: usize| -> io::Result<Host> {
+    let (mut all_versions, mut commands) = (Vec::new(), BTreeMap::new());
+    for id in 1..=plan.ensemble.servers() {
+        let mut versions = settings.versions(id);
+        for version in &mut versions {
+            let Some(release) = &version.zookeeper else {
+                continue;
+            };
+            let key = (release.clone(), version.environment.clone());
+            let build = || {
+                release_command(
+                    plan,
+                    version,
+                    &resolve_class_path(release, &here)?,
+                    root.parent().unwrap_or(root),
+                    run,
+                )
+            };
+            version.run = Some(commands.entry(key).or_insert_with(build).clone()?);
+        }
+        all_versions.push(versions);
+    }
+    let create = |(server, versions): (usize, Vec<ProcessSettings>)| -> io::Result<_> {
+        let name = format!("s{}", server + 1);
         let crash_stream = Stream::new(seed, streams::REAL_SERVER_DISK, server as u64);
         let mut host = new_host(
             plan,
             seed,
             root,
-            &format!("s{}", server + 1),
+            [&name; 2].map(String::as_str),
             crash_stream,
             settings.selected_file_system(),
         )?;
@@ -51,21 +73,53 @@ pub(crate) fn server_hosts(
             directory.join("zoo.cfg"),
             to_properties(&zoo_cfg_entries(plan, settings, server)),
         )?;
-        let mut values = placeholders(directory, server);
-        relocate(&mut values, &plan.relocation);
         host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
         host.launch.limits.output_bytes = u64::MAX;
         set_cpu_limits(&mut host.launch, plan, settings.cpus, settings.watchdog_us);
-        host.launch.command = command(&argv, &values, &here);
-        set_environment(&mut host.launch, &settings.environment, &values);
-        Ok(host)
+        configure_server(&mut host, server, &versions, &plan.relocation)?;
+        Ok((host, versions))
     };
-    let hosts: io::Result<_> = (0..plan.ensemble.servers() as usize).map(create).collect();
+    let hosts: io::Result<_> = all_versions.into_iter().enumerate().map(create).collect();
     hosts.map_err(|error| format!("cannot write their directories: {error}"))
+}
+
+/// Prepares the next start of the server with the zero-based index `server`.
+pub(crate) fn configure_server(
+    host: &mut Host,
+    server: usize,
+    versions: &[ProcessSettings],
+    relocation: &Relocation,
+) -> io::Result<()> {
+    let directory = host.launch.folder.clone();
+    let mut values = placeholders(&directory, server);
+    relocate(&mut values, relocation);
+    let expand = &|text: &str| expand(text, &values);
+    let (is_new, was_upgraded) = (host.launch.command.is_empty(), host.is_upgraded);
+    let settings = select_version(host, versions, expand)?;
+    if let Some(root) = &mut host.options.root {
+        if uses_own_directory(settings) {
+            root.directory = HOST_DIRECTORY.into();
+            host.options
+                .volumes
+                .push((HOST_DIRECTORY.into(), directory.clone()));
+        }
+    } else {
+        for file in settings.files.iter().filter(|_| is_new) {
+            files::place(&directory, file, expand)?;
+        }
+        // A warm-up may have tuned the command since.
+        if is_new || host.is_upgraded != was_upgraded {
+            let here = env::current_dir().unwrap_or_default();
+            host.launch.command = command(settings.command(), &values, &here);
+        }
+        set_environment(&mut host.launch, &settings.environment, &values);
+    }
+    members::add_own_entry(&directory, &host.launch.host)
 }
 
 /// Deletes all data of the server in `directory`, except its `myid` file.
 pub(crate) fn wipe_data(directory: &Path) -> io::Result<()> {
+    image::discard_changes(directory, true)?;
     let data = directory.join("data");
     let id = fs::read(data.join("myid"));
     zabsim_programs::empty_directory(&data)?;
@@ -100,7 +154,10 @@ fn zoo_cfg_entries(
         set("maxSessionTimeout", max_ms.to_string());
     }
     set("dataDir", "data".to_string());
-    set("clientPort", CLIENT_PORT.to_string());
+    set(
+        "clientPort",
+        plan.deployment.client_port(server).to_string(),
+    );
     set("admin.enableServer", "false".to_string());
     // Disable the connection limit, because it applies per address and all simulated clients share
     // one address.
@@ -169,34 +226,28 @@ fn to_properties(lines: &BTreeMap<String, String>) -> String {
     text
 }
 
-/// Returns the server command, with its placeholders unexpanded. `here` is zabsim's working
-/// directory. `home` is the parent of the runs' directories, where the class archive is cached.
-fn command_of(
+/// Returns the command of the Apache ZooKeeper release on `class_path`. `home` is the parent of the
+/// runs' directories, where the class archive is cached.
+fn release_command(
     plan: &Plan,
-    settings: &RealServerSettings,
-    here: &Path,
+    settings: &ProcessSettings,
+    class_path: &str,
     home: &Path,
     run: RunOnce,
 ) -> Result<Vec<String>, String> {
-    match &settings.program {
-        ServerProgram::ZooKeeper(release) => {
-            let class_path = resolve_class_path(release, here)?;
-            let mut argv = java_command(plan, &class_path);
-            // The class archive must be made by the same Java that the servers use.
-            if let Some(java) = executable(settings).map_err(|error| error.to_string())? {
-                argv[0] = java.display().to_string();
-            }
-            let archive = class_archive::archive(&argv, &class_path, &plan.relocation, home, run);
-            if let Some(word) = argv.iter_mut().find(|word| **word == class_path) {
-                *word = plan.relocation.saved_list(&class_path);
-            }
-            if let Some(archive) = archive {
-                argv.insert(1, format!("-XX:SharedArchiveFile={}", archive.display()));
-            }
-            Ok(argv)
-        }
-        ServerProgram::Command(argv) => Ok(argv.clone()),
+    let mut argv = java_command(plan, class_path);
+    // The class archive must be made by the same Java that the servers use.
+    if let Some(java) = executable(settings).map_err(|error| error.to_string())? {
+        argv[0] = java.display().to_string();
     }
+    let archive = class_archive::archive(&argv, class_path, &plan.relocation, home, run);
+    if let Some(word) = argv.iter_mut().find(|word| *word == class_path) {
+        *word = plan.relocation.saved_list(class_path);
+    }
+    if let Some(archive) = archive {
+        argv.insert(1, format!("-XX:SharedArchiveFile={}", archive.display()));
+    }
+    Ok(argv)
 }
 
 /// The JVM option that delays JIT compilation. In a short-lived JVM, compiling most code would cost
@@ -283,6 +334,7 @@ fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::spec::ServerProgram;
 
     #[test]
     fn explicit_entries_override_the_derived_configuration() {

@@ -21,18 +21,18 @@ const RECORD_END: u8 = b'B';
 const SNAPSHOT_END: [u8; 5] = *b"\0\0\0\x01/";
 
 /// An incremental reader of one server's transaction logs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct LogFiles {
     directory: PathBuf,
-    /// The offset up to which each file has been read.
-    read: Lookup<String, u64>,
+    /// The path of each file, and the offset up to which it has been read.
+    read: Lookup<String, (PathBuf, u64)>,
 }
 
 impl LogFiles {
     /// Creates a reader for the server whose working directory is `directory`.
     pub(crate) fn new(directory: &Path) -> LogFiles {
         LogFiles {
-            directory: directory.join("data/version-2"),
+            directory: directory.into(),
             read: Lookup::new(),
         }
     }
@@ -43,8 +43,13 @@ impl LogFiles {
         if !name.starts_with("log.") {
             return Ok(Vec::new());
         }
-        let from = self.read.entry(name.to_string()).or_insert(HEADER_BYTES);
-        let mut file = File::open(self.directory.join(name))?;
+        let (path, from) = self.read.entry(name.to_string()).or_insert_with(|| {
+            let found = data_files(&self.directory)
+                .into_iter()
+                .find(|it| it.ends_with(name));
+            (found.unwrap_or_default(), HEADER_BYTES)
+        });
+        let mut file = File::open(path)?;
         file.seek(SeekFrom::Start(*from))?;
         let mut bytes = Vec::new();
         file.take(end.saturating_sub(*from))
@@ -61,8 +66,11 @@ impl LogFiles {
     /// Returns the unread transactions of all files, in zxid order.
     pub(crate) fn read_remaining(&mut self) -> io::Result<Vec<CommittedTxn>> {
         let mut txns = Vec::new();
-        for entry in fs::read_dir(&self.directory).into_iter().flatten() {
-            txns.extend(self.read_up_to(&entry?.file_name().to_string_lossy(), u64::MAX)?);
+        for name in data_files(&self.directory)
+            .iter()
+            .filter_map(|it| it.file_name())
+        {
+            txns.extend(self.read_up_to(&name.to_string_lossy(), u64::MAX)?);
         }
         txns.compact_sort_by_key(|txn| txn.zxid);
         Ok(txns)
@@ -77,17 +85,30 @@ impl LogFiles {
             return Ok(Vec::new());
         }
         let logged: Vec<Zxid> = self.read_remaining()?.iter().map(|txn| txn.zxid).collect();
-        let files = fs::read_dir(&self.directory)
-            .into_iter()
-            .flatten()
-            .flatten();
-        let snapshots = files.filter_map(|file| snapshot_zxid(&file.path()));
+        let files = data_files(&self.directory).into_iter();
+        let snapshots = files.filter_map(|file| snapshot_zxid(&file));
         let (snapshot, last) = (snapshots.max(), logged.last().copied());
         let expected = committed.filter(|zxid| snapshot < Some(*zxid) && Some(*zxid) < last);
         Ok(expected
             .filter(|zxid| logged.binary_search(zxid).is_err())
             .collect())
     }
+}
+
+/// Returns the logs and snapshots below `directory`. An image chooses where they are.
+fn data_files(directory: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        match entry.file_type() {
+            Ok(kind) if kind.is_dir() => files.extend(data_files(&entry.path())),
+            Ok(kind) if kind.is_file() && directory.ends_with("version-2") => {
+                files.push(entry.path())
+            }
+            _ => {}
+        }
+    }
+    files.compact_sort();
+    files
 }
 
 /// Returns the zxid in the name of a snapshot, up to which the snapshot is complete. Returns `None`

@@ -4,8 +4,8 @@
 //! both files. A server starts only if its dynamic file lists it. A non-member is therefore listed
 //! as an observer in its own file, as ZooKeeper's manual recommends.
 
-use crate::simulator::hosts::launch::{CLIENT_PORT, HOST_DIRECTORY};
-use crate::spec::FIRST_REAL_VERSION;
+use crate::simulator::hosts::launch::HOST_DIRECTORY;
+use crate::spec::{CLIENT_PORT, FIRST_REAL_VERSION};
 use std::path::Path;
 use std::{fs, io};
 use zab::Configuration;

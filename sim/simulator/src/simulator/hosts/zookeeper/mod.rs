@@ -20,11 +20,11 @@ mod warm_up;
 
 pub(crate) use class_archive::RunOnce;
 pub(crate) use client_port::EnsembleConnection;
-pub(crate) use configuration::{server_hosts, tune_compiler, wipe_data};
+pub(crate) use configuration::{configure_server, server_hosts, tune_compiler, wipe_data};
 pub(crate) use final_reads::final_reads;
 pub(crate) use log_files::LogFiles;
-pub(crate) use members::{QUORUM_PORT, add_own_entry, configuration_of};
-pub(crate) use release::executable;
+pub(crate) use members::{QUORUM_PORT, configuration_of};
+pub(crate) use release::executables;
 pub use release::find_servers;
 pub(crate) use warm_up::warm_up_requests;
 
@@ -61,6 +61,9 @@ impl Observer {
 /// The observed state of one real server.
 #[derive(Default)]
 pub(crate) struct ObservedServer {
+    /// The server's settings, followed by those after an upgrade. Each has its complete command.
+    pub(crate) versions: Vec<crate::spec::ProcessSettings>,
+    pub(crate) client_port: u16,
     /// The last zxid that the server is known to have applied, and its epoch at that time.
     pub(crate) reached: (Zxid, u32),
     /// Whether the server has served clients at any time in the run.

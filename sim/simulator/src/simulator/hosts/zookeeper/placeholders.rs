@@ -1,5 +1,6 @@
 //! The placeholders in the command and environment of a real server.
 
+use crate::spec::ProcessSettings;
 use std::env;
 use std::path::Path;
 
@@ -16,4 +17,11 @@ pub(super) fn placeholders(directory: &Path, server: usize) -> [(&'static str, S
         ("{id}", (server + 1).to_string()),
         ("{here}", here.display().to_string()),
     ]
+}
+
+/// Whether a server refers to the configuration that zabsim writes for it.
+pub(super) fn uses_own_directory(settings: &ProcessSettings) -> bool {
+    settings
+        .texts()
+        .any(|it| it.contains("{configuration}") || it.contains("{folder}"))
 }

@@ -1,10 +1,10 @@
 //! Locates the program of the real servers: the JARs of an Apache ZooKeeper release, or the
 //! executable of a custom command.
 
-use super::placeholders::placeholders;
+use super::placeholders::{placeholders, uses_own_directory};
 use crate::environment::setup_error::SetupError;
-use crate::simulator::hosts::launch::{check_placeholders, resolve};
-use crate::spec::{RealServerSettings, ServerProgram};
+use crate::simulator::hosts::launch::{check_placeholders, expand, files, image, resolve};
+use crate::spec::{ProcessSettings, RealServerSettings};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 use zabsim_collections::CompactSort;
@@ -18,8 +18,10 @@ use zabsim_collections::CompactSort;
 pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
     super::unobservable::check_settings(settings)?;
     let here = env::current_dir().unwrap_or_default();
-    let argv: &[String] = match &settings.program {
-        ServerProgram::ZooKeeper(home) => {
+    let values = placeholders(&here, 0);
+    let expand = &|text: &str| expand(text, &values);
+    for version in settings.all_versions() {
+        if let Some(home) = &version.zookeeper {
             let class_path = resolve_class_path(home, &here)?;
             let is_missing = |part: &&str| !part.ends_with('*') && !Path::new(part).exists();
             if let Some(part) = class_path.split(':').find(is_missing) {
@@ -27,31 +29,49 @@ pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
                     "cannot find {part}, which is on the servers' class path"
                 ));
             }
-            &[]
         }
-        ServerProgram::Command(argv) => argv,
-    };
-    check_placeholders(
-        SERVERS_NAME,
-        argv,
-        &settings.environment,
-        &placeholders(&here, 0),
-    )
-    .and_then(|()| executable(settings).map(drop))
-    .map_err(|error| error.to_string())
+        if version.image.is_some()
+            && !settings.configuration.is_empty()
+            && !uses_own_directory(&version)
+        {
+            return Err("the servers' image does not read `configuration`\n\
+                hint: use the image's own variables, or pass {configuration} in `run`"
+                .into());
+        }
+        let check = || {
+            let mut texts = files::check_sources(SERVERS_NAME, &version, expand)?;
+            texts.extend(version.texts().cloned());
+            check_placeholders(SERVERS_NAME, &texts, &values)?;
+            match version.image {
+                Some(_) => image::resolve(&version, expand).map(drop),
+                None => executable(&version).map(drop),
+            }
+        };
+        check().map_err(|error| error.to_string())?;
+    }
+    Ok(())
 }
 
 /// The name of the real servers in error messages.
 const SERVERS_NAME: &str = "the servers";
 
-/// Returns the executable that the first server starts. Returns `None` if the executable is in the
-/// server's own directory, which does not exist yet.
-pub(crate) fn executable(settings: &RealServerSettings) -> Result<Option<PathBuf>, SetupError> {
-    let name = match &settings.program {
-        ServerProgram::ZooKeeper(_) => "java",
-        ServerProgram::Command(argv) => argv.first().map_or("", String::as_str),
+/// Returns the executables on this machine that the servers start.
+pub(crate) fn executables(settings: &RealServerSettings) -> Result<Vec<PathBuf>, SetupError> {
+    settings
+        .all_versions()
+        .iter()
+        .filter_map(|it| executable(it).transpose())
+        .collect()
+}
+
+/// Returns the executable that the first server would start. Returns `None` if it is in an image,
+/// or in the server's own directory, which does not exist yet.
+pub(super) fn executable(settings: &ProcessSettings) -> Result<Option<PathBuf>, SetupError> {
+    let name = match settings.zookeeper {
+        Some(_) => "java",
+        None => settings.command().first().map_or("", String::as_str),
     };
-    if name.contains("{folder}") {
+    if settings.image.is_some() || name.contains("{folder}") {
         return Ok(None);
     }
     let here = env::current_dir().unwrap_or_default();
@@ -151,6 +171,7 @@ fn jars(directory: &Path) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::simulator::hosts::directory::RunDirectory;
+    use crate::spec::ServerProgram;
 
     #[test]
     fn missing_files_are_refused_before_a_run() {

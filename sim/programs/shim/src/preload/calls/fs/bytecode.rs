@@ -61,7 +61,11 @@ impl Task {
             return;
         }
         let python = self.process().image.executable.clone();
-        let is_opened = self.setup.has_simulator && self.link.call == Some(nr::openat as u32);
+        let is_opened = self.setup.has_simulator
+            && self
+                .link
+                .call
+                .is_some_and(|it| matches!(it as usize, nr::open | nr::openat));
         if !is_opened || !file_name(&python).starts_with(b"python") {
             return;
         }
@@ -74,10 +78,12 @@ impl Task {
         let Some(source) = source.filter(|_| is_supplied) else {
             return;
         };
-        let stat = self
-            .resolve(AT_FDCWD, &source)
-            .and_then(|it| self.stat(&it, 0));
-        if !stat.is_ok_and(|stat| stat.is(S_IFREG) && !is_current(path, &stat))
+        let Ok(file) = self.resolve(AT_FDCWD, &source) else {
+            return;
+        };
+        if !self
+            .stat(&file, 0)
+            .is_ok_and(|stat| stat.is(S_IFREG) && !is_current(path, &stat))
             || self.has_import_hook()
         {
             return;
@@ -85,7 +91,7 @@ impl Task {
         let native = |it: &[u8]| String::from_utf8_lossy(&self.native_path(it)).into_owned();
         let bytecode: Vec<u8> = self.ask(Query::Bytecode {
             python: native(&python),
-            path: native(&source),
+            path: native(&file.visible),
         });
         if !bytecode.is_empty() {
             self.report_read(&source);

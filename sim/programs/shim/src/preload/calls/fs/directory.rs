@@ -21,6 +21,13 @@ struct Entry {
     kind: u8,
 }
 
+impl Entry {
+    /// Some file systems leave the type open.
+    fn may_be_link(&self) -> bool {
+        matches!(u32::from(self.kind) << 12, 0 | S_IFLNK)
+    }
+}
+
 /// The state of reading an open directory.
 #[derive(Default)]
 pub struct Listing {
@@ -93,11 +100,36 @@ fn is_saved_run(parent: i32, entry: &Entry) -> bool {
             .all(has)
 }
 
+/// Hides saved runs and caches, because saving a run must not change its replay. Python lists the
+/// directory of its script, and each additional name changes the addresses of the objects that
+/// Python allocates later.
+fn hide_tool_files(fd: i32, area: Area, entries: &mut Vec<Entry>) {
+    if area == Area::Shared {
+        entries.retain(|entry| !TOOL_DIRECTORIES.contains(&&entry.name[..]));
+        entries.retain(|entry| !is_saved_run(fd, entry));
+    }
+}
+
+/// Returns the names in an open native directory of `area`, and whether each is a symbolic link.
+pub(super) fn visible_names(fd: i32, area: Area) -> SysResult<Vec<(Vec<u8>, bool)>> {
+    let mut entries = native_entries(fd)?;
+    hide_tool_files(fd, area, &mut entries);
+    entries.retain(|entry| !matches!(&entry.name[..], b"." | b".."));
+    let is_link = |it: &Entry| it.may_be_link() && fs::read_link(fd, &it.name).is_ok();
+    Ok(entries
+        .iter()
+        .map(|it| (it.name.clone(), is_link(it)))
+        .collect())
+}
+
 impl Task {
     /// Reports to the simulator that the program listed a directory of the real machine, because
     /// the run then depends on the names in that directory.
     fn report_listing(self, directory: &Identity, entries: &[Entry]) {
-        if self.setup.report_reads && matches!(directory.area, Area::Shared | Area::Machine) {
+        if self.setup.report_reads
+            && self.image().is_none()
+            && matches!(directory.area, Area::Shared | Area::Machine)
+        {
             let digest = entries.iter().fold(0, |digest, entry| {
                 Random::mix(digest, inode_number(&entry.name, 0))
             });
@@ -127,12 +159,13 @@ impl Task {
             }
             _ => native_entries(fd)?,
         };
-        // Hide saved runs, because saving a run must not change its replay. Python lists the
-        // directory of its script, and each additional name changes the addresses of the objects
-        // that Python allocates later.
-        if directory.area == Area::Shared {
-            entries.retain(|entry| !TOOL_DIRECTORIES.contains(&&entry.name[..]));
-            entries.retain(|entry| !is_saved_run(fd, entry));
+        hide_tool_files(fd, directory.area, &mut entries);
+        if self.setup.root.is_some() {
+            for entry in entries.iter_mut().filter(|it| it.may_be_link()) {
+                if let Some(stat) = super::root::stat_of_stub(fd, &entry.name) {
+                    (entry.inode, entry.kind) = (0, (stat.mode >> 12) as u8);
+                }
+            }
         }
         self.report_listing(directory, &entries);
         for entry in &mut entries {

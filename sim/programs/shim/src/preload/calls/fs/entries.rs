@@ -22,6 +22,9 @@ impl Task {
 
     /// Returns the native path of an entry, without symbolic links in its directory.
     pub(super) fn resolved_path(self, visible: &[u8]) -> Vec<u8> {
+        if self.setup.root.is_some() {
+            return join(&self.native_path(parent(visible)), file_name(visible));
+        }
         let native = self.native_path(visible);
         fs::open(parent(&native), O_PATH)
             .and_then(|directory| fs::read_link(AT_FDCWD, &fs::descriptor_path(directory.0)))
@@ -57,7 +60,7 @@ impl Task {
     }
 
     /// Creates an entry with the native `operation`, gives it a virtual inode, and reports it.
-    fn create(self, path: &Path, operation: impl FnOnce() -> SysResult) -> SysResult {
+    fn create(self, path: &Path, operation: impl Fn() -> SysResult) -> SysResult {
         if self.stat(path, AT_SYMLINK_NOFOLLOW).is_ok() {
             return Err(EEXIST);
         }
@@ -88,7 +91,11 @@ impl Task {
     }
 
     pub fn symlink(self, target: usize, path: &Path) -> SysResult {
-        let target = fs::nul_terminated(&self.native_path(&user::string(target)?));
+        let target = user::string(target)?;
+        let target = fs::nul_terminated(&match self.setup.root {
+            Some(_) => target,
+            None => self.native_path(&target),
+        });
         self.create(path, || {
             native!(symlinkat, target.as_ptr(), path.directory, path.pointer())
         })
@@ -119,13 +126,14 @@ impl Task {
         Ok(0)
     }
 
-    pub fn unlink(self, path: &Path, flags: usize) -> SysResult {
+    pub fn unlink(mut self, path: &Path, flags: usize) -> SysResult {
         let (entry, stat) = self.entry(path)?;
         let kept = self.remove_preserving(path, &entry, || {
             self.modify(path, || {
                 native!(unlinkat, path.directory, path.pointer(), flags)
             })
         })?;
+        self.fs.root.directories.clear();
         self.notify_unlinked(&entry, stat.links);
         self.directory_changed(&entry, IN_DELETE, 0);
         if self.is_on_disk(&entry) {
@@ -170,6 +178,7 @@ impl Task {
                 .inspect(|_| self.notify_unlinked(&replaced, stat.links))?,
             Err(_) => rename().and(Ok(0))?,
         };
+        self.fs.root.directories.clear();
         self.update_open_paths(from, to);
         let cookie = self.next_serial() as u32;
         self.directory_changed(&old, IN_MOVED_FROM, cookie);
@@ -202,7 +211,10 @@ impl Task {
             if let Kind::Native(file) = &mut file.kind
                 && let Some(path) = moved(&file.identity.path)
             {
-                (file.identity.path, file.identity.area) = (path, to.area);
+                file.identity.path = path;
+                if !Task.is_lower(file.identity.area) {
+                    file.identity.area = to.area;
+                }
             }
         }
         for process in self.processes.values_mut() {

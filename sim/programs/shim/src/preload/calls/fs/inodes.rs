@@ -4,7 +4,7 @@
 //! owner of the host's own files must also survive a restart, so they are *stamped* on the native
 //! file: the native `mtime` is set to the virtual one, and the native `atime` encodes the owner and
 //! a checksum of the `mtime`. The `atime` is in the future, so reads do not update it. If the
-//! simulator writes to the file, the checksum no longer matches and the stamp is ignored.
+//! simulator writes to the file, the checksum no longer matches and only the owner applies.
 //!
 //! Files of the real machine keep their real `mtime`, because Python and the JVM use it to validate
 //! caches.
@@ -24,9 +24,9 @@ pub const BLOCK_SIZE: u64 = 4096;
 /// The timestamp, as seconds and nanoseconds, of files that exist before the run and have no
 /// meaningful time of their own.
 pub const INITIAL_TIME: [i64; 2] = [(EPOCH_NS / SECOND) as i64, 0];
-/// The seconds of a stamp's `atime` for user 0. The owner's user ID is added to this value. The
-/// result is early in 2038, which every file system can store.
-const STAMP_SECONDS: i64 = i32::MAX as i64 - u16::MAX as i64;
+/// The seconds of a stamp's `atime` for root. The user ID and half of the group ID are added. The
+/// result is at most early in 2038, which every file system can store.
+const STAMP_SECONDS: i64 = (1 << 31) - (1 << 24);
 
 /// Identifies a native file.
 #[derive(Clone)]
@@ -83,15 +83,27 @@ pub fn inode_number(path: &[u8], generation: u64) -> u64 {
     Random::mix(hash, tail) >> 12
 }
 
-/// Hashes a modification time to the nanoseconds of a stamp's `atime`.
-fn checksum([seconds, nanoseconds]: [i64; 2]) -> i64 {
-    (Random::mix(seconds as u64, nanoseconds as u64) % SECOND) as i64
+/// Returns the native `atime` and `mtime` that store a file's owner and modification time. Only the
+/// low 16 bits of each ID fit.
+pub fn stamp([user, group]: [u32; 2], modified: [i64; 2]) -> [[i64; 2]; 2] {
+    let checksum = Random::mix(modified[0] as u64, modified[1] as u64) % (SECOND >> 8);
+    let owner = i64::from(user << 16 | group & 0xffff);
+    [
+        [
+            STAMP_SECONDS + (owner >> 8),
+            (checksum as i64) << 8 | owner & 0xff,
+        ],
+        modified,
+    ]
 }
 
-/// Returns the owner in a file's stamp, if the stamp is valid.
-fn stamped_owner(stat: &Stat) -> Option<u16> {
-    let owner = u16::try_from(stat.accessed[0].checked_sub(STAMP_SECONDS)?).ok()?;
-    (stat.accessed[1] == checksum(stat.modified)).then_some(owner)
+/// Returns the owner in a file's stamp, if it has one.
+fn stamped_owner(stat: &Stat) -> Option<[u32; 2]> {
+    let high = stat.accessed[0]
+        .checked_sub(STAMP_SECONDS)?
+        .checked_mul(1 << 8)?;
+    let owner = u32::try_from(high | stat.accessed[1] & 0xff).ok()?;
+    Some([owner >> 16, owner & 0xffff])
 }
 
 impl Kernel {
@@ -103,6 +115,13 @@ impl Kernel {
         })
     }
 
+    /// Returns the owner of the host's files that have no stamp. An image usually changes its user
+    /// after the start, so such files belong to whichever user accesses them.
+    fn default_owner(&self) -> [u32; 2] {
+        self.image()
+            .map_or_else(|| self.initial_owner(), |_| self.owner())
+    }
+
     /// Returns the current wall clock as a file timestamp: seconds and nanoseconds.
     pub fn file_time(&self) -> [i64; 2] {
         Timespec.encode(self.read_clock(Clock::Wall))
@@ -112,7 +131,7 @@ impl Kernel {
 impl Task {
     /// Replaces the parts of native metadata that would differ between runs.
     pub fn virtualize(mut self, mut native: Stat, path: &[u8], area: Area) -> Stat {
-        let (initial_owner, stamp) = (self.initial_owner(), stamped_owner(&native));
+        let (default_owner, is_image) = (self.default_owner(), self.image().is_some());
         // The inodes of `/proc` are unstable, so they must not enter the table.
         let inode = if area == Area::System && path.starts_with(b"/proc") {
             Inode {
@@ -121,20 +140,27 @@ impl Task {
             }
         } else {
             let inode = self.inode(native.key(), path);
-            if let Some(owner) = stamp {
-                inode.modified = Some(native.modified);
-                inode
-                    .owner
-                    .get_or_insert(if owner == initial_owner[0] as u16 {
-                        initial_owner
-                    } else {
-                        [owner.into(); 2]
-                    });
+            if let Some(owner) = stamped_owner(&native) {
+                if stamp(owner, native.modified)[0] == native.accessed {
+                    inode.modified = Some(native.modified);
+                }
+                let widen = |id| {
+                    default_owner
+                        .into_iter()
+                        .find(|it| it & 0xffff == id)
+                        .unwrap_or(id)
+                };
+                inode.owner.get_or_insert(owner.map(widen));
+            } else if is_image && area == Area::Machine && inode.owner.is_none() {
+                inode.owner = Task
+                    .locate(path, false)
+                    .ok()
+                    .and_then(|it| Task.lower_owner(&it));
             }
             *inode
         };
         let keeps_native_mtime =
-            matches!(area, Area::Shared | Area::Machine) && !native.is(S_IFDIR);
+            (area == Area::Machine || area == Area::Shared && !is_image) && !native.is(S_IFDIR);
         let modified = inode.modified.unwrap_or(if keeps_native_mtime {
             self.saved_time(path).unwrap_or(native.modified)
         } else {
@@ -166,7 +192,7 @@ impl Task {
             inode: inode.number,
             owner: inode
                 .owner
-                .unwrap_or(if is_own { initial_owner } else { native.owner }),
+                .unwrap_or(if is_own { default_owner } else { native.owner }),
             size,
             links,
             block_size: BLOCK_SIZE,
@@ -186,21 +212,17 @@ impl Task {
         fd: Option<i32>,
         change: impl FnOnce(&mut Inode),
     ) {
-        let (now, initial_owner) = (self.file_time(), self.initial_owner());
+        let (now, default_owner) = (self.file_time(), self.default_owner());
         let inode = self.inode(file.key, &file.path);
         inode.changed = Some(now);
         change(inode);
         if !matches!(file.area, Area::Private | Area::Temporary) {
             return;
         }
-        let (modified, [owner, _]) = (
+        let times = stamp(
+            inode.owner.unwrap_or(default_owner),
             inode.modified.unwrap_or(INITIAL_TIME),
-            inode.owner.unwrap_or(initial_owner),
         );
-        let times = [
-            [STAMP_SECONDS + i64::from(owner as u16), checksum(modified)],
-            modified,
-        ];
         let _ = match fd {
             Some(fd) => native!(utimensat, fd, 0, times.as_ptr()),
             None => {

@@ -7,7 +7,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, Stat};
 
 /// Linux's limit on the length of a chain of links.
-const MAX_LINKS: usize = 40;
+pub(super) const MAX_LINKS: usize = 40;
 
 /// The file that a path refers to after symbolic links are followed.
 pub enum Target {
@@ -23,6 +23,7 @@ impl Task {
     pub(super) fn look_up(self, path: &Path, flags: usize) -> SysResult<Target> {
         if flags & AT_SYMLINK_NOFOLLOW != 0
             || path.node.is_some()
+            || self.setup.root.is_some()
             || path.native().starts_with(b"/proc/")
         {
             return Ok(Target::Native(path.stat(flags)));
@@ -51,7 +52,10 @@ impl Task {
     /// Returns the real path of the file that was opened as `fd`, if `path` is in one of the host's
     /// own directories but a symbolic link led outside them. Otherwise returns `None`.
     pub(super) fn outside_target(self, path: &Path, fd: i32) -> Option<Vec<u8>> {
-        if !matches!(path.area, Area::Private | Area::Temporary) || path.node.is_some() {
+        if !matches!(path.area, Area::Private | Area::Temporary)
+            || path.node.is_some()
+            || self.setup.root.is_some()
+        {
             return None;
         }
         let native = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd)).ok()?;

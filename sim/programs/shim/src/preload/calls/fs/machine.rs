@@ -6,7 +6,7 @@ use super::path::{Node, Path};
 use crate::preload::calls::system::{KERNEL_RELEASE, KERNEL_VERSION};
 use crate::preload::kernel::clock::TICK;
 use crate::preload::prelude::*;
-use crate::preload::sys::fs;
+use crate::preload::sys::{adapter, fs};
 use crate::protocol::ipv6_address;
 
 /// The paths and contents of the generated files that are the same on every host.
@@ -88,6 +88,21 @@ fn uuid((high, low): (u64, u64)) -> String {
 }
 
 impl Task {
+    /// Whether a visible path is a generated file in `/etc`. An image has its own files there,
+    /// except for those about host names.
+    pub(super) fn generates_in_etc(self, visible: &[u8]) -> bool {
+        match visible.strip_prefix(b"/etc/") {
+            Some(b"host.conf" | b"hostname" | b"hosts" | b"resolv.conf") => true,
+            Some(name) if self.image().is_none() => {
+                name == b"localtime"
+                    || self
+                        .machine_file(&String::from_utf8_lossy(visible))
+                        .is_some()
+            }
+            _ => false,
+        }
+    }
+
     /// Returns the generated file at `path`, or `None` if Linux provides the file. May redirect
     /// `path` to the native file that backs the generated one.
     pub(super) fn generated_node(mut self, path: &mut Path) -> SysResult<Option<Node>> {
@@ -101,6 +116,7 @@ impl Task {
                 path.redirect(TIME_ZONE);
                 Node::Link(TIME_ZONE.to_vec())
             }
+            _ if name == adapter::PATH => Node::Contents(adapter::LIBRARY.to_vec()),
             ["dev", "random" | "urandom"] => Node::Random,
             ["dev", "ptmx"] | ["dev", "pts", "ptmx"] => Node::Terminal(self.new_terminal()),
             ["dev", "pts", number] => Node::Terminal(

@@ -247,6 +247,7 @@ impl Task {
     /// Returns the target of a symbolic link as the program sees it.
     fn link_target(self, path: &Path) -> SysResult<Vec<u8>> {
         let id = match &path.node {
+            None if self.setup.root.is_some() => return fs::read_link(AT_FDCWD, path.native()),
             None => return Ok(self.visible_path(&fs::read_link(path.directory, path.native())?)),
             Some(Node::Link(target)) => return Ok(target.clone()),
             Some(Node::Emulated(id)) => *id,
@@ -305,8 +306,8 @@ impl Task {
     }
 
     /// Changes the virtual owner that the program sees. The native owner stays the same.
-    pub fn chown(mut self, path: &Path, owner: [u32; 2], flags: usize) -> SysResult {
-        let old = self.stat(path, flags)?.owner;
+    pub fn chown(mut self, path: Path, owner: [u32; 2], flags: usize) -> SysResult {
+        let old = self.stat(&path, flags)?.owner;
         let new = [0, 1].map(|i| {
             if owner[i] == UNCHANGED {
                 old[i]
@@ -321,7 +322,13 @@ impl Task {
         if new != old && !joins_own_group && !credentials.can(CAP_CHOWN) {
             return Err(EPERM);
         }
-        self.change_metadata(path, flags, |inode| inode.owner = Some(new))
+        // Entrypoints often confirm the owner of a large tree, which needs no copy.
+        let path = if new == old {
+            path
+        } else {
+            self.changeable(path)?
+        };
+        self.change_metadata(&path, flags, |inode| inode.owner = Some(new))
     }
 
     /// Implements the `utime` family. `at` is the address of the new access and modification times,

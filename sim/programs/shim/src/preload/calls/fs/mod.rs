@@ -19,6 +19,7 @@ pub mod open;
 pub mod path;
 mod procfs;
 mod relocation;
+mod root;
 mod sync;
 
 use crate::preload::kernel::file::FileId;
@@ -38,6 +39,7 @@ pub struct FileSystem {
     /// The virtual metadata of every file that the program has examined or changed.
     inodes: BTreeMap<InodeKey, inodes::Inode>,
     aliases: aliases::Aliases,
+    root: root::RootState,
     python: bytecode::Modules,
     /// The number of files created so far. It makes the inode numbers of new files distinct.
     files_created: u64,

@@ -28,6 +28,16 @@ pub struct NativeFile {
     pub is_off_disk: bool,
 }
 
+/// Returns the flags with which to resolve the path of an `open` with these `flags`.
+pub fn lookup_flags(flags: usize) -> usize {
+    let is_exclusive = flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL;
+    if is_exclusive || flags & O_NOFOLLOW != 0 {
+        AT_SYMLINK_NOFOLLOW
+    } else {
+        0
+    }
+}
+
 impl Task {
     /// Identifies the native file that is open as `fd`. Fails with `error` if the file is emulated.
     pub fn native_file(mut self, fd: i32, error: Errno) -> SysResult<Identity> {
@@ -68,14 +78,14 @@ impl Task {
     pub fn open_path(mut self, mut path: Path, flags: usize, mode: usize) -> SysResult {
         let flags = flags as u32 as usize;
         let backing = match &path.node {
-            None => return self.open_native(&path, flags, mode),
+            None => return self.open_native(path, flags, mode),
             Some(Node::Link(target)) if !target.starts_with(b"/") => {
                 let target = join(parent(&path.visible), target);
                 return self.open_path(self.resolve(AT_FDCWD, &target)?, flags, mode);
             }
             Some(Node::Link(target)) => {
                 (path.area, path.visible) = (self.area_of(target), target.clone());
-                return self.open_native(&path, flags, mode);
+                return self.open_native(path, flags, mode);
             }
             Some(Node::Directory(_)) => path.open(flags, 0)?,
             Some(_) if flags & O_DIRECTORY != 0 => return Err(ENOTDIR),
@@ -113,7 +123,7 @@ impl Task {
     }
 
     /// Opens or creates a native file, and reports the access to the simulator.
-    fn open_native(mut self, path: &Path, flags: usize, mode: usize) -> SysResult {
+    fn open_native(mut self, path: Path, flags: usize, mode: usize) -> SysResult {
         // Disable the JVM's performance counters. They cost CPU time, and their file names are not
         // unique.
         if path.visible.starts_with(b"/tmp/hsperfdata_") {
@@ -121,8 +131,7 @@ impl Task {
         }
         let is_unnamed = flags & O_TMPFILE == O_TMPFILE;
         let is_exclusive = flags & O_CREAT != 0 && flags & O_EXCL != 0;
-        let follows = flags & O_NOFOLLOW == 0 && !is_exclusive;
-        let found = match self.look_up(path, if follows { 0 } else { AT_SYMLINK_NOFOLLOW })? {
+        let found = match self.look_up(&path, lookup_flags(flags))? {
             Target::Native(found) => found,
             Target::Generated(target) => return self.open_path(target, flags, mode),
         };
@@ -142,11 +151,21 @@ impl Task {
             );
         }
         let writes = flags & O_ACCMODE != O_RDONLY;
+        let path = &match existing {
+            None if !is_unnamed => self.creatable(path)?,
+            Some(stat) if !writes || !stat.is(S_IFREG) => path,
+            _ => self.changeable(path)?,
+        };
         let open = || path.open(flags & !EMULATED_FLAGS | O_NOCTTY, mode);
         let fd = if existing.is_none_or(|stat| writes && stat.is(S_IFREG)) {
             self.modify(path, open)?
         } else {
             open()?
+        };
+        let existing = match existing {
+            // The file may be a copy now.
+            Some(_) if writes && self.setup.root.is_some() => Some(fs::fstat(fd.0)?),
+            same => same,
         };
         let mut identity = Identity::new(path, &existing.map_or_else(|| fs::fstat(fd.0), Ok)?);
         match existing {

@@ -2,7 +2,8 @@
 //! machine.
 //!
 //! The translation is lexical and needs no mount namespace. Linux still resolves symbolic links, so
-//! their targets are translated when they are created and read.
+//! their targets are translated when they are created and read. A copy-on-write root (`root`) has
+//! its own translation.
 
 use crate::preload::calls::io::terminal::TerminalEnd;
 use crate::preload::kernel::Kernel;
@@ -69,6 +70,16 @@ pub struct Path {
 }
 
 impl Path {
+    pub(super) fn new(visible: Vec<u8>, native: &[u8], area: Area) -> Self {
+        Self {
+            visible,
+            directory: AT_FDCWD,
+            native: fs::nul_terminated(native),
+            area,
+            node: None,
+        }
+    }
+
     /// Returns the native path as a C string.
     pub fn pointer(&self) -> *const u8 {
         self.native.as_ptr()
@@ -168,7 +179,14 @@ impl Kernel {
             .iter()
             .enumerate()
             .filter(|(_, mount)| mount.private && strip_directory(native, &mount.native).is_some())
-            .max_by_key(|(_, mount)| (mount.native.len(), is_own(mount)));
+            .max_by_key(|(_, mount)| {
+                // The private volumes of an image are inside that directory.
+                (
+                    is_own(mount) && self.image().is_some(),
+                    mount.native.len(),
+                    is_own(mount),
+                )
+            });
         match innermost {
             Some((_, mount)) if mount.volatile => Storage::Temporary,
             Some((_, mount)) if is_own(mount) => Storage::Disk,
@@ -179,6 +197,11 @@ impl Kernel {
 
     /// Classifies a visible path, without following symbolic links.
     pub fn area_of(&self, visible: &[u8]) -> Area {
+        if self.setup.root.is_some() {
+            return Task
+                .locate(visible, false)
+                .map_or(Area::System, |it| it.area);
+        }
         match self.mount_of(visible) {
             Some(Mount { volatile: true, .. }) => Area::Temporary,
             Some(Mount { private: true, .. }) => Area::Private,
@@ -194,7 +217,7 @@ impl Kernel {
         }
     }
 
-    fn create_temporary_directories(&self) {
+    pub(super) fn create_temporary_directories(&self) {
         for mount in self.setup.mounts.iter().filter(|mount| mount.volatile) {
             let path = fs::nul_terminated(&mount.native);
             // Set the mode with `chmod`, because `mkdir` is subject to the program's umask.
@@ -206,6 +229,11 @@ impl Kernel {
     /// Translates a visible path to a native one. Creates the host's temporary directories when the
     /// first path inside them is translated, because many programs never need them.
     pub fn native_path(&self, visible: &[u8]) -> Vec<u8> {
+        if self.setup.root.is_some() {
+            return Task
+                .locate(visible, false)
+                .map_or(Vec::new(), |it| it.native);
+        }
         match self.mount_of(visible) {
             Some(mount) if mount.private => {
                 if mount.volatile && !self.fs.has_temporary_directories.replace(true) {
@@ -219,13 +247,26 @@ impl Kernel {
 
     /// Translates a native path to the one that the program sees.
     pub fn visible_path(&self, native: &[u8]) -> Vec<u8> {
+        let layers = self
+            .setup
+            .root
+            .iter()
+            .map(|it| &it.upper)
+            .chain(self.image().map(|it| &it.lower));
+        let binds = self.setup.root.iter().flat_map(|it| &it.binds);
+        let in_root = layers
+            .map(|it| (&[][..], it))
+            .chain(binds.map(|(visible, it)| (&visible[..], it)));
         let moved = self
             .setup
             .mounts
             .iter()
             .filter(|mount| mount.visible != mount.native);
-        let matches = moved
-            .filter_map(|mount| Some([&mount.visible, strip_directory(native, &mount.native)?]));
+        let matches = in_root
+            .chain(moved.map(|mount| (&mount.visible[..], &mount.native)))
+            .filter_map(|(visible, directory)| {
+                Some([visible, strip_directory(native, directory)?])
+            });
         matches.min_by_key(|[_, rest]| rest.len()).map_or_else(
             || self.setup.relocation.saved_path(native),
             |parts| parts.concat(),
@@ -235,7 +276,7 @@ impl Kernel {
 
 impl Task {
     /// Resolves the path argument at address `at`, relative to the descriptor `directory`. `flags`
-    /// may contain `AT_EMPTY_PATH`.
+    /// may contain `AT_EMPTY_PATH` and `AT_SYMLINK_NOFOLLOW`.
     pub fn path_at(self, directory: i32, at: usize, flags: usize) -> SysResult<Path> {
         let name =
             user::string(at).map_err(|error| if error == E2BIG { ENAMETOOLONG } else { error })?;
@@ -243,7 +284,7 @@ impl Task {
             (true, AT_FDCWD) => self.resolve(directory, b"."),
             (true, _) => self.descriptor_path(directory),
             (false, _) => {
-                let mut path = self.resolve(directory, &name)?;
+                let mut path = self.resolve_with(directory, &name, flags)?;
                 self.guard_preloading(&path)?;
                 self.pause_before(&path);
                 self.supply_bytecode(&mut path);
@@ -278,13 +319,21 @@ impl Task {
     }
 
     /// Resolves `name` relative to the descriptor `directory`, which may be `AT_FDCWD`.
-    pub fn resolve(mut self, directory: i32, name: &[u8]) -> SysResult<Path> {
+    pub fn resolve(self, directory: i32, name: &[u8]) -> SysResult<Path> {
+        self.resolve_with(directory, name, 0)
+    }
+
+    /// Like [`Task::resolve`]. `flags` may contain `AT_SYMLINK_NOFOLLOW`.
+    fn resolve_with(mut self, directory: i32, name: &[u8], flags: usize) -> SysResult<Path> {
         let is_absolute = *name.first().ok_or(ENOENT)? == b'/';
         let base = match directory {
             _ if is_absolute => b"/".to_vec(),
             AT_FDCWD => self.process().attributes.directory.clone(),
             fd => self.native_file(fd, ENOTDIR)?.path,
         };
+        if self.setup.root.is_some() {
+            return self.resolve_in_root(&base, name, flags & AT_SYMLINK_NOFOLLOW == 0);
+        }
         let visible = join(&base, name);
         let area = self.area_of(&visible);
         // Pass `name` on unchanged if it stays within one mount, so that Linux resolves `..`.
@@ -343,14 +392,17 @@ impl Task {
     pub fn chdir(mut self, path: &Path) -> SysResult {
         let native = fs::nul_terminated(&path.standalone());
         native!(chdir, native.as_ptr())?;
-        if path.visible.starts_with(b"/proc") || self.update_directory().is_err() {
+        if self.setup.root.is_some()
+            || path.visible.starts_with(b"/proc")
+            || self.update_directory().is_err()
+        {
             self.process().attributes.directory = path.visible.clone();
         }
         Ok(0)
     }
 
     pub fn getcwd(mut self, to: usize, capacity: usize) -> SysResult {
-        if !self.process().attributes.directory.starts_with(b"/proc") {
+        if self.setup.root.is_none() && !self.process().attributes.directory.starts_with(b"/proc") {
             self.update_directory()?;
         }
         let path = fs::nul_terminated(&self.process().attributes.directory);
@@ -366,16 +418,27 @@ impl Task {
     pub fn report_read(self, visible: &[u8]) {
         if self.setup.report_reads && matches!(self.area_of(visible), Area::Shared | Area::Machine)
         {
-            self.queue_event_once(Event::Read {
-                path: visible.to_vec(),
-            });
+            let path = match self.image() {
+                None => visible.to_vec(),
+                // The image is identified as a whole, so only the files that are bound count.
+                Some(_) => match self.locate(visible, true) {
+                    Ok(it)
+                        if it.area == Area::Shared
+                            && self.storage_of(&it.native) == Storage::Machine =>
+                    {
+                        it.native
+                    }
+                    _ => return,
+                },
+            };
+            self.queue_event_once(Event::Read { path });
         }
     }
 
     /// Performs a native `operation` that modifies `path`, and reports a change outside the host's
     /// own directories. Fails if `path` is a generated or system file, or is in a Python bytecode
     /// cache of the real machine.
-    pub fn modify<T>(self, path: &Path, operation: impl FnOnce() -> SysResult<T>) -> SysResult<T> {
+    pub fn modify<T>(self, path: &Path, operation: impl Fn() -> SysResult<T>) -> SysResult<T> {
         // Python must not write its bytecode cache, because a cache written by one run would change
         // the next run.
         let is_cache = || {
@@ -392,10 +455,12 @@ impl Task {
             {
                 return Err(EACCES);
             }
-            (_, Area::Shared | Area::Machine) if is_cache() => return Err(EROFS),
+            (_, Area::Shared | Area::Machine) if self.is_lower(path.area) || is_cache() => {
+                return Err(EROFS);
+            }
             _ => {}
         }
-        let result = operation()?;
+        let result = self.with_privileges(path, operation)?;
         if matches!(path.area, Area::Machine | Area::Shared) {
             self.report_outside_write(path.visible.clone());
         }

@@ -1,12 +1,14 @@
 //! Generates `/proc/PID` for simulated processes and threads.
 
 use super::path::{Node, Path};
+use crate::preload::calls::layout::{BREAK, MAPPINGS};
 use crate::preload::calls::process::credentials::Id;
 use crate::preload::calls::signal::{IGNORE, bit};
 use crate::preload::kernel::clock::TICK;
 use crate::preload::prelude::*;
 use crate::preload::sys::user::Buffers;
 use crate::preload::sys::{PAGE, fs};
+use crate::protocol::HEAP_ADDRESS;
 
 /// The regular files that a listing of `/proc/PID` shows, separated by spaces.
 const FILES: &str =
@@ -222,6 +224,8 @@ impl Task {
         let mut bytes = Vec::new();
         for line in fs::read_text(&format!("{native}/maps"))?.lines() {
             if let [range, access, offset, _, _, path] = line.splitn(6, ' ').collect::<Vec<_>>()[..]
+                // The libraries that the shim itself uses are those of the machine.
+                && (self.image().is_none() || path.ends_with("[stack]") || !is_placed_by_linux(range))
             {
                 bytes.extend(format!("{range} {access} {offset} 00:00 0 ").into_bytes());
                 bytes.extend(self.visible_path(path.as_bytes().trim_ascii_start()));
@@ -230,6 +234,12 @@ impl Task {
         }
         Ok(bytes)
     }
+}
+
+/// Whether a range in a memory map is one that the program did not map itself.
+fn is_placed_by_linux(range: &str) -> bool {
+    let start = usize::from_str_radix(range.split('-').next().unwrap_or_default(), 16);
+    start.is_ok_and(|it| it >= MAPPINGS.end || (HEAP_ADDRESS..BREAK.start).contains(&it))
 }
 
 /// Formats `/proc/PID/limits`.

@@ -230,7 +230,9 @@ impl Task {
                 self.socket(id)?.has_fixed_port = true;
             }
             Address::Unix(path) if path[0] != 0 => {
-                let path = self.resolve(AT_FDCWD, path)?;
+                let path = self.creatable(self.resolve(AT_FDCWD, path)?);
+                let path =
+                    path.map_err(|error| if error == EEXIST { EADDRINUSE } else { error })?;
                 self.mknod(&path, S_IFSOCK | 0o777)
                     .map_err(|error| if error == EEXIST { EADDRINUSE } else { error })?;
                 let node = Some(path.stat(0)?.key());

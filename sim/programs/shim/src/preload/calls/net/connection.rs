@@ -148,6 +148,11 @@ impl Task {
             Some(listener) => {
                 self.connect_pair([id, self.queue_connection(listener, Address::Inet(to))?])?
             }
+            None if self.setup.has_neighbors => self.connect_remote(
+                id,
+                self.own_address(from.port()),
+                self.own_address(to.port()),
+            )?,
             None => self.socket(id)?.fail(ECONNREFUSED),
         }
         Ok(())

@@ -6,7 +6,7 @@ use super::socket::{Packet, Peer, State};
 use crate::preload::prelude::*;
 use crate::preload::sys::user::Buffers;
 use crate::protocol::WINDOW;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 
 /// The largest UDP payload in bytes: 65,535 minus the IPv4 and UDP headers.
 const MAX_UDP_PAYLOAD: usize = 65507;
@@ -106,6 +106,14 @@ impl Task {
                     self.deliver_udp(to, from, response);
                 }
             }
+            (from, to)
+                if self.setup.has_neighbors
+                    && self.find_receiver(SOCK_DGRAM, from, to).is_none() =>
+            {
+                let [from, to] =
+                    [from, to].map(|it| SocketAddrV4::new(self.setup.address, it.port()));
+                self.queue_event(Event::Datagram { from, to, bytes });
+            }
             (from, to) => {
                 if !self.deliver_udp(from, to, bytes) {
                     self.port_unreachable(from, to);
@@ -118,6 +126,7 @@ impl Task {
     /// Delivers a UDP datagram to a socket of this host. Returns `false` if the port is closed. A
     /// full socket drops the datagram silently.
     pub fn deliver_udp(mut self, from: SocketAddr, to: SocketAddr, bytes: Vec<u8>) -> bool {
+        let (from, to) = self.via_loopback(SOCK_DGRAM, from, to);
         let Some(Ok(socket)) = self
             .find_receiver(SOCK_DGRAM, from, to)
             .map(|id| self.socket(id))

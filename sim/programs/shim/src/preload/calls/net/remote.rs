@@ -5,7 +5,7 @@ use super::address::{Address, as_ipv4};
 use super::socket::{Packet, Peer, Socket, State};
 use crate::preload::kernel::Kernel;
 use crate::preload::prelude::*;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 impl Kernel {
     /// Returns the socket of a connection ID, or `None` if the connection is closed.
@@ -16,6 +16,32 @@ impl Kernel {
 }
 
 impl Task {
+    /// Returns the address by which the simulator carries local traffic between neighbors.
+    pub(super) fn own_address(self, port: u16) -> SocketAddr {
+        (self.setup.ip_family.first_address(self.setup.address), port).into()
+    }
+
+    /// If traffic is from a neighbor and a socket of this `kind` would receive it on loopback,
+    /// returns its addresses there. Otherwise returns them unchanged.
+    pub(super) fn via_loopback(
+        self,
+        kind: usize,
+        from: SocketAddr,
+        to: SocketAddr,
+    ) -> (SocketAddr, SocketAddr) {
+        let is_from_neighbor = self.setup.has_neighbors && from == self.own_address(from.port());
+        let ips = [
+            IpAddr::from(Ipv4Addr::LOCALHOST),
+            Ipv6Addr::LOCALHOST.into(),
+        ];
+        let mut pairs = ips
+            .into_iter()
+            .map(|ip| ((ip, from.port()).into(), (ip, to.port()).into()));
+        let found = pairs
+            .find(|&(from, to)| is_from_neighbor && self.find_receiver(kind, from, to).is_some());
+        found.unwrap_or((from, to))
+    }
+
     /// Assigns a connection ID to socket `id`, and asks the simulator to connect it to `to`.
     pub(super) fn connect_remote(
         mut self,
@@ -55,12 +81,17 @@ impl Task {
             return;
         };
         for address in self.public_ips().map(|ip| SocketAddr::new(ip, port)) {
-            if !changed.is_bound_to(address) {
+            let is_reached = |it: &Socket| {
+                it.is_bound_to(address)
+                    || self.setup.has_neighbors
+                        && it.local.inet().is_some_and(|it| it.port() == port)
+            };
+            if !is_reached(changed) {
                 continue;
             }
             let listeners = self
                 .sockets()
-                .filter(|(_, it)| it.state == State::Listening && it.is_bound_to(address));
+                .filter(|(_, it)| it.state == State::Listening && is_reached(it));
             // Linux queues one connection more than `listen` requests.
             let capacity = listeners.map(|(_, it)| it.backlog + 1).sum();
             self.queue_event(Event::Backlog {
@@ -104,6 +135,7 @@ impl Task {
         from: SocketAddr,
         to: SocketAddr,
     ) -> SysResult<()> {
+        let (from, to) = self.via_loopback(SOCK_STREAM, from, to);
         let listener = self
             .find_receiver(SOCK_STREAM, from, to)
             .ok_or(ECONNREFUSED)?;

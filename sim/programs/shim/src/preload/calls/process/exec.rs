@@ -9,7 +9,7 @@ use crate::preload::preemption::Instrumentation;
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Action;
 use crate::preload::sys::elf::Executable;
-use crate::preload::sys::{arch, fs};
+use crate::preload::sys::{adapter, arch, fs};
 use crate::protocol::LINKER;
 use crate::protocol::inspection::JAVA_OPTION_VARIABLE;
 
@@ -103,7 +103,52 @@ fn variable<'a>(environment: &'a Strings, prefix: &[u8]) -> &'a [u8] {
         .unwrap_or_default()
 }
 
+/// Returns the definition of `LD_PRELOAD` that adds `library`.
+fn preloading(library: &[u8], environment: &Strings) -> Vec<u8> {
+    [
+        b"LD_PRELOAD=",
+        library,
+        b":",
+        variable(environment, b"LD_PRELOAD="),
+    ]
+    .concat()
+}
+
+/// Returns the definition of `GLIBC_TUNABLES` to add to `environment`.
+fn tunables(environment: &Strings) -> Vec<u8> {
+    let mut explicit = variable(environment, b"GLIBC_TUNABLES=").split(|it| *it == b':');
+    match explicit.any(|it| it.starts_with(b"glibc.cpu.hwcaps=")) {
+        true => TUNABLES.to_vec(),
+        false => [TUNABLES, BASELINE_TUNABLE].concat(),
+    }
+}
+
 impl Task {
+    /// Like [`Task::prepare_exec`], but searches `PATH` if the command's name has no slash.
+    pub fn prepare_command(self, command: Strings, environment: Strings) -> SysResult<()> {
+        let mut name = command.first().ok_or(EINVAL)?.clone();
+        if !name.contains(&b'/') {
+            let directories = variable(&environment, b"PATH=").split(|byte| *byte == b':');
+            let found = directories.map(|it| [it, b"/", &name].concat()).find(|it| {
+                let stat = self.resolve(AT_FDCWD, it).and_then(|path| path.stat(0));
+                stat.is_ok_and(|stat| stat.is(S_IFREG) && stat.mode & 0o111 != 0)
+            });
+            name = found.ok_or(ENOENT)?;
+        }
+        self.prepare_exec(self.resolve(AT_FDCWD, &name)?, name, command, environment)
+    }
+
+    /// Replaces the running process with `command`, in the same environment. Returns on failure.
+    pub fn execute_command(mut self, command: Strings) -> Errno {
+        let variables = self.process().image.environment.split(|byte| *byte == 0);
+        let environment = variables
+            .filter(|it| !it.is_empty())
+            .map(<[u8]>::to_vec)
+            .collect();
+        let prepared = self.prepare_command(command, environment);
+        prepared.err().unwrap_or_else(|| self.commit_exec())
+    }
+
     pub fn execveat(
         self,
         directory: i32,
@@ -131,13 +176,13 @@ impl Task {
     }
 
     /// Follows `#!` lines to an ELF file, and inserts the interpreters into `arguments`. Returns
-    /// the ELF file and its native path.
+    /// the ELF file and its path.
     fn find_executable(
         self,
         mut path: Path,
         mut name: Vec<u8>,
         arguments: &mut Strings,
-    ) -> SysResult<(Executable, Vec<u8>)> {
+    ) -> SysResult<(Executable, Path)> {
         for _ in 0..=MAX_NESTED_SCRIPTS {
             if !path.stat(0)?.is(S_IFREG) {
                 return Err(EACCES);
@@ -150,7 +195,7 @@ impl Task {
                 return self.unsupported("execve of a 32-bit executable", ENOEXEC);
             }
             let Some(command_line) = parse_shebang(&head) else {
-                return Ok((Executable::parse(file)?, path.standalone()));
+                return Ok((Executable::parse(file)?, path));
             };
             path = self.resolve(AT_FDCWD, &command_line[0])?;
             arguments[0] = std::mem::replace(&mut name, command_line[0].clone());
@@ -178,6 +223,7 @@ impl Task {
             .iter()
             .flat_map(|list| list.split(|byte| *byte == b':'));
         Ok(linker == LINKER.as_bytes()
+            && self.setup.root.is_none()
             && !is_privileged
             && paths.all(|path| self.native_path(path) == path))
     }
@@ -194,8 +240,15 @@ impl Task {
         if arguments.is_empty() {
             arguments.push(Vec::new());
         }
-        let (executable, native_path) = self.find_executable(path, name.clone(), &mut arguments)?;
-        let canonical = fs::read_link(AT_FDCWD, &fs::descriptor_path(executable.file.0))?;
+        let (executable, path) = self.find_executable(path, name.clone(), &mut arguments)?;
+        let native_path = path.standalone();
+        let canonical = match path.node {
+            None if self.setup.root.is_some() => path.visible,
+            _ => self.visible_path(&fs::read_link(
+                AT_FDCWD,
+                &fs::descriptor_path(executable.file.0),
+            )?),
+        };
         let java_option = variable(&environment, format!("{JAVA_OPTION_VARIABLE}=").as_bytes());
         // Add `java_option` only once, because `java` may execute itself with the same arguments.
         let is_jvm = file_name(&canonical) == b"java";
@@ -211,12 +264,13 @@ impl Task {
         }
         self.relocate_libraries(&mut environment);
         let is_preloaded = self.can_preload(&executable, &environment)? && !is_sanitized;
+        let is_dynamic = executable.interpreter().is_some() && !is_sanitized;
         if is_jvm {
-            self.add_jvm_options(&mut arguments, &environment, is_preloaded);
+            self.add_jvm_options(&mut arguments, &environment, is_dynamic);
         }
         let mut exec = PendingExec {
             image: Image {
-                executable: self.visible_path(&canonical),
+                executable: canonical,
                 arguments: StringArray::new(&arguments).bytes,
                 environment: StringArray::new(&environment).bytes,
                 is_sanitized,
@@ -230,15 +284,7 @@ impl Task {
         let shim = format!("/proc/self/fd/{}", reserved::LIBRARY).into_bytes();
         if is_preloaded {
             // Append a new `LD_PRELOAD`, because the dynamic linker uses the last definition.
-            environment.push(
-                [
-                    b"LD_PRELOAD=",
-                    &shim[..],
-                    b":",
-                    variable(&environment, b"LD_PRELOAD="),
-                ]
-                .concat(),
-            );
+            environment.push(preloading(&shim, &environment));
             exec.native_path = fs::nul_terminated(&native_path);
             if self.visible_path(&native_path) != native_path {
                 // Execute through a descriptor. Linux copies the path to the stack, and the native
@@ -248,18 +294,21 @@ impl Task {
                 exec.native_path = fs::nul_terminated(&fs::descriptor_path(fd));
             }
         } else {
+            if is_dynamic {
+                // musl uses the first definition of a variable, and glibc the last.
+                let added = [
+                    preloading(adapter::PATH.as_bytes(), &environment),
+                    tunables(&environment),
+                ];
+                environment = [&added, &environment[..], &added].concat();
+            }
             // Pass the environment as arguments, so that it does not affect loading the shim.
             let fd = *exec.inherited.insert(executable.file.into_raw());
             arguments.splice(..0, [LINKER.into(), shim, fd.to_string().into(), name]);
             arguments.append(&mut environment);
             exec.native_path = fs::nul_terminated(LINKER.as_bytes());
         }
-        let mut explicit = variable(&environment, b"GLIBC_TUNABLES=").split(|it| *it == b':');
-        let tunables = match explicit.any(|it| it.starts_with(b"glibc.cpu.hwcaps=")) {
-            true => TUNABLES.to_vec(),
-            false => [TUNABLES, BASELINE_TUNABLE].concat(),
-        };
-        environment.push(tunables);
+        environment.push(tunables(&environment));
         exec.native_arguments = StringArray::new(&arguments);
         exec.native_environment = StringArray::new(&environment);
         self.exec = Some(exec);

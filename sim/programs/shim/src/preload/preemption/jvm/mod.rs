@@ -30,6 +30,11 @@ use class_file::Class;
 use jni::{Env, Object, Tools, Vm};
 use std::rc::Rc;
 
+/// Returns the addresses of the agent's exported functions, for the adapter.
+pub fn jvm_exports() -> [usize; 3] {
+    [on_load as *const (), pass as _, compute as _].map(|it| it as usize)
+}
+
 /// The entry point, which the JVM calls before it starts.
 #[cfg_attr(preloaded, unsafe(export_name = "Agent_OnLoad_zabsim"))]
 extern "C" fn on_load(vm: Vm, _options: usize, _: usize) -> i32 {

@@ -1,0 +1,59 @@
+//! A private copy-on-write root file system, which needs no mount namespace.
+//!
+//! The *lower* files belong to an image or to the machine, and never change. The *upper* directory
+//! has the host's changes. Each upper directory is complete: it has a *stub* for each entry that is
+//! still a lower file or tree (see [`STUB_PREFIX`]). Removing or renaming a lower file is therefore
+//! an ordinary change to a directory, which crashes and checkpoints already handle.
+//!
+//! The shim follows all symbolic links itself, so a native path never contains one.
+
+mod copy_up;
+mod provision;
+mod walk;
+
+use super::path::{Area, parent, strip_directory};
+use crate::preload::kernel::Kernel;
+use crate::preload::prelude::*;
+use crate::preload::sys::fs::{self, InodeKey, Stat};
+use crate::protocol::{Root, STUB_PREFIX};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The state of the root that is not stored in its files.
+#[derive(Default)]
+pub struct RootState {
+    /// The directories that were resolved since an entry was last removed, renamed or copied up.
+    pub(super) directories: BTreeMap<Vec<u8>, walk::Place>,
+    /// The files that were copied up since the program started.
+    copied: BTreeSet<InodeKey>,
+}
+
+/// Returns the metadata of the lower file for which the entry `name` of `directory` is a stub.
+pub(super) fn stat_of_stub(directory: i32, name: &[u8]) -> Option<Stat> {
+    let target = fs::read_link(directory, name).ok()?;
+    fs::stat_at(AT_FDCWD, target.strip_prefix(STUB_PREFIX.as_bytes())?, 0).ok()
+}
+
+impl Kernel {
+    /// Returns the root if its files are those of an image.
+    pub fn image(&self) -> Option<&Root> {
+        self.setup.root.as_ref().filter(|it| !it.lower.is_empty())
+    }
+
+    /// Whether the files of `area` must be copied up before a change.
+    pub(super) fn is_lower(&self, area: Area) -> bool {
+        self.setup.root.is_some() && matches!(area, Area::Shared | Area::Machine)
+    }
+
+    /// Returns the owner that the image gives to a file, or `None` if the file is not in an image.
+    pub(super) fn lower_owner(&self, place: &walk::Place) -> Option<[u32; 2]> {
+        let image = self.image()?;
+        let mut path = strip_directory(&place.native, &image.lower)?;
+        while path.len() > 1 {
+            match image.owners.binary_search_by(|(it, _)| it[..].cmp(path)) {
+                Ok(index) => return Some(image.owners[index].1.into()),
+                Err(_) => path = parent(path),
+            }
+        }
+        Some([0, 0])
+    }
+}

@@ -1,0 +1,175 @@
+//! Resolves a path in a copy-on-write root, one component at a time.
+
+use super::super::links::MAX_LINKS;
+use super::super::path::{Area, Node, Path, Storage, file_name, join, parent, strip_directory};
+use crate::preload::prelude::*;
+use crate::preload::sys::fs;
+use crate::protocol::STUB_PREFIX;
+
+/// The location of a file, which need not exist.
+#[derive(Clone)]
+pub struct Place {
+    /// The visible path, without symbolic links.
+    pub visible: Vec<u8>,
+    pub native: Vec<u8>,
+    pub area: Area,
+}
+
+/// The progress of one lookup.
+#[derive(Default)]
+struct Walk {
+    links: usize,
+    /// Whether a component is missing, or can change without a call by this host.
+    is_unstable: bool,
+}
+
+impl Task {
+    /// Locates an absolute visible path. `follows` applies to a link in its last component.
+    pub fn locate(self, path: &[u8], follows: bool) -> SysResult<Place> {
+        self.walk(path, follows, &mut Walk::default())
+    }
+
+    /// Resolves `name` relative to the visible directory `base`.
+    pub fn resolve_in_root(self, base: &[u8], name: &[u8], follows: bool) -> SysResult<Path> {
+        if name.len() >= PATH_MAX {
+            return Err(ENAMETOOLONG);
+        }
+        let mut place = self.locate(&[base, b"/", name].concat(), follows)?;
+        if matches!(file_name(name), b"" | b"." | b"..") {
+            place.native.push(b'/');
+        }
+        self.path_of(place)
+    }
+
+    pub(super) fn path_of(self, place: Place) -> SysResult<Path> {
+        let mut path = Path::new(place.visible, &place.native, place.area);
+        if path.area == Area::System || self.generates_in_etc(&path.visible) {
+            path.node = self.generated_node(&mut path)?;
+        }
+        Ok(path)
+    }
+
+    fn walk(mut self, path: &[u8], follows: bool, walk: &mut Walk) -> SysResult<Place> {
+        let name = file_name(path);
+        let directory = &path[..path.len() - name.len()];
+        let place = match self.fs.root.directories.get(directory) {
+            Some(place) => place.clone(),
+            None => {
+                let mut place = Place {
+                    visible: b"/".to_vec(),
+                    native: self.setup.root.as_ref().ok_or(EINVAL)?.upper.clone(),
+                    area: Area::Private,
+                };
+                for name in directory.split(|byte| *byte == b'/') {
+                    place = self.step(place, name, true, walk)?;
+                    if place.area == Area::System && file_name(parent(&place.visible)) == b"fd" {
+                        place = self.follow_generated(place, walk)?;
+                    }
+                }
+                if !walk.is_unstable {
+                    self.fs
+                        .root
+                        .directories
+                        .insert(directory.to_vec(), place.clone());
+                }
+                place
+            }
+        };
+        self.step(place, name, follows, walk)
+    }
+
+    /// Locates the entry `name` of `directory`.
+    fn step(
+        self,
+        directory: Place,
+        name: &[u8],
+        follows: bool,
+        walk: &mut Walk,
+    ) -> SysResult<Place> {
+        match name {
+            b"" | b"." => return Ok(directory),
+            b".." => {
+                if directory.area != Area::System {
+                    fs::stat_at(AT_FDCWD, &[&directory.native[..], b"/"].concat(), 0)?;
+                }
+                return self.walk(parent(&directory.visible), true, walk);
+            }
+            _ => {}
+        }
+        let mut place = Place {
+            visible: join(&directory.visible, name),
+            native: join(&directory.native, name),
+            area: directory.area,
+        };
+        let mut mounts = self
+            .setup
+            .mounts
+            .iter()
+            .filter(|it| it.visible != it.native);
+        if let Some(mount) = mounts.find(|it| it.visible == place.visible) {
+            walk.is_unstable |= matches!(self.storage_of(&mount.native), Storage::Volume(_));
+            place.native.clone_from(&mount.native);
+            place.area = if mount.volatile {
+                Area::Temporary
+            } else {
+                Area::Private
+            };
+            return Ok(place);
+        }
+        if place.area == Area::System || matches!(&place.visible[..], b"/dev" | b"/proc" | b"/sys")
+        {
+            (place.native, place.area) = (place.visible.clone(), Area::System);
+            return match name {
+                b"cwd" | b"root" if follows => self.follow_generated(place, walk),
+                _ => Ok(place),
+            };
+        }
+        if self.is_lower(place.area) {
+            place.area = self.lower_area(&place.native);
+        }
+        match fs::read_link(AT_FDCWD, &place.native) {
+            Ok(target) => match target.strip_prefix(STUB_PREFIX.as_bytes()) {
+                Some(lower) if !self.is_lower(place.area) => {
+                    (place.native, place.area) = (lower.to_vec(), self.lower_area(lower));
+                }
+                _ if follows && !self.generates_in_etc(&place.visible) => {
+                    return self.follow(&directory.visible, &target, walk);
+                }
+                _ => {}
+            },
+            Err(EINVAL) => {}
+            Err(_) => walk.is_unstable = true,
+        }
+        Ok(place)
+    }
+
+    /// Follows a link in the visible `directory`.
+    fn follow(self, directory: &[u8], target: &[u8], walk: &mut Walk) -> SysResult<Place> {
+        walk.links += 1;
+        match target {
+            _ if walk.links > MAX_LINKS => Err(ELOOP),
+            [b'/', ..] => self.walk(target, true, walk),
+            _ => self.walk(&[directory, b"/", target].concat(), true, walk),
+        }
+    }
+
+    /// Follows a link in `/proc` that leads back into the root.
+    fn follow_generated(self, link: Place, walk: &mut Walk) -> SysResult<Place> {
+        walk.is_unstable = true;
+        match self.path_of(link)?.node {
+            Some(Node::Link(target)) => self.follow(b"/", &target, walk),
+            _ => Err(ENOTDIR),
+        }
+    }
+
+    /// Classifies a lower file. The user's own files count as shared.
+    fn lower_area(self, native: &[u8]) -> Area {
+        let is_in = |directory: &[u8]| strip_directory(native, directory).is_some();
+        let mut binds = self.setup.root.iter().flat_map(|root| &root.binds);
+        match self.image() {
+            Some(image) if is_in(&image.lower) => Area::Machine,
+            None if !binds.any(|(_, bound)| is_in(bound)) => Area::Machine,
+            _ => Area::Shared,
+        }
+    }
+}

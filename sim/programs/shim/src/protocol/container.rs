@@ -1,0 +1,44 @@
+//! The settings that make a host resemble a container: its root file system and its probes.
+
+use super::codec::{Field, encode_struct};
+
+/// The start of the target of a *stub*, a symbolic link that stands for an unchanged file of a
+/// copy-on-write root. The file's native path follows. Linux cannot follow such a link.
+pub const STUB_PREFIX: &str = "/dev/null/z";
+
+/// The line that ends the result of a [`Probe`]: an ASCII record separator.
+pub const END_OF_PROBE: &str = "\x1e";
+
+/// A private copy-on-write root file system. Paths have no trailing slash.
+#[derive(Clone, Debug, Default)]
+pub struct Root {
+    /// The native directory with the host's changes. The shim creates it if it is missing.
+    pub upper: Vec<u8>,
+    /// The native directory of an image's files, or an empty path for the machine's own files.
+    pub lower: Vec<u8>,
+    /// The user and group of each path in the image whose parent has another owner, sorted by path.
+    pub owners: Vec<(Vec<u8>, (u32, u32))>,
+    /// Further files and directories that are copied on write, as (visible path, native path).
+    pub binds: Vec<(Vec<u8>, Vec<u8>)>,
+    /// The visible path of the initial working directory.
+    pub directory: Vec<u8>,
+    /// For an image, the initial `USER[:GROUP]`, as names or numbers. Empty means root.
+    pub user: String,
+}
+encode_struct!(Root { upper lower owners binds directory user });
+
+/// A command that runs on the host periodically, alongside the program.
+#[derive(Clone, Debug)]
+pub struct Probe {
+    /// The executable, as a path or a name in `PATH`, followed by its arguments.
+    pub command: Vec<Vec<u8>>,
+    /// The output stream that receives the results.
+    pub stream: u32,
+    /// The pause after each execution.
+    pub every_ns: u64,
+    /// `Some` makes this a health check with that time limit. A health check reports the output of
+    /// each failure, and ends with [`END_OF_PROBE`] at its first success. Any other probe reports
+    /// its stdout if it succeeds, and then always [`END_OF_PROBE`].
+    pub timeout_ns: Option<u64>,
+}
+encode_struct!(Probe { command stream every_ns timeout_ns });

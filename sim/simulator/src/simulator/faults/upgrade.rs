@@ -1,0 +1,80 @@
+//! Rolling upgrades and rollbacks of servers. The next server stops once the previous one serves
+//! clients again. Built-in servers have only one version, so they just restart.
+
+use super::FaultContext;
+use crate::environment::event_queue::Event;
+use crate::environment::host_event::HostOrder;
+use crate::simulator::Simulator;
+use crate::spec::Target;
+
+/// The interval at which the operator checks the previous server, in microseconds.
+const CHECK_US: u64 = 500_000;
+
+/// The progress of one `upgrade` or `rollback` fault.
+pub(super) struct ServerUpgrade {
+    /// The servers that have yet to stop, last first.
+    remaining: Vec<usize>,
+    /// The previous server, and its incarnation once it has stopped.
+    previous: Option<(usize, u32)>,
+}
+
+impl Simulator {
+    pub(super) fn upgrade(
+        &mut self,
+        context: FaultContext,
+        target: &Target,
+        verb: &str,
+    ) -> Option<String> {
+        let mut remaining = self.resolve(context, target);
+        let description = self.apply_to_servers(context, &remaining, verb, |_, _| {})?;
+        remaining.reverse();
+        self.faults.upgrades.insert(
+            context.injection,
+            ServerUpgrade {
+                remaining,
+                previous: None,
+            },
+        );
+        // The fault may have fired in the middle of a server's step.
+        self.check_upgrade_after(context.injection, 0);
+        Some(description)
+    }
+
+    fn check_upgrade_after(&mut self, injection: usize, delay_us: u64) {
+        let event = Event::ContinueFault {
+            injection: injection as u32,
+            step: 0,
+        };
+        self.queue.push(self.now.plus(delay_us), event);
+    }
+
+    /// Stops the next server if the previous one has recovered.
+    pub(super) fn continue_upgrade(&mut self, injection: usize, mut upgrade: ServerUpgrade) {
+        let fault = self.faults.injections[injection].fault;
+        if self.faults.are_healed() {
+            let names = upgrade
+                .remaining
+                .iter()
+                .rev()
+                .map(|it| self.servers[*it].id.to_string());
+            let names = Vec::from_iter(names).join(", ");
+            return self.log_refusal(fault, &format!("faults ended before the turn of {names}"));
+        }
+        let has_recovered = |(server, incarnation): (usize, u32)| {
+            self.servers[server].incarnation >= incarnation && self.servers[server].serves()
+        };
+        if upgrade.previous.is_none_or(has_recovered)
+            && let Some(server) = upgrade.remaining.pop()
+        {
+            let is_up = self.servers[server].is_up();
+            upgrade.previous = Some((server, self.servers[server].incarnation + u32::from(is_up)));
+            let is_upgraded = self.plan.faults[fault].action.upgrades() == Some(true);
+            self.order_host(server, HostOrder::SelectVersion { is_upgraded });
+            self.restart_gracefully(server);
+        }
+        if !upgrade.remaining.is_empty() {
+            self.faults.upgrades.insert(injection, upgrade);
+            self.check_upgrade_after(injection, CHECK_US);
+        }
+    }
+}

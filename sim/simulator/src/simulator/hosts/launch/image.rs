@@ -1,0 +1,191 @@
+//! Runs a host's command in a container image. The host's directory then has the changes to the
+//! image in `root`, the private volumes in `volumes`, and the scenario's inline files in `files`.
+
+use super::files::{template, volume_directory, write_text};
+use super::{HOST_DIRECTORY, set};
+use crate::environment::setup_error::SetupError;
+use crate::simulator::hosts::directory::create_for_host;
+use crate::simulator::hosts::host::Host;
+use crate::spec::process::{Volume, signal_number};
+use crate::spec::{FileSource, ProcessSettings};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::{fs, io};
+use zabsim_images::Image;
+use zabsim_programs::{Root, cache, empty_directory, remove_directory};
+use zabsim_types::text::quoted;
+
+/// Docker's default `PATH`.
+const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// Opens an image, and unpacks it if it is not cached. A reference keeps its image until this
+/// process exits, so rebuilding the image does not affect the runs in progress.
+pub fn open_image(reference: &str) -> Result<Arc<Image>, SetupError> {
+    static OPENED: Mutex<BTreeMap<String, Arc<Image>>> = Mutex::new(BTreeMap::new());
+    let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(image) = opened.get(reference) {
+        return Ok(Arc::clone(image));
+    }
+    let cache = cache::subdirectory("images").map_err(|error| {
+        SetupError::new(
+            format!("cannot unpack images in {error}"),
+            "set XDG_CACHE_HOME to another directory",
+        )
+    })?;
+    let image = zabsim_images::open(reference, &cache)
+        .map_err(|it| SetupError::new(it.problem, it.hint))?;
+    Ok(Arc::clone(
+        opened.entry(reference.into()).or_insert(image.into()),
+    ))
+}
+
+/// Opens the image of `settings`, and returns it with the complete command. `expand` replaces
+/// placeholders, which the image's own texts cannot have.
+pub(crate) fn resolve(
+    settings: &ProcessSettings,
+    expand: &dyn Fn(&str) -> String,
+) -> Result<(Arc<Image>, Vec<String>), SetupError> {
+    let reference = expand(settings.image.as_deref().unwrap_or_default());
+    let image = open_image(&reference)?;
+    let expanded = |words: &[String]| Vec::from_iter(words.iter().map(|it| expand(it)));
+    let command = match (&settings.entrypoint, settings.command()) {
+        (Some(entrypoint), run) => [expanded(entrypoint), expanded(run)],
+        (None, []) => [
+            image.config.entrypoint.clone(),
+            image.config.command.clone(),
+        ],
+        (None, run) => [image.config.entrypoint.clone(), expanded(run)],
+    };
+    match command.concat() {
+        command if command.is_empty() => Err(SetupError::new(
+            format!("the image {} has no command", quoted(&reference)),
+            "add `run`, or `command` in a Compose file",
+        )),
+        command => Ok((image, command)),
+    }
+}
+
+fn bytes(path: &Path) -> Vec<u8> {
+    path.as_os_str().as_encoded_bytes().to_vec()
+}
+
+/// Sets the root, the command and the environment of the host's next start.
+pub(crate) fn configure(
+    host: &mut Host,
+    settings: &ProcessSettings,
+    expand: &dyn Fn(&str) -> String,
+) -> io::Result<()> {
+    let (image, command) = resolve(settings, expand).map_err(|it| io::Error::other(it.problem))?;
+    let (config, launch, options) = (&image.config, &mut host.launch, &mut host.options);
+    launch.command = command;
+    launch
+        .environment
+        .retain(|(name, _)| name != "HOME" && name != "LANG");
+    set(launch, "PATH".into(), SEARCH_PATH.into());
+    set(
+        launch,
+        "HOSTNAME".into(),
+        options.hostname.as_ref().unwrap_or(&launch.host).clone(),
+    );
+    let explicit = settings
+        .environment
+        .iter()
+        .map(|(name, value)| (name.clone(), expand(value)));
+    for (name, value) in config.environment.iter().cloned().chain(explicit) {
+        set(launch, name, value);
+    }
+    let mut binds = Vec::new();
+    for (index, (path, source)) in settings.files.iter().enumerate() {
+        let mut native = launch.folder.join(format!("files/{index}"));
+        if let FileSource::Copy(from) = source {
+            native = fs::canonicalize(expand(from))?;
+        } else if let Some(text) = template(source, expand)? {
+            create_for_host(&launch.folder.join("files"))?;
+            write_text(&native, &expand(&text))?;
+        }
+        binds.push((path.trim_end_matches('/').into(), bytes(&native)));
+    }
+    let chosen = |setting: &Option<String>, default: &String| {
+        setting.as_deref().map_or(default.clone(), expand)
+    };
+    options.root = Some(Root {
+        upper: bytes(&launch.folder.join("root")),
+        lower: bytes(&image.root),
+        owners: image.owners.clone(),
+        binds,
+        directory: bytes(&Path::new("/").join(chosen(
+            &settings.working_directory,
+            &config.working_directory,
+        ))),
+        user: chosen(&settings.user, &config.user),
+    });
+    options.relocation = Default::default();
+    if let (None, Some(signal)) = (&settings.stop_signal, &config.stop_signal) {
+        host.stop_signal = signal_number(signal).unwrap_or(host.stop_signal);
+    }
+    host.image_id = Some(image.id.clone());
+    let declared = config
+        .volumes
+        .iter()
+        .map(|path| (Volume::Private, path.as_str()));
+    mount(
+        host,
+        declared.chain(settings.volumes.iter().map(|it| Volume::parse(it))),
+    )
+}
+
+/// Replaces the host's volumes, and empties the temporary ones. The last volume for a path applies.
+fn mount<'a>(
+    host: &mut Host,
+    volumes: impl Iterator<Item = (Volume<'a>, &'a str)>,
+) -> io::Result<()> {
+    let (directory, options) = (&host.launch.folder, &mut host.options);
+    (options.volumes, options.temporary_directories) = Default::default();
+    options
+        .scratch_directory
+        .as_deref()
+        .map_or(Ok(()), empty_directory)?;
+    let normalized = |path| PathBuf::from_iter(Path::new("/").join(path).components());
+    for (visible, volume) in
+        BTreeMap::from_iter(volumes.map(|(kind, path)| (normalized(path), kind)))
+    {
+        // A flat name keeps nested volumes apart, and cannot leave the directory.
+        let flat = visible
+            .to_string_lossy()
+            .replace('%', "%%")
+            .replace('/', "%");
+        host.shares_files |= matches!(volume, Volume::Shared(_));
+        let native = match volume {
+            Volume::Private => directory.join("volumes").join(flat),
+            Volume::Shared(name) => volume_directory(directory, name),
+            Volume::Temporary => {
+                options.temporary_directories.push(visible);
+                continue;
+            }
+        };
+        create_for_host(native.parent().unwrap_or(directory))?;
+        options.volumes.push((visible, native));
+    }
+    Ok(())
+}
+
+/// Discards the changes to the image, as replacing a container does, and optionally the volumes.
+pub(crate) fn discard_changes(directory: &Path, includes_volumes: bool) -> io::Result<()> {
+    remove_directory(&directory.join("root"))?;
+    match includes_volumes {
+        true => remove_directory(&directory.join("volumes")),
+        false => Ok(()),
+    }
+}
+
+/// Gives a host without an image a new copy-on-write view of the machine's files.
+pub(crate) fn protect_machine(host: &mut Host) -> io::Result<()> {
+    let upper = host.launch.folder.with_extension("root");
+    host.options.root = Some(Root {
+        upper: bytes(&upper),
+        directory: HOST_DIRECTORY.into(),
+        ..Root::default()
+    });
+    remove_directory(&upper)
+}

@@ -1,0 +1,239 @@
+//! The settings that select what one copy of a program or real server runs. They come in layers:
+//! those of all copies, those of one copy, and those that apply after an `upgrade` fault.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::{Component, Path};
+use zabsim_types::text::quoted;
+
+/// The names of Linux's signals, from number 1.
+const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT \
+    CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
+
+/// The contents of a file on a host. Relative paths are resolved against zabsim's working
+/// directory.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum FileSource {
+    /// This text, with its placeholders expanded.
+    Text(String),
+    /// The text file at this path, with its placeholders expanded.
+    Template(String),
+    /// An exact copy of the file or directory at this path.
+    Copy(String),
+}
+
+/// One layer of settings, or several merged. `None` leaves a setting to the earlier layers, and
+/// finally to the image.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct ProcessSettings {
+    /// The path or name of a container image.
+    pub image: Option<String>,
+    /// The Apache ZooKeeper release of a server.
+    pub zookeeper: Option<String>,
+    /// Replaces the image's entrypoint, and drops its default command.
+    pub entrypoint: Option<Vec<String>>,
+    /// The command. In an image, it follows the entrypoint.
+    pub run: Option<Vec<String>>,
+    /// Environment variables. The last definition applies.
+    pub environment: Vec<(String, String)>,
+    /// The files to place. Their paths are absolute in an image, and otherwise relative.
+    pub files: Vec<(String, FileSource)>,
+    /// The shared directories or, in an image, the texts of [`Volume`]s.
+    pub volumes: Vec<String>,
+    /// The image's `USER[:GROUP]`, as names or numbers.
+    pub user: Option<String>,
+    /// The initial directory in the image.
+    pub working_directory: Option<String>,
+    /// The name or number of the signal that begins a graceful stop.
+    pub stop_signal: Option<String>,
+    /// The name that the processes see for their host.
+    pub hostname: Option<String>,
+}
+
+/// The layers of a program or of the real servers, above their command and environment.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Layers {
+    /// The settings of all copies.
+    pub common: ProcessSettings,
+    /// The settings of single copies, by one-based number.
+    pub copies: BTreeMap<u32, ProcessSettings>,
+    /// The settings that an upgrade adds and a rollback removes.
+    pub upgrade: Option<ProcessSettings>,
+}
+
+/// A directory that is mounted at an absolute path in an image.
+pub(crate) enum Volume<'a> {
+    /// `/PATH` is on the host's disk, and survives an upgrade.
+    Private,
+    /// `NAME:/PATH` is shared with the other hosts that name it.
+    Shared(&'a str),
+    /// `tmpfs:/PATH` is empty at each start.
+    Temporary,
+}
+
+impl Volume<'_> {
+    /// Returns the kind and the path of a volume.
+    pub(crate) fn parse(text: &str) -> (Volume<'_>, &str) {
+        match text.split_once(':').filter(|_| !text.starts_with('/')) {
+            None => (Volume::Private, text),
+            Some(("tmpfs", path)) => (Volume::Temporary, path),
+            Some((name, path)) => (Volume::Shared(name), path),
+        }
+    }
+}
+
+/// Parses a signal such as `SIGINT`, `int`, `RTMIN+3` or `2`.
+pub(crate) fn signal_number(text: &str) -> Option<i32> {
+    const RTMIN: i32 = 34;
+    let text = text.to_ascii_uppercase();
+    let name = text.trim_start_matches("SIG");
+    let named = (1..).zip(SIGNALS.split(' ')).find(|(_, it)| *it == name);
+    let number = match name.strip_prefix("RTMIN+") {
+        Some(offset) => offset.parse::<u8>().ok().map(|it| RTMIN + i32::from(it)),
+        None => named.map(|(number, _)| number).or(name.parse().ok()),
+    };
+    number.filter(|it| (1..=64).contains(it))
+}
+
+impl Layers {
+    /// Whether no layer has a setting.
+    pub fn is_empty(&self) -> bool {
+        *self == Layers::default()
+    }
+
+    /// Whether any copy runs in an image.
+    pub fn has_image(&self) -> bool {
+        self.copies
+            .values()
+            .chain([&self.common])
+            .any(|it| it.image.is_some())
+    }
+
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut ProcessSettings> {
+        self.copies
+            .values_mut()
+            .chain([&mut self.common])
+            .chain(&mut self.upgrade)
+    }
+
+    /// Applies the layers of one copy to `base`. Returns its settings, followed by those after an
+    /// upgrade if there is one.
+    pub(super) fn versions(&self, base: ProcessSettings, copy: u32) -> Vec<ProcessSettings> {
+        let layers = [&self.common].into_iter().chain(self.copies.get(&copy));
+        let first = layers.fold(base, ProcessSettings::with);
+        let upgraded = self.upgrade.as_ref().map(|it| first.clone().with(it));
+        [first].into_iter().chain(upgraded).collect()
+    }
+}
+
+impl ProcessSettings {
+    fn with(mut self, layer: &ProcessSettings) -> ProcessSettings {
+        let layer = layer.clone();
+        self.files
+            .retain(|(path, _)| layer.files.iter().all(|(it, _)| it != path));
+        let keeps_release = layer.run.is_none() && layer.image.is_none();
+        ProcessSettings {
+            zookeeper: layer.zookeeper.or(self.zookeeper.filter(|_| keeps_release)),
+            image: layer.image.or(self.image),
+            entrypoint: layer.entrypoint.or(self.entrypoint),
+            run: layer.run.or(self.run),
+            environment: [self.environment, layer.environment].concat(),
+            files: [self.files, layer.files].concat(),
+            volumes: [self.volumes, layer.volumes].concat(),
+            user: layer.user.or(self.user),
+            working_directory: layer.working_directory.or(self.working_directory),
+            stop_signal: layer.stop_signal.or(self.stop_signal),
+            hostname: layer.hostname.or(self.hostname),
+        }
+    }
+
+    /// Returns `run`, which may be empty in an image.
+    pub(crate) fn command(&self) -> &[String] {
+        self.run.as_deref().unwrap_or_default()
+    }
+
+    /// Iterates over the arguments and values, which can have placeholders.
+    pub(crate) fn texts(&self) -> impl Iterator<Item = &String> {
+        let words = self.entrypoint.iter().flatten().chain(self.command());
+        words
+            .chain(self.environment.iter().map(|(_, value)| value))
+            .chain(&self.hostname)
+    }
+
+    /// Checks the versions of one copy. An error has the scenario key and the problem.
+    pub fn validate(versions: &[ProcessSettings]) -> Result<(), (&'static str, String)> {
+        if let [old, new] = versions
+            && old.image.is_none()
+            && (new.image.is_some() || new.volumes != old.volumes)
+        {
+            let hint = "set an `image` for the old version too";
+            return Err((
+                "upgrade",
+                format!("only an image can get a new `image` or `volumes`\nhint: {hint}"),
+            ));
+        }
+        versions
+            .iter()
+            .try_for_each(|it| it.problem().map_or(Ok(()), Err))
+    }
+
+    fn problem(&self) -> Option<(&'static str, String)> {
+        let has_image = self.image.is_some();
+        for (key, is_set) in [
+            ("entrypoint", self.entrypoint.is_some()),
+            ("working_directory", self.working_directory.is_some()),
+            (
+                "user",
+                self.user
+                    .as_ref()
+                    .is_some_and(|it| it.parse::<u16>().is_err()),
+            ),
+        ] {
+            if is_set && !has_image {
+                return Some((
+                    key,
+                    format!("this `{key}` needs an image\nhint: add `image`, or remove `{key}`"),
+                ));
+            }
+        }
+        if has_image && self.zookeeper.is_some() {
+            return Some((
+                "image",
+                "`zookeeper` and `image` cannot be used together".into(),
+            ));
+        }
+        if let Some(signal) = self
+            .stop_signal
+            .as_ref()
+            .filter(|it| signal_number(it).is_none())
+        {
+            return Some((
+                "stop_signal",
+                format!(
+                    "unknown signal {}\nhint: use a name such as \"SIGINT\"",
+                    quoted(signal)
+                ),
+            ));
+        }
+        let is_relative = |path: &str| {
+            let mut parts = Path::new(path).components();
+            !path.is_empty() && parts.all(|part| matches!(part, Component::Normal(_)))
+        };
+        let is_absolute = |path: &str| path.strip_prefix('/').is_some_and(is_relative);
+        let files = self.files.iter().map(|(path, _)| ("files", path));
+        let mut paths = files.chain(self.volumes.iter().map(|path| ("volumes", path)));
+        let (key, path) = paths.find(|(key, text)| match (*key, Volume::parse(text)) {
+            _ if !has_image => !is_relative(text),
+            ("files", _) => !is_absolute(text),
+            (_, (Volume::Shared(name), _)) if !is_relative(name) || name.contains('/') => true,
+            (_, (_, path)) => !is_absolute(path),
+        })?;
+        let hint = match key {
+            _ if !has_image => "use a path inside the host's directory, such as \"conf/app\"",
+            "files" => "use an absolute path in the image, such as \"/etc/app.conf\"",
+            _ => "in an image, use \"/data\", \"shared:/data\" or \"tmpfs:/run\"",
+        };
+        Some((key, format!("invalid path {}\nhint: {hint}", quoted(path))))
+    }
+}
