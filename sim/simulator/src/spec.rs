@@ -146,6 +146,13 @@ impl RealServerSettings {
         self.layers.versions(base, id)
     }
 
+    /// Whether servers of different releases may run, at the same time or one after the other.
+    pub(crate) fn mixes_versions(&self) -> bool {
+        let differs =
+            |it: &ProcessSettings| it.image.is_some() || it.zookeeper.is_some() || it.run.is_some();
+        self.layers.upgrade.is_some() || self.layers.copies.values().any(differs)
+    }
+
     /// Returns the versions of the first server, and of each server that has its own settings.
     pub(crate) fn all_versions(&self) -> Vec<ProcessSettings> {
         let others = self.layers.copies.keys().filter(|id| **id != 1);

@@ -45,6 +45,8 @@ pub enum HostEvent {
     AllReady,
     /// The program was sent SIGTERM.
     Terminating,
+    /// The program was sent this stop signal instead of SIGTERM.
+    Stopping(i32),
     /// The host connected to this `host:port` for the first time.
     Connected(String),
     /// A period of this host's connections to another host (see `PeerPeriod`) began or ended. Only

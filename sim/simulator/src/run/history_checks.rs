@@ -74,27 +74,31 @@ fn model_settings(plan: &Plan) -> Settings {
 /// Returns the facts about the run that the history checks need.
 pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
     let ensemble = &simulator.plan.ensemble;
-    let mut options = Options {
-        // A real leader responds to its own clients' syncs from its applied tree, which can lag a
-        // follower's tree. The checks allow this lag only for an ensemble of real servers.
-        leader_may_lag: ensemble.real_servers.is_some() && ensemble.servers() > 1,
-        // If the servers do not use ZAB, zabsim cannot tell whether every response and watch event
-        // has been delivered.
-        quiet_end: !ensemble.is_opaque()
-            && *ending == Ending::Finished { all_returned: true }
-            && !simulator.may_owe_events(),
-        staleness: Some(Staleness {
-            bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
-            unrest: simulator.disrupted_periods(),
-        }),
-        settings: model_settings(&simulator.plan),
-        identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
-        unaware: simulator.unaware(),
-        own_writes_first: simulator.plan.ensemble.real_servers.is_none(),
-        events_name_changes: simulator.plan.ensemble.real_servers.is_none()
-            || znode::name_changes(simulator.recorder.history()),
-        ..Options::default()
-    };
+    let mut options =
+        Options {
+            // A real leader responds to its own clients' syncs from its applied tree, which can lag a
+            // follower's tree. The checks allow this lag only for an ensemble of real servers.
+            leader_may_lag: ensemble.real_servers.is_some() && ensemble.servers() > 1,
+            // If the servers do not use ZAB, zabsim cannot tell whether every response and watch event
+            // has been delivered.
+            quiet_end: !ensemble.is_opaque()
+                && *ending == Ending::Finished { all_returned: true }
+                && !simulator.may_owe_events(),
+            staleness: Some(Staleness {
+                bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
+                unrest: simulator.disrupted_periods(),
+            }),
+            settings: model_settings(&simulator.plan),
+            identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
+            unaware: simulator.unaware(),
+            own_writes_first: simulator.plan.ensemble.real_servers.is_none(),
+            events_name_changes: simulator.plan.ensemble.real_servers.as_ref().is_none_or(
+                |servers| {
+                    !servers.mixes_versions() && znode::name_changes(simulator.recorder.history())
+                },
+            ),
+            ..Options::default()
+        };
     for (client, address) in simulator.client_addresses() {
         options.set_client_address(client, address);
     }

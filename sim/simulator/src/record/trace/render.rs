@@ -74,6 +74,7 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Ready => "is ready".into(),
         HostEvent::AllReady => "all programs are ready; fault times count from here".into(),
         HostEvent::Terminating => "receives SIGTERM".into(),
+        HostEvent::Stopping(signal) => format!("receives its stop signal ({signal})"),
         HostEvent::Connected(to) => format!("connects to {to} for the first time"),
         HostEvent::PeerConnections(period) => {
             format!("has connections to {}:{}", period.peer, period.port)

@@ -165,7 +165,9 @@ impl Incarnation {
             ProgramEvent::Starts(_) => *self = Incarnation::default(),
             ProgramEvent::Prints(line) => self.output.stdout(at, line),
             ProgramEvent::PrintsError(line) => self.output.stderr(at, line),
-            ProgramEvent::Host(HostEvent::Terminating) => self.is_terminating = true,
+            ProgramEvent::Host(HostEvent::Terminating | HostEvent::Stopping(_)) => {
+                self.is_terminating = true
+            }
             _ => {}
         }
     }

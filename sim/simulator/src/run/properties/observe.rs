@@ -72,7 +72,9 @@ pub(super) fn observe<'a>(
             ProgramEvent::Host(HostEvent::Preempted(it)) => {
                 run.preemptions.push((at, it.duration_us))
             }
-            ProgramEvent::Host(HostEvent::Terminating) => _ = terminating.insert(index),
+            ProgramEvent::Host(HostEvent::Terminating | HostEvent::Stopping(_)) => {
+                _ = terminating.insert(index)
+            }
             ProgramEvent::Host(HostEvent::Committed(zxid)) => run.commits.push((at, *zxid)),
             ProgramEvent::Host(HostEvent::Claim(change)) => {
                 claims.push((at, index, change.clone()))

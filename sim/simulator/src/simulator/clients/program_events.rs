@@ -275,7 +275,7 @@ impl Simulator {
             }
             HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
             HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
-            HostEvent::Terminating => {
+            HostEvent::Terminating | HostEvent::Stopping(_) => {
                 self.faults.begin_shutdown(id, now);
                 self.log_text(Topic::Process, name, summary);
             }

@@ -58,7 +58,10 @@ impl Simulator {
                 .rev()
                 .map(|it| self.servers[*it].id.to_string());
             let names = Vec::from_iter(names).join(", ");
-            return self.log_refusal(fault, &format!("faults ended before the turn of {names}"));
+            return self.log_refusal(
+                fault,
+                &format!("its remaining servers ({names}) had no turn before the faults ended"),
+            );
         }
         let has_recovered = |(server, incarnation): (usize, u32)| {
             self.servers[server].incarnation >= incarnation && self.servers[server].serves()

@@ -23,7 +23,7 @@ use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};
 use crate::environment::clock::Clock;
 use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
-use crate::environment::host_event::HostOrder;
+use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::spec::Unsynced;
 use crate::spec::limits::Capture;
 use std::collections::VecDeque;
@@ -374,11 +374,15 @@ impl Host {
         self.request_step();
     }
 
-    /// Sends the signal that begins a graceful stop.
-    pub(super) fn terminate(&mut self) {
+    /// Sends the signal that begins a graceful stop, and returns the event that reports it.
+    pub(super) fn terminate(&mut self) -> HostEvent {
         self.control(Control::Signal {
             signal: self.stop_signal,
         });
+        match self.stop_signal {
+            SIGTERM => HostEvent::Terminating,
+            signal => HostEvent::Stopping(signal),
+        }
     }
 
     /// Makes the host runnable immediately.

@@ -57,8 +57,8 @@ impl ServerBackend for HostBackend {
             kill_at,
             downtime_us,
         });
-        simulator.host(server).terminate();
-        log_host_event(simulator, server, HostEvent::Terminating);
+        let event = simulator.host(server).terminate();
+        log_host_event(simulator, server, event);
         simulator.schedule_host(server);
     }
 

@@ -3,7 +3,6 @@
 //! ready again.
 
 use super::STOP_TIMEOUT_US;
-use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{Phase, RollingRestart};
@@ -59,8 +58,8 @@ impl Simulator {
         if unit.phase == Phase::Running {
             let timeout_us = unit.options.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US);
             (unit.phase, unit.is_ready) = (Phase::Stopping(now.plus(timeout_us)), false);
-            self.host(host).terminate();
-            self.report(host, HostEvent::Terminating);
+            let event = self.host(host).terminate();
+            self.report(host, event);
             self.schedule_host(host);
         }
     }

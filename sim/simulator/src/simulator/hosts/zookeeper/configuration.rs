@@ -65,6 +65,7 @@ pub(crate) fn server_hosts(
         fs::create_dir(directory.join("data"))?;
         fs::write(directory.join("data/myid"), format!("{}\n", server + 1))?;
         fs::write(directory.join("logback.xml"), LOGBACK)?;
+        fs::write(directory.join("log4j.properties"), LOG4J)?;
         if let Some(first) = &plan.ensemble.rules.first_configuration {
             let first: Vec<&str> = members::lines(first).chain([""]).collect();
             fs::write(directory.join(members::first_file()), first.join("\n"))?;
@@ -135,6 +136,14 @@ const LOGBACK: &str = r#"<configuration>
   <root level="${LOG_LEVEL:-error}"><appender-ref ref="ERRORS"/></root>
 </configuration>
 "#;
+
+/// The same for Log4j, which releases before 3.8 use.
+const LOG4J: &str = "log4j.rootLogger=${org.slf4j.simpleLogger.defaultLogLevel}, errors
+log4j.appender.errors=org.apache.log4j.ConsoleAppender
+log4j.appender.errors.Target=System.err
+log4j.appender.errors.layout=org.apache.log4j.PatternLayout
+log4j.appender.errors.layout.ConversionPattern=%c{1}: %m%n
+";
 
 /// Returns the `zoo.cfg` entries of the server with the zero-based index `server`.
 fn zoo_cfg_entries(
@@ -292,6 +301,7 @@ fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
         // ensemble is given to recover after the faults end.
         "-Dsun.net.inetaddr.ttl=1",
         "-Dlogback.configurationFile=logback.xml",
+        "-Dlog4j.configuration=file:log4j.properties",
     ];
     let mut argv: Vec<String> = argv.iter().map(|word| word.to_string()).collect();
     let environment = plan
