@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use zabsim_shim::protocol::Mount;
+use zabsim_shim::protocol::{Mount, Root};
 
 /// The temporary directories, and their names in the scratch directory.
 const TEMPORARY: [(&str, &str); 3] = [
@@ -125,6 +125,36 @@ fn image_mounts(disk: &Path, options: &Options) -> Vec<Mount> {
         .chain(temporary)
         .chain([mount(disk, disk, true)])
         .collect()
+}
+
+/// Makes the machine's directories in `mounts` part of a copy-on-write root.
+pub fn bind_shared(root: &mut Root, mounts: &mut Vec<Mount>, options: &Options) {
+    let path_of = |bytes: &[u8]| PathBuf::from(OsStr::from_bytes(bytes));
+    let shared = Vec::from_iter(mounts.extract_if(.., |it| !it.private));
+    for Mount {
+        visible, native, ..
+    } in shared
+    {
+        let current = options.relocation.current_path(&native).unwrap_or(native);
+        let Ok(native) = path_of(&current).canonicalize() else {
+            continue;
+        };
+        let path = path_of(&visible);
+        // The changes must survive a power loss, unlike the host's own temporary files.
+        if native.is_dir()
+            && TEMPORARY
+                .iter()
+                .any(|(it, _)| path.parent() == Some(Path::new(it)))
+        {
+            mounts.push(mount(
+                &path,
+                &path_of(&root.upper).with_file_name(path.to_string_lossy().replace('/', "%")),
+                true,
+            ));
+        }
+        root.binds
+            .push((visible, native.into_os_string().into_encoded_bytes()));
+    }
 }
 
 /// Finds the existing entries of `directory` whose paths appear in `text`. Such entries stay

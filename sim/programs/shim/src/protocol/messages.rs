@@ -571,6 +571,12 @@ pub enum Event {
         /// The size of the class file.
         bytes: u32,
     },
+    /// A JVM that has yet to pause has looked up an entry of its copy-on-write root.
+    #[doc(hidden)]
+    LookedUp {
+        /// The native path, which need not exist.
+        path: Vec<u8>,
+    },
     /// The totals of all processes have changed since the previous step.
     Resources {
         /// The number of threads.
@@ -611,4 +617,5 @@ encode_enum!(Event {
     44 DeadlockEnded {}
     45 Resources { threads descriptors }
     46 ClassLoaded { name bytes }
+    47 LookedUp { path }
 });

@@ -181,8 +181,8 @@ impl Chooser<'_> {
             }
             Scope::Replicas => {
                 let others = (0..usage.copies.len()).filter(|other| *other != copy);
-                let program_of = |copy: usize| usage.copies[copy].program;
-                (choice.peers).extend(others.filter(|it| program_of(*it) == program_of(copy)));
+                let group_of = |copy: usize| usage.copies[copy].group;
+                (choice.peers).extend(others.filter(|it| group_of(*it) == group_of(copy)));
             }
             Scope::Copies | Scope::Programs => {
                 let others = usage.copies.iter().enumerate().filter(|(index, other)| {
@@ -191,7 +191,7 @@ impl Chooser<'_> {
                         && usage.is_target(*index)
                         && other.traits.contains(&Trait::Machine)
                         && (kind.scope == Scope::Programs
-                            || other.program == usage.copies[copy].program)
+                            || other.group == usage.copies[copy].group)
                 });
                 choice.peers.extend(others.map(|(index, _)| index));
                 choice.peers.first()?;

@@ -16,6 +16,8 @@ pub(crate) struct CopyUsage {
     pub(super) name: String,
     /// The index of its program.
     pub(super) program: usize,
+    /// The index of the first program whose copies are replicas of this one.
+    pub(super) group: usize,
     pub(crate) traits: BTreeSet<Trait>,
     /// The copies with which it has exchanged data.
     pub(super) peers: BTreeSet<usize>,
@@ -77,6 +79,17 @@ pub(crate) struct Usage {
     pub(super) servers: Vec<ServerId>,
 }
 
+/// Whether two programs act as copies of one, like `kafka1` and `kafka2` in a Compose file.
+fn are_replicas(one: &ProgramSpec, other: &ProgramSpec) -> bool {
+    let kind = |it: &ProgramSpec| {
+        Some((
+            it.host.layers.common.image.clone()?,
+            it.name.replace(char::is_numeric, ""),
+        ))
+    };
+    kind(one).is_some() && kind(one) == kind(other)
+}
+
 impl Usage {
     pub(super) fn new(plan: &Plan, programs: &[ProgramSpec], selection: FaultSelection) -> Usage {
         let mut copies = Vec::new();
@@ -92,6 +105,10 @@ impl Usage {
                 plan.deployment.has_dns().then_some(Trait::Cloud),
                 plan.deployment.has_pods().then_some(Trait::Pods),
             ];
+            let group = programs[..program]
+                .iter()
+                .position(|it| are_replicas(it, spec))
+                .unwrap_or(program);
             let leases_us = spec.claims.iter().filter_map(|claim| match claim.lapse {
                 Some(Lapse::AfterUs(us)) => Some(us),
                 _ => None,
@@ -99,6 +116,7 @@ impl Usage {
             copies.extend(spec.names().into_iter().map(|name| CopyUsage {
                 name,
                 program,
+                group,
                 traits: traits.into_iter().flatten().collect(),
                 peers: BTreeSet::new(),
                 timeouts_us: leases_us.clone().collect(),
@@ -173,7 +191,7 @@ impl Usage {
     /// Whether `copy` updated ZooKeeper later than its program's other copies. Without claims, that
     /// is the best sign of a leader.
     pub(super) fn is_latest_writer(&self, copy: &CopyUsage) -> bool {
-        let mut siblings = self.copies.iter().filter(|it| it.program == copy.program);
+        let mut siblings = self.copies.iter().filter(|it| it.group == copy.group);
         copy.updated_us > 0 && siblings.all(|it| it.updated_us <= copy.updated_us)
     }
 
@@ -191,7 +209,7 @@ impl Usage {
     ) -> impl Iterator<Item = &'static AimedKind> {
         AIMED_KINDS.iter().filter(move |kind| {
             let own = &self.copies[copy];
-            let siblings = self.copies.iter().filter(|it| it.program == own.program);
+            let siblings = self.copies.iter().filter(|it| it.group == own.group);
             let has_target = match kind.scope {
                 Scope::Host | Scope::Links => self.is_target(copy),
                 Scope::Replicas | Scope::Copies => self.is_target(copy) && siblings.count() > 1,

@@ -85,6 +85,7 @@ pub(super) fn record_step(
                 | Event::Listed { .. }
                 | Event::WroteShared { .. }
                 | Event::Reached { .. }
+                | Event::LookedUp { .. }
                 | Event::ClassLoaded { .. }
                 | Event::Resources { .. }
         )

@@ -95,6 +95,10 @@ struct Sync {
 }
 
 impl Disk {
+    pub(crate) fn empty_temporary_directories(&self) -> io::Result<()> {
+        self.files.empty_temporary_directories()
+    }
+
     pub(crate) fn new(files: Files, file_system: FileSystem, stream: Stream) -> Disk {
         Disk {
             files,

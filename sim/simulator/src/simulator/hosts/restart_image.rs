@@ -12,7 +12,10 @@
 
 use super::identity::REBOOT_UPTIME_NS;
 use super::step_report::StepReport;
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::net::Ipv4Addr;
+use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_programs::{Boot, Checkpoint, Error, Event, Launch, Options, Program, Snapshot, Step};
@@ -60,14 +63,16 @@ pub(super) fn start_paused(
             |(_, report): &(_, _)| options.pause_before.is_some() || is_reusable(report);
         Ok(Some(run_without_input(&launch, options)?).filter(is_usable))
     };
-    let Some((ImageSlot(slot), Ok(files))) = slot.map(|it| (it, readable_files(&launch, options)))
-    else {
+    let Some(ImageSlot(slot)) = slot else {
         return run();
     };
     let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
     let settings = format!("{launch:?} {options:?}");
     if slot.0 == settings {
-        let started = slot.1.as_ref().and_then(|image| image.branch(&files));
+        let started = slot
+            .1
+            .as_ref()
+            .and_then(|image| image.branch(&readable_files(&launch, options, &image.report).ok()?));
         if started.is_some() || slot.1.is_none() {
             return Ok(started);
         }
@@ -79,6 +84,9 @@ pub(super) fn start_paused(
             *slot = (settings, None);
             return Ok(None);
         }
+    };
+    let Ok(files) = readable_files(&launch, options, &report) else {
+        return Ok(Some((program, report)));
     };
     let Ok(process) = program.into_checkpoint(&files) else {
         return run();
@@ -103,15 +111,25 @@ impl RestartImage {
 }
 
 /// Takes a snapshot of the files that a process can read before it pauses. For a program, that is
-/// only its directory. A server also has the files outside its data, and its temporary directories.
-fn readable_files(launch: &Launch, options: &Options) -> std::io::Result<Snapshot> {
+/// only its directory and the entries that `report` names. A server also has the files outside its
+/// data, and its temporary directories.
+fn readable_files(
+    launch: &Launch,
+    options: &Options,
+    report: &StepReport,
+) -> std::io::Result<Snapshot> {
+    let looked_up = report.events.iter().filter_map(|(_, event)| match event {
+        Event::LookedUp { path } => Some(Path::new(OsStr::from_bytes(path)).ancestors()),
+        _ => None,
+    });
+    let looked_up = BTreeSet::from_iter(looked_up.flatten());
     let (directory, scratch) = (&launch.folder, options.scratch_directory.as_deref());
     let visible = options.visible_directory.as_ref().unwrap_or(directory);
     let data = options.pause_before.as_ref();
     let data = data.and_then(|path| Some(directory.join(path.strip_prefix(visible).ok()?)));
     let is_included = |path: &Path| {
         let Some(data) = &data else {
-            return path == directory;
+            return path == directory || looked_up.contains(path);
         };
         let is_data = path.starts_with(data);
         let is_temporary_directory = Some(path) == scratch || path.parent() == scratch;

@@ -144,6 +144,10 @@ impl Files {
     /// symbolic links may point to them.
     pub(super) fn remove_temporary_files(&self) -> io::Result<()> {
         zabsim_programs::empty_directory(&self.preserved)?;
+        self.empty_temporary_directories()
+    }
+
+    pub(super) fn empty_temporary_directories(&self) -> io::Result<()> {
         for entry in fs::read_dir(&self.scratch)? {
             let temporary = entry?;
             if temporary.file_type()?.is_dir() {

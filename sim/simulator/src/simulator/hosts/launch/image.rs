@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{fs, io};
 use zabsim_images::Image;
-use zabsim_programs::{Root, cache, empty_directory, remove_directory};
+use zabsim_programs::{Root, cache, remove_directory};
 use zabsim_types::text::quoted;
 
 /// Docker's default `PATH`.
@@ -124,6 +124,7 @@ pub(crate) fn configure(
     if let (None, Some(signal)) = (&settings.stop_signal, &config.stop_signal) {
         host.stop_signal = signal_number(signal).unwrap_or(host.stop_signal);
     }
+    host.disk.empty_temporary_directories()?;
     host.image_id = Some(image.id.clone());
     let declared = config
         .volumes
@@ -135,17 +136,13 @@ pub(crate) fn configure(
     )
 }
 
-/// Replaces the host's volumes, and empties the temporary ones. The last volume for a path applies.
+/// Replaces the host's volumes. The last volume for a path applies.
 fn mount<'a>(
     host: &mut Host,
     volumes: impl Iterator<Item = (Volume<'a>, &'a str)>,
 ) -> io::Result<()> {
     let (directory, options) = (&host.launch.folder, &mut host.options);
     (options.volumes, options.temporary_directories) = Default::default();
-    options
-        .scratch_directory
-        .as_deref()
-        .map_or(Ok(()), empty_directory)?;
     let normalized = |path| PathBuf::from_iter(Path::new("/").join(path).components());
     for (visible, volume) in
         BTreeMap::from_iter(volumes.map(|(kind, path)| (normalized(path), kind)))
@@ -181,11 +178,11 @@ pub(crate) fn discard_changes(directory: &Path, includes_volumes: bool) -> io::R
 
 /// Gives a host without an image a new copy-on-write view of the machine's files.
 pub(crate) fn protect_machine(host: &mut Host) -> io::Result<()> {
-    let upper = host.launch.folder.with_extension("root");
+    let changes = host.launch.folder.with_extension("changes");
     host.options.root = Some(Root {
-        upper: bytes(&upper),
+        upper: bytes(&changes.join("root")),
         directory: HOST_DIRECTORY.into(),
         ..Root::default()
     });
-    remove_directory(&upper)
+    remove_directory(&changes).and_then(|()| fs::create_dir(changes))
 }

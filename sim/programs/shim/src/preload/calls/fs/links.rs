@@ -2,7 +2,7 @@
 //! such as `/dev/urandom`, the program would reach the real file instead of the one that the shim
 //! generates.
 
-use super::path::{Area, Path, Storage, join, parent};
+use super::path::{Path, join, parent};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, Stat};
 
@@ -49,16 +49,10 @@ impl Task {
         Ok(Target::Native(path.stat(0)))
     }
 
-    /// Returns the real path of the file that was opened as `fd`, if `path` is in one of the host's
-    /// own directories but a symbolic link led outside them. Otherwise returns `None`.
-    pub(super) fn outside_target(self, path: &Path, fd: i32) -> Option<Vec<u8>> {
-        if !matches!(path.area, Area::Private | Area::Temporary)
-            || path.node.is_some()
-            || self.setup.root.is_some()
-        {
-            return None;
-        }
-        let native = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd)).ok()?;
-        (self.storage_of(&native) == Storage::Machine).then(|| self.visible_path(&native))
+    /// Returns the native path, without symbolic links, of the file that `path` opened as `fd`.
+    pub(super) fn real_path(self, path: &Path, fd: i32) -> Vec<u8> {
+        let is_resolved = self.setup.root.is_some() && path.node.is_none();
+        let found = (!is_resolved).then(|| fs::read_link(AT_FDCWD, &fs::descriptor_path(fd)).ok());
+        found.flatten().unwrap_or_else(|| path.native().to_vec())
     }
 }

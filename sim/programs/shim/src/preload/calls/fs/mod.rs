@@ -52,6 +52,7 @@ impl FileSystem {
     /// The program must not have changed any.
     pub fn forget_metadata(&mut self) {
         self.inodes.clear();
+        self.root = Default::default();
         self.has_temporary_directories.set(false);
     }
 }

@@ -54,12 +54,12 @@ impl Task {
         identity: Identity,
         generated_stat: Option<Box<Stat>>,
         flags: usize,
+        is_on_disk: bool,
     ) -> SysResult {
         let is_off_disk = identity.file_type == S_IFREG
             && flags & O_ACCMODE != O_RDONLY
             && self.setup.has_simulator
-            && fs::read_link(AT_FDCWD, &fs::descriptor_path(fd.0))
-                .is_ok_and(|path| self.storage_of(&path) != Storage::Disk);
+            && !is_on_disk;
         let file = NativeFile {
             identity,
             listing: Listing::default(),
@@ -103,7 +103,7 @@ impl Task {
             key: (0, stat.inode),
             ..Identity::new(&path, &stat)
         };
-        let fd = self.install_native(backing, identity, Some(Box::new(stat)), flags)?;
+        let fd = self.install_native(backing, identity, Some(Box::new(stat)), flags, false)?;
         if let Some(Node::ThreadName(tid)) = path.node
             && let Kind::Native(file) = &mut self.descriptor(fd as i32)?.kind
         {
@@ -187,8 +187,19 @@ impl Task {
             Some(stat) if writes => drop(self.virtualize(stat, &path.visible, path.area)),
             Some(_) => {}
         }
+        let mut is_on_disk = false;
         if identity.file_type == S_IFREG && flags & O_PATH == 0 {
-            let outside = self.outside_target(path, fd.0);
+            let is_own =
+                matches!(path.area, Area::Private | Area::Temporary) && path.node.is_none();
+            let mut outside = None;
+            if is_own || writes {
+                let native = self.real_path(path, fd.0);
+                let storage = self.storage_of(&native);
+                is_on_disk = storage == Storage::Disk;
+                // A symbolic link may have led out of the host's directories.
+                let has_left = is_own && storage == Storage::Machine && self.setup.root.is_none();
+                outside = has_left.then(|| self.visible_path(&native));
+            }
             let reads = flags & O_ACCMODE != O_WRONLY && flags & O_TRUNC == 0;
             if reads && !self.was_modified(identity.key) {
                 self.report_read(outside.as_ref().unwrap_or(&path.visible));
@@ -201,7 +212,7 @@ impl Task {
         if writes && flags & O_TRUNC != 0 && existing.is_some_and(|stat| stat.is(S_IFREG)) {
             self.resize(fd.0, &identity, 0)?;
         }
-        self.install_native(fd, identity, None, flags)
+        self.install_native(fd, identity, None, flags, is_on_disk)
     }
 
     /// Whether the file has a virtual modification time, which means that the program has changed
@@ -223,6 +234,6 @@ impl Task {
             file_type: S_IFREG,
         };
         self.mark_created(&identity, Some(fd.0));
-        self.install_native(fd, identity, None, O_RDWR)
+        self.install_native(fd, identity, None, O_RDWR, false)
     }
 }

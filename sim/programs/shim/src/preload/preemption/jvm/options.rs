@@ -86,7 +86,7 @@ impl Task {
             return self.warn_of_missing_sites("a JVM that archives its classes refuses agents");
         }
         arguments.insert(1, AGENT_OPTION.into());
-        if !self.link.started && self.setup.root.is_none() && self.setup.probes.is_empty() {
+        if !self.link.started && self.setup.probes.is_empty() {
             self.preloading.is_possible =
                 is_complete && !explicit.iter().any(|it| forbids_preloading(it));
         }

@@ -144,6 +144,10 @@ impl Task {
             .call
             .is_some_and(|it| [nr::open, nr::openat].contains(&(it as usize)));
         let can_change = match path.area {
+            // The simulator verifies that each lookup still has the same result.
+            Area::Private if self.setup.root.is_some() && path.node.is_none() => {
+                path.stat(0).is_ok_and(|it| is_opened || !it.is(S_IFDIR))
+            }
             Area::Private => is_opened || path.visible != self.fs.home,
             // The JVM examines each parent of its class path.
             Area::Temporary => {
@@ -160,6 +164,15 @@ impl Task {
             self.abandon_preloading();
         }
         Ok(())
+    }
+
+    /// Reports that the state of a JVM at its pause depends on the entry at a native path.
+    pub fn report_lookup(self, native: &[u8]) {
+        if self.preloading.awaits_pause {
+            self.queue_event_once(Event::LookedUp {
+                path: native.to_vec(),
+            });
+        }
     }
 
     /// Implements [`op::CLASS_LOADED`].

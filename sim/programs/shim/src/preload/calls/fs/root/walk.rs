@@ -109,6 +109,7 @@ impl Task {
         if let Some(mount) = mounts.find(|it| it.visible == place.visible) {
             walk.is_unstable |= matches!(self.storage_of(&mount.native), Storage::Volume(_));
             place.native.clone_from(&mount.native);
+            self.report_lookup(&place.native);
             place.area = if mount.volatile {
                 Area::Temporary
             } else {
@@ -126,11 +127,14 @@ impl Task {
         }
         if self.is_lower(place.area) {
             place.area = self.lower_area(&place.native);
+        } else {
+            self.report_lookup(&place.native);
         }
         match fs::read_link(AT_FDCWD, &place.native) {
             Ok(target) => match target.strip_prefix(STUB_PREFIX.as_bytes()) {
                 Some(lower) if !self.is_lower(place.area) => {
                     (place.native, place.area) = (lower.to_vec(), self.lower_area(lower));
+                    self.report_lookup(lower);
                 }
                 _ if follows && !self.generates_in_etc(&place.visible) => {
                     return self.follow(&directory.visible, &target, walk);
