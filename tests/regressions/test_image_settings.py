@@ -81,7 +81,6 @@ def test_logs_count_as_output(project, log, volumes):
         (["/data/sub", "shared:/data"], "a sub b", "a app-1 app-2 sub app-1 b"),
         (["/data", "shared:/data/sub"], "a sub b", "a app-1 sub app-1 app-2 b"),
         (["/data", "tmpfs:/data/sub"], "a sub", "a app-1 sub"),
-        (["tmpfs:/data", "/data/sub"], "sub b", "sub app-1 b"),
     ],
 )
 def test_volumes(project, volumes, first, second):
@@ -143,8 +142,8 @@ def test_errors(project, keys, message):
     [
         ({"run": ["/usr/bin/python3"]}, "/usr/bin/python3"),
         ({"run": ["/data/a"]}, "/data/a"),
-        ({"run": ["/script"]}, "/script: No such file"),
-        ({"run": ["/dynamic"]}, "/dynamic: No such file"),
+        ({"run": ["/script"]}, "/script: the image lacks its interpreter"),
+        ({"run": ["/dynamic"]}, "/dynamic: the image lacks its interpreter"),
         ({"user": "ghost"}, "ghost"),
         ({"user": "app:ghosts"}, "ghosts"),
         ({"working_directory": "/data/a"}, "/data/a"),

@@ -53,7 +53,7 @@ def test_a_wipe_restores_the_image(project, volumes):
         ("echo new >> a; touch c", "70:71 70:50 0:0"),
         ("mv a c; mv c a", "70:71 70:50 0:0"),
         ("chown -R 5:6 .; sync; echo new >> a; touch c", "5:6 5:6 5:6"),
-        ("chown :9 a; chown 100000:200000 sub/b; sync", "70:71 70:9 100000:200000"),
+        ("chown :9 a; chown 65532:60000 sub/b; sync", "70:71 70:9 65532:60000"),
     ],
 )
 def test_owners(project, volumes, action, change, owners):

@@ -1,13 +1,10 @@
 """A host sees only its own root, and its changes reach no other host and no real file."""
 
-import os
-import shutil
-import subprocess
 import tempfile
 from pathlib import Path
 
 import pytest
-from images import HERE, POWER_LOSS, Entry, Project, fault, job, libraries, service, snapshot
+from images import POWER_LOSS, Entry, Project, fault, job, libraries, service, snapshot
 
 
 @pytest.mark.parametrize(
@@ -99,13 +96,5 @@ def test_a_run_needs_no_privileges(script):
         project.image(locked | {"secret": Entry("x\n", mode=0)})
         project.scenario(service(f"{script}; sync"), fault=[fault(POWER_LOSS)])
         [expected] = project.hashes()
-
-        source = HERE.parents[1] / "sim/programs/tests/calls/restrict.c"
-        subprocess.run(["cc", "-w", source, "-o", "restrict"], cwd=directory, check=True)
-        project.command = ["./restrict", shutil.copy(os.environ["ZABSIM"], directory)]
-        os.rename(f"{directory}/cache", f"{directory}/first-cache")
-        account = {}
-        if os.getuid() == 0:
-            os.chown(directory, 65534, 65534)
-            account = {"user": 65534, "group": 65534, "extra_groups": []}
+        account = project.drop_privileges()
         assert project.hashes(**account) == [expected]

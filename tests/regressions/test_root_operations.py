@@ -50,7 +50,9 @@ def test_random_operations(project, tmp_path, feature, root, seeds):
     native = subprocess.check_output([*command, trees, feature], text=True).splitlines()
     # Wrong effects matter more than wrong error numbers, so they are reported first.
     compare(*([re.sub(r" E[A-Z]+$", " fails", it) for it in side] for side in (native, simulated)))
-    compare(native, simulated)
+    # If a path ends with a slash or dots, several errors can apply, and POSIX allows any of them.
+    if feature not in ("slashes", "parents"):
+        compare(native, simulated)
 
 
 @pytest.mark.parametrize(

@@ -67,9 +67,10 @@ def test_loopback_ports_are_unreachable_from_outside(project):
     assert project.printed("other") == ["-- --"] * 3
 
 
-def test_a_port_has_one_listener(project):
+def test_a_second_listener_causes_a_warning(project):
     second = service("sleep 1; nc -l -p 7000 || true", name="side", host="app")
-    assert "in use" in "".join(project.run(service("nc -l -p 7000"), second))
+    project.run(service("nc -l -p 7000"), second)
+    assert "port 7000 is in use by app" in project.zabsim("explain", "saved")
 
 
 def test_copies_share_their_addresses_in_pairs(project):

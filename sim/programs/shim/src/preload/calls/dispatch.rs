@@ -4,6 +4,7 @@
 
 use super::fs::metadata::{self, TimeFormat};
 use super::fs::open::lookup_flags;
+use super::fs::path::ENTRY;
 use super::process::credentials::Id::{Group, User};
 use super::time::Format::{Timespec, Timeval};
 use crate::abi::nr::*;
@@ -228,6 +229,7 @@ impl Task {
         let at = move |i: usize, flags| self.path_at(a[i] as i32, a[i + 1], flags);
         let opened = move || self.descriptor_path(fd);
         let entry = move |i: usize| self.path_at(AT_FDCWD, a[i], NOFOLLOW);
+        let name = move |i: usize| self.path_at(AT_FDCWD, a[i], ENTRY);
         // These prepare a path in a copy-on-write root for a change.
         let own = move |it: SysResult<_>| self.changeable(it?);
         let old = move |it: SysResult<_>| self.replaceable(it?);
@@ -280,27 +282,27 @@ impl Task {
             setxattr | removexattr => self.xattr(call, &own(path(0))?, a, true),
             lsetxattr | lremovexattr => self.xattr(call, &own(entry(0))?, a, true),
 
-            mkdir => self.mkdir(&new(entry(0))?, a[1]),
-            mkdirat => self.mkdir(&new(at(0, NOFOLLOW))?, a[2]),
-            mknod => self.mknod(&new(entry(0))?, a[1] as u32),
-            mknodat => self.mknod(&new(at(0, NOFOLLOW))?, a[2] as u32),
-            symlink => self.symlink(a[0], &new(entry(1))?),
-            symlinkat => self.symlink(a[0], &new(at(1, NOFOLLOW))?),
-            link => self.hard_link(&own(entry(0))?, &new(entry(1))?, 0),
+            mkdir => self.mkdir(&new(name(0))?, a[1]),
+            mkdirat => self.mkdir(&new(at(0, ENTRY))?, a[2]),
+            mknod => self.mknod(&new(name(0))?, a[1] as u32),
+            mknodat => self.mknod(&new(at(0, ENTRY))?, a[2] as u32),
+            symlink => self.symlink(a[0], &new(name(1))?),
+            symlinkat => self.symlink(a[0], &new(at(1, ENTRY))?),
+            link => self.hard_link(&own(entry(0))?, &new(name(1))?, 0),
             linkat => {
                 let follow = if a[4] & AT_SYMLINK_FOLLOW == 0 {
                     NOFOLLOW
                 } else {
                     0
                 };
-                self.hard_link(&own(at(0, a[4] | follow))?, &new(at(2, NOFOLLOW))?, a[4])
+                self.hard_link(&own(at(0, a[4] | follow))?, &new(at(2, ENTRY))?, a[4])
             }
-            unlink => self.unlink(&old(entry(0))?, 0),
-            rmdir => self.unlink(&old(entry(0))?, AT_REMOVEDIR),
-            unlinkat => self.unlink(&old(at(0, NOFOLLOW))?, a[2]),
-            rename => self.rename(&old(own(entry(0)))?, &old(entry(1))?, 0),
-            renameat => self.rename(&old(own(at(0, NOFOLLOW)))?, &old(at(2, NOFOLLOW))?, 0),
-            renameat2 => self.rename(&old(own(at(0, NOFOLLOW)))?, &old(at(2, NOFOLLOW))?, a[4]),
+            unlink => self.unlink(&old(name(0))?, 0),
+            rmdir => self.unlink(&old(name(0))?, AT_REMOVEDIR),
+            unlinkat => self.unlink(&old(at(0, ENTRY))?, a[2]),
+            rename => self.rename([name(0)?, name(1)?], 0),
+            renameat => self.rename([at(0, ENTRY)?, at(2, ENTRY)?], 0),
+            renameat2 => self.rename([at(0, ENTRY)?, at(2, ENTRY)?], a[4]),
 
             truncate => self.truncate(own(path(0))?, a[1]),
             ftruncate => self.ftruncate(fd, a[1]),

@@ -28,8 +28,11 @@ pub fn run() -> ! {
             task.enter_root()?;
             let command = std::mem::take(&mut task.setup.command);
             let environment = std::mem::take(&mut task.setup.environment);
-            task.prepare_command(command, environment)
-                .map_err(undescribed)
+            let exists = task.image().is_some() && task.find_command(&command[0], &environment).and_then(|it| task.resolve(AT_FDCWD, &it)?.stat(0)).is_ok();
+            task.prepare_command(command, environment).map_err(|error| match error {
+                ENOENT if exists => (error, "the image lacks its interpreter or dynamic linker, or its #! line ends with CRLF".into()),
+                _ => undescribed(error),
+            })
         });
     let (Errno(error), description) = prepared.err().unwrap_or(undescribed(Errno(0)));
     link::send(&(error, description));

@@ -1,6 +1,7 @@
 //! The entry points through which control passes to the shim: process startup, native signal
 //! handlers and the vDSO.
 
+mod backtrace;
 pub mod bootstrap;
 mod loader;
 mod loops;

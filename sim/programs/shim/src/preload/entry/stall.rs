@@ -12,9 +12,8 @@
 use super::loops::{Finding, LoopSearch, MAX_LOOP_LENGTH, State};
 use crate::preload::kernel::scheduler::TIME_SLICE;
 use crate::preload::prelude::*;
-use crate::preload::sys::context::{Context, Registers};
+use crate::preload::sys::context::Context;
 use crate::preload::sys::heap::watch_word;
-use crate::preload::sys::{elf, fs};
 use crate::protocol::watch;
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -23,8 +22,6 @@ use std::sync::atomic::Ordering::SeqCst;
 const MAX_FORCED_PREEMPTIONS: u32 = 8;
 /// The number of instructions to single-step for each millisecond of a stall.
 const STEPS_PER_MS: u32 = 4;
-/// The maximum number of frames in a stack trace that is read from frame pointers.
-const MAX_FRAMES: usize = 64;
 
 /// The state of the shim while it single-steps a thread.
 pub struct Probe {
@@ -182,56 +179,5 @@ impl Task {
         self.scheduler.frozen = true;
         let stack = (self.python_stack()).unwrap_or_else(|| self.native_stack(&context.registers));
         self.finish(Output::Stack { stack })
-    }
-
-    /// Returns the stack of the calling thread, which left the program's code with `registers`. The
-    /// scheduler must be frozen.
-    pub fn native_stack(mut self, registers: &Registers) -> String {
-        match self.process().image.load_bias {
-            Some(bias) => self
-                .walk_frame_pointers(registers, bias)
-                .unwrap_or_default(),
-            None => {
-                let stack = std::backtrace::Backtrace::force_capture().to_string();
-                // The shim's own frames come first and have no symbols.
-                let lines = stack.lines().skip_while(|line| line.ends_with("<unknown>"));
-                lines.collect::<Vec<_>>().join("\n")
-            }
-        }
-    }
-
-    /// Returns a stack trace by following frame pointers. The regular unwinder cannot handle an
-    /// executable that the shim mapped itself. `bias` is that executable's load bias.
-    fn walk_frame_pointers(mut self, registers: &Registers, bias: usize) -> SysResult<String> {
-        let path = self.process().image.executable.clone();
-        let file = fs::open(&self.native_path(&path), O_RDONLY)?;
-        let contents = native!(
-            mmap,
-            0,
-            fs::fstat(file.0)?.size,
-            PROT_READ,
-            MAP_PRIVATE,
-            file.0
-        )?;
-        let (symbols, names) = elf::symbols(contents, elf::SYMBOL_TABLE).unwrap_or_default();
-        let frames = std::iter::successors(Some([registers.rbp, registers.rip]), |[frame, _]| {
-            user::read(*frame).ok()
-        });
-        let mut lines = Vec::new();
-        for (index, [_, address]) in frames.take(MAX_FRAMES).enumerate() {
-            let address = address.wrapping_sub(bias + 1);
-            let name = match symbols
-                .iter()
-                .find(|symbol| address.wrapping_sub(symbol.address) < symbol.size)
-            {
-                Some(symbol) => {
-                    String::from_utf8_lossy(&user::string(names + symbol.name as usize)?)
-                        .into_owned()
-                }
-                None => format!("{address:#x}"),
-            };
-            lines.push(format!("{index:4}: {name}"));
-        }
-        Ok(lines.join("\n"))
     }
 }

@@ -293,6 +293,12 @@ impl Simulator {
             }
             Effect::Output(Output::Listen { port })
             | Effect::Event(GuestEvent::LocalListen { port }) => {
+                if let Some(other) = self.hosts().network.neighbor_on(host, *port) {
+                    let other = &self.hosts().names[other];
+                    let warning =
+                        format!("port {port} is in use by {other}, so Linux might refuse it");
+                    self.warn(host, warning);
+                }
                 if self.unit(host).traffic.ports.insert(*port) {
                     self.report(host, HostEvent::Listening(*port));
                 }

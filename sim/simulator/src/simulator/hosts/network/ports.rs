@@ -73,6 +73,12 @@ impl Network {
         self.interfaces[host].ports.listening.contains(&port)
     }
 
+    /// Returns the neighbor of `host` that listens on `port`, if any.
+    pub(crate) fn neighbor_on(&self, host: HostId, port: u16) -> Option<HostId> {
+        let mut hosts = self.hosts_at(self.address(host)).iter().copied();
+        hosts.find(|it| *it != host && self.is_listening(*it, port))
+    }
+
     /// Returns the host that receives a connection from `sender`. Among neighbors, that is the one
     /// that listens on the port, or has last listened on it.
     pub(super) fn listener_at(&self, sender: HostId, to: SocketAddrV4) -> Option<HostId> {

@@ -126,14 +126,14 @@ impl Task {
         Ok(0)
     }
 
-    pub fn unlink(mut self, path: &Path, flags: usize) -> SysResult {
+    pub fn unlink(self, path: &Path, flags: usize) -> SysResult {
         let (entry, stat) = self.entry(path)?;
         let kept = self.remove_preserving(path, &entry, || {
             self.modify(path, || {
                 native!(unlinkat, path.directory, path.pointer(), flags)
             })
         })?;
-        self.fs.root.directories.clear();
+        self.forget_entry(&entry);
         self.notify_unlinked(&entry, stat.links);
         self.directory_changed(&entry, IN_DELETE, 0);
         if self.is_on_disk(&entry) {
@@ -147,7 +147,8 @@ impl Task {
         Ok(0)
     }
 
-    pub fn rename(mut self, from: &Path, to: &Path, flags: usize) -> SysResult {
+    pub fn rename(mut self, paths: [Path; 2], flags: usize) -> SysResult {
+        let [from, to] = &self.renamable(paths)?;
         if flags & !RENAME_NOREPLACE != 0 {
             return self.unsupported("renameat2 with RENAME_EXCHANGE or RENAME_WHITEOUT", EINVAL);
         }
@@ -173,9 +174,12 @@ impl Task {
         let replaces = replaced.is_ok();
         let kept = match replaced {
             Ok((replaced, _)) if replaced.key == old.key => return rename(),
-            Ok((replaced, stat)) => self
-                .remove_preserving(to, &replaced, rename)
-                .inspect(|_| self.notify_unlinked(&replaced, stat.links))?,
+            Ok((replaced, stat)) => {
+                self.remove_preserving(to, &replaced, rename).inspect(|_| {
+                    self.forget_entry(&replaced);
+                    self.notify_unlinked(&replaced, stat.links)
+                })?
+            }
             Err(_) => rename().and(Ok(0))?,
         };
         self.fs.root.directories.clear();

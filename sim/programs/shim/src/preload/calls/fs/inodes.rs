@@ -106,6 +106,10 @@ fn stamped_owner(stat: &Stat) -> Option<[u32; 2]> {
     Some([owner >> 16, owner & 0xffff])
 }
 
+pub fn is_stamped(stat: &Stat) -> bool {
+    stamped_owner(stat).is_some()
+}
+
 impl Kernel {
     /// Returns the virtual inode of a file. On first use, derives its number from `path`.
     pub fn inode(&mut self, key: InodeKey, path: &[u8]) -> &mut Inode {
@@ -181,7 +185,7 @@ impl Task {
         };
         let (size, links) = if native.is(S_IFDIR) {
             (BLOCK_SIZE, native.links.min(1))
-        } else if area == Area::Private {
+        } else if area == Area::Private || self.is_lower(area) && is_stamped(&native) {
             let preserved = self.preserved_links(native.key());
             (native.size, native.links.saturating_sub(preserved))
         } else {

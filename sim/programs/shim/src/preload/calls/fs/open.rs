@@ -26,6 +26,8 @@ pub struct NativeFile {
     pub has_sync_error: bool,
     /// Whether this is a regular file that is open for writing, but is not on the host's disk.
     pub is_off_disk: bool,
+    /// The mode of its emulated `flock` in a copy-on-write root, or 0.
+    pub lock: usize,
 }
 
 /// Returns the flags with which to resolve the path of an `open` with these `flags`.
@@ -67,6 +69,7 @@ impl Task {
             named_thread: None,
             has_sync_error: false,
             is_off_disk,
+            lock: 0,
         };
         self.install(
             Ok(fd),
@@ -129,6 +132,12 @@ impl Task {
         if path.visible.starts_with(b"/tmp/hsperfdata_") {
             return Err(EACCES);
         }
+        if flags & O_CREAT != 0
+            && self.setup.root.is_some()
+            && let Some(entry) = path.native().strip_suffix(b"/")
+        {
+            return fs::stat_at(AT_FDCWD, &[parent(entry), b"/"].concat(), 0).and(Err(EISDIR));
+        }
         let is_unnamed = flags & O_TMPFILE == O_TMPFILE;
         let is_exclusive = flags & O_CREAT != 0 && flags & O_EXCL != 0;
         let found = match self.look_up(&path, lookup_flags(flags))? {
@@ -160,7 +169,7 @@ impl Task {
         let fd = if existing.is_none_or(|stat| writes && stat.is(S_IFREG)) {
             self.modify(path, open)?
         } else {
-            open()?
+            self.with_privileges(path, open)?
         };
         let existing = match existing {
             // The file may be a copy now.

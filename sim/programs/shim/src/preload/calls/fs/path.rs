@@ -11,6 +11,9 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, Stat};
 use crate::protocol::Mount;
 
+/// Like `AT_SYMLINK_NOFOLLOW`, even before a trailing slash, for the calls that change a directory.
+pub const ENTRY: usize = AT_SYMLINK_NOFOLLOW | 1 << 30;
+
 /// The kind of directory that contains a file.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Area {
@@ -276,7 +279,7 @@ impl Kernel {
 
 impl Task {
     /// Resolves the path argument at address `at`, relative to the descriptor `directory`. `flags`
-    /// may contain `AT_EMPTY_PATH` and `AT_SYMLINK_NOFOLLOW`.
+    /// may contain `AT_EMPTY_PATH`, `AT_SYMLINK_NOFOLLOW` and [`ENTRY`].
     pub fn path_at(self, directory: i32, at: usize, flags: usize) -> SysResult<Path> {
         let name =
             user::string(at).map_err(|error| if error == E2BIG { ENAMETOOLONG } else { error })?;
@@ -329,10 +332,15 @@ impl Task {
         let base = match directory {
             _ if is_absolute => b"/".to_vec(),
             AT_FDCWD => self.process().attributes.directory.clone(),
-            fd => self.native_file(fd, ENOTDIR)?.path,
+            fd => {
+                Some(self.native_file(fd, ENOTDIR)?)
+                    .filter(|it| it.file_type == S_IFDIR)
+                    .ok_or(ENOTDIR)?
+                    .path
+            }
         };
         if self.setup.root.is_some() {
-            return self.resolve_in_root(&base, name, flags & AT_SYMLINK_NOFOLLOW == 0);
+            return self.resolve_in_root(&base, name, flags);
         }
         let visible = join(&base, name);
         let area = self.area_of(&visible);

@@ -65,8 +65,7 @@ impl Task {
     }
 
     pub fn flock(self, fd: i32, operation: usize) -> SysResult {
-        self.native_file(fd, EINVAL)?;
-        let attempt = || native!(flock, fd, operation | LOCK_NB);
+        let attempt = || self.try_flock(fd, operation);
         if operation & LOCK_NB != 0 {
             attempt()
         } else {

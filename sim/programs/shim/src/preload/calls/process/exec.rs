@@ -124,17 +124,22 @@ fn tunables(environment: &Strings) -> Vec<u8> {
 }
 
 impl Task {
-    /// Like [`Task::prepare_exec`], but searches `PATH` if the command's name has no slash.
-    pub fn prepare_command(self, command: Strings, environment: Strings) -> SysResult<()> {
-        let mut name = command.first().ok_or(EINVAL)?.clone();
-        if !name.contains(&b'/') {
-            let directories = variable(&environment, b"PATH=").split(|byte| *byte == b':');
-            let found = directories.map(|it| [it, b"/", &name].concat()).find(|it| {
-                let stat = self.resolve(AT_FDCWD, it).and_then(|path| path.stat(0));
-                stat.is_ok_and(|stat| stat.is(S_IFREG) && stat.mode & 0o111 != 0)
-            });
-            name = found.ok_or(ENOENT)?;
+    /// Searches `PATH` for an executable, unless its `name` has a slash.
+    pub fn find_command(self, name: &[u8], environment: &Strings) -> SysResult<Vec<u8>> {
+        if name.contains(&b'/') {
+            return Ok(name.to_vec());
         }
+        let directories = variable(environment, b"PATH=").split(|byte| *byte == b':');
+        let found = directories.map(|it| [it, b"/", name].concat()).find(|it| {
+            let stat = self.resolve(AT_FDCWD, it).and_then(|path| path.stat(0));
+            stat.is_ok_and(|stat| stat.is(S_IFREG) && stat.mode & 0o111 != 0)
+        });
+        found.ok_or(ENOENT)
+    }
+
+    /// Like [`Task::prepare_exec`], after [`Task::find_command`].
+    pub fn prepare_command(self, command: Strings, environment: Strings) -> SysResult<()> {
+        let name = self.find_command(command.first().ok_or(EINVAL)?, &environment)?;
         self.prepare_exec(self.resolve(AT_FDCWD, &name)?, name, command, environment)
     }
 

@@ -1,23 +1,22 @@
 //! Copies a lower file into the upper directory before its first change. The program cannot
 //! observe a copy, so it takes no virtual time and a crash never undoes it.
-#![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
 
 use super::super::directory::visible_names;
 use super::super::inodes::stamp;
-use super::super::path::{Node, Path, file_name, join, parent};
+use super::super::path::{Path, file_name, join, parent};
 use super::walk::Place;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, nul_terminated};
 use crate::protocol::STUB_PREFIX;
 
-/// Runs `action` while the real user may write to the file at a native path.
-fn with_write_access<T>(native: &[u8], action: impl FnOnce() -> T) -> T {
+/// Runs `action` while the real user may read and write the file at a native path.
+fn with_access<T>(native: &[u8], action: impl FnOnce() -> T) -> T {
     let stat = fs::stat_at(AT_FDCWD, native, AT_SYMLINK_NOFOLLOW);
-    let Some(mode) = stat.ok().map(|it| it.mode).filter(|it| it & 0o200 == 0) else {
+    let Some(mode) = stat.ok().map(|it| it.mode).filter(|it| it & 0o600 != 0o600) else {
         return action();
     };
     let path = nul_terminated(native);
-    let _ = native!(chmod, path.as_ptr(), mode | 0o200);
+    let _ = native!(chmod, path.as_ptr(), mode | 0o600);
     let result = action();
     let _ = native!(chmod, path.as_ptr(), mode);
     result
@@ -28,7 +27,7 @@ fn with_write_access<T>(native: &[u8], action: impl FnOnce() -> T) -> T {
 pub(super) fn replace_entry(native: &[u8], create: impl FnOnce() -> SysResult) -> SysResult {
     let before = fs::stat_at(AT_FDCWD, parent(native), 0)?;
     let (path, directory) = (nul_terminated(native), nul_terminated(parent(native)));
-    with_write_access(parent(native), || {
+    with_access(parent(native), || {
         let _ = native!(unlink, path.as_ptr());
         create()
     })?;
@@ -123,6 +122,7 @@ impl Task {
             ));
         }
         self.fs.root.directories.clear();
+        self.follow_copies();
         copied.and(Ok(upper))
     }
 
@@ -136,87 +136,20 @@ impl Task {
         })
     }
 
-    /// Returns a path through which the existing file at `path` can be changed.
-    pub fn changeable(self, path: Path) -> SysResult<Path> {
-        match &path.node {
-            None if self.is_lower(path.area) => self.path_of(self.copy_up(&path.visible)?),
-            Some(Node::Link(target)) if self.is_lower(self.area_of(target)) => {
-                self.path_of(self.copy_up(target)?)
-            }
-            _ => Ok(path),
-        }
-    }
-
-    /// Returns a path through which the entry at `path` can be removed, replaced or created.
-    pub fn replaceable(self, path: Path) -> SysResult<Path> {
-        let is_mount = self
-            .setup
-            .mounts
-            .iter()
-            .any(|it| it.private && it.visible == path.visible);
-        if self.setup.root.is_some() && (is_mount || path.visible == b"/") {
-            return Err(EBUSY);
-        }
-        if !self.is_lower(path.area) || path.node.is_some() {
-            return Ok(path);
-        }
-        match path.stat(AT_SYMLINK_NOFOLLOW) {
-            Ok(stat) if stat.is(S_IFDIR) => self.changeable(path),
-            Ok(_) | Err(ENOENT) => self.path_of(self.upper_entry(&path.visible)?),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Returns a path through which a new entry can be created at `path`.
-    pub fn creatable(self, path: Path) -> SysResult<Path> {
-        match self.is_lower(path.area) {
-            true if path.stat(AT_SYMLINK_NOFOLLOW).is_ok() => Err(EEXIST),
-            true => self.replaceable(path),
-            false => Ok(path),
-        }
-    }
-
-    /// Performs a native change to `path`. Permissions do not restrict the root user of an image,
+    /// Natively accesses `path`. Permissions do not restrict the root user of an image,
     /// even if they restrict the real user.
     pub fn with_privileges<T>(
         mut self,
         path: &Path,
-        change: impl Fn() -> SysResult<T>,
+        access: impl Fn() -> SysResult<T>,
     ) -> SysResult<T> {
-        match change() {
+        match access() {
             Err(EACCES) if self.image().is_some() && self.credentials().can(CAP_DAC_OVERRIDE) => {
-                with_write_access(parent(path.native()), || {
-                    change().or_else(|_| with_write_access(path.native(), &change))
+                with_access(parent(path.native()), || {
+                    access().or_else(|_| with_access(path.native(), &access))
                 })
             }
             result => result,
         }
-    }
-
-    /// If the first argument of a call is a descriptor of a lower file, points it at the file's
-    /// copy. Also makes that copy if the call would otherwise affect other hosts.
-    pub fn follow_copy(mut self, call: usize, [fd, command, ..]: [usize; 6]) -> SysResult<()> {
-        use nr::{fcntl, flock, fremovexattr, fsetxattr};
-        let file = match self.descriptor(fd as i32).map(|it| &it.kind) {
-            Ok(Kind::Native(file)) if Task.is_lower(file.identity.area) => &file.identity,
-            _ => return Ok(()),
-        };
-        let locks = matches!(command, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW);
-        if matches!(call, flock | fsetxattr | fremovexattr) || call == fcntl && locks {
-            Task.copy_up(&file.path)?;
-        }
-        if Task.fs.root.copied.contains(&file.key)
-            && fs::fstat(fd as i32)?.key() != file.key
-            && let Ok(copy) = fs::open(
-                &Task.native_path(&file.path),
-                O_RDONLY | O_NOFOLLOW | O_NONBLOCK,
-            )
-            && fs::fstat(copy.0)?.key() == file.key
-        {
-            let _ =
-                native!(lseek, fd, 0, SEEK_CUR).and_then(|at| native!(lseek, copy.0, at, SEEK_SET));
-            native!(dup3, copy.0, fd, native!(fcntl, fd, F_GETFD)? * O_CLOEXEC)?;
-        }
-        Ok(())
     }
 }

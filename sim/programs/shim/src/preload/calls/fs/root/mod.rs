@@ -7,7 +7,9 @@
 //!
 //! The shim follows all symbolic links itself, so a native path never contains one.
 
+mod changes;
 mod copy_up;
+mod descriptors;
 mod provision;
 mod walk;
 

@@ -1,5 +1,6 @@
 //! Prepares a copy-on-write root before the program starts, as a container runtime would.
 
+use super::super::directory::visible_names;
 use super::super::inodes::{INITIAL_TIME, stamp};
 use super::super::path::{Area, join, parent};
 use super::copy_up::{create_stub, replace_entry};
@@ -44,6 +45,8 @@ impl Task {
                 .map_err(failed_to("create", &root.upper))?;
         }
         self.create_temporary_directories();
+        let new_volumes = self.setup.mounts.iter().map(|it| it.native.clone());
+        let new_volumes = Vec::from_iter(new_volumes.filter(|it| !exists(it)));
         let mounts = self
             .setup
             .mounts
@@ -65,6 +68,18 @@ impl Task {
             self.fs.root.directories.clear();
         }
         if self.image().is_some() {
+            self.create_system_directories(&root)
+                .map_err(failed_to("create", &root.upper))?;
+            // A volume outlives its image.
+            for it in self
+                .setup
+                .mounts
+                .iter()
+                .filter(|it| new_volumes.contains(&it.native))
+            {
+                self.copy_up_tree(&it.visible)
+                    .map_err(failed_to("fill", &it.visible))?;
+            }
             self.log_in(&root.user)?;
         }
         let directory = self.create_directories(&root.directory);
@@ -82,21 +97,40 @@ impl Task {
             native: join(b"/", &root.lower),
             area: Area::Machine,
         };
-        self.copy_to(&lower, &root.upper)?;
+        self.copy_to(&lower, &root.upper)
+    }
+
+    /// Creates the directories of the generated files, which an image need not have.
+    fn create_system_directories(self, root: &Root) -> SysResult<()> {
         for name in ["dev", "etc", "proc", "sys"] {
             let native = join(&root.upper, name.as_bytes());
             if !exists(&native) {
                 replace_entry(&native, || create_directory(&native, [0, 0]))?;
             }
         }
-        Ok(0)
+        Ok(())
+    }
+
+    /// Copies up all files of the image at or below a visible path.
+    fn copy_up_tree(self, visible: &[u8]) -> SysResult<()> {
+        if self.area_of(visible) != Area::Shared
+            && let Ok(directory) =
+                fs::open(&self.copy_up(visible)?.native, O_DIRECTORY | O_NOFOLLOW)
+        {
+            for (name, _) in visible_names(directory.0, Area::Private)? {
+                self.copy_up_tree(&join(visible, &name))?;
+            }
+        }
+        Ok(())
     }
 
     /// Creates a visible directory and its parents if they are missing, and returns its place.
     fn create_directories(self, visible: &[u8]) -> SysResult<Place> {
         let place = self.locate(visible, true)?;
-        if place.area == Area::System || exists(&place.native) {
-            return Ok(place);
+        match fs::stat_at(AT_FDCWD, &[&place.native[..], b"/"].concat(), 0) {
+            _ if place.area == Area::System => return Ok(place),
+            Err(ENOENT) => {}
+            found => return found.and(Ok(place)),
         }
         self.create_directories(parent(&place.visible))?;
         let place = self.upper_entry(&place.visible)?;

@@ -1,7 +1,9 @@
 //! Resolves a path in a copy-on-write root, one component at a time.
 
 use super::super::links::MAX_LINKS;
-use super::super::path::{Area, Node, Path, Storage, file_name, join, parent, strip_directory};
+use super::super::path::{
+    Area, ENTRY, Node, Path, Storage, file_name, join, parent, strip_directory,
+};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::protocol::STUB_PREFIX;
@@ -29,13 +31,23 @@ impl Task {
         self.walk(path, follows, &mut Walk::default())
     }
 
-    /// Resolves `name` relative to the visible directory `base`.
-    pub fn resolve_in_root(self, base: &[u8], name: &[u8], follows: bool) -> SysResult<Path> {
+    /// Resolves `name` relative to the visible directory `base`, with the `flags` of `path_at`.
+    pub fn resolve_in_root(self, base: &[u8], name: &[u8], flags: usize) -> SysResult<Path> {
         if name.len() >= PATH_MAX {
             return Err(ENAMETOOLONG);
         }
-        let mut place = self.locate(&[base, b"/", name].concat(), follows)?;
-        if matches!(file_name(name), b"" | b"." | b"..") {
+        let trimmed = &name[..name
+            .iter()
+            .rposition(|it| *it != b'/')
+            .map_or(0, |at| at + 1)];
+        let has_slash = trimmed.len() < name.len();
+        let follows = flags & AT_SYMLINK_NOFOLLOW == 0 || has_slash && flags & ENTRY != ENTRY;
+        let mut place = self.locate(&[base, b"/", trimmed].concat(), follows)?;
+        // Linux then requires a directory, and refuses to remove `.`.
+        if matches!(file_name(trimmed), b"." | b"..") && place.area != Area::System {
+            place.native.extend(b"/.");
+            fs::stat_at(AT_FDCWD, &place.native, 0)?;
+        } else if has_slash {
             place.native.push(b'/');
         }
         self.path_of(place)

@@ -1,0 +1,118 @@
+//! Prepares the paths of the calls that change files. Without a copy-on-write root, each method
+//! returns its path unchanged.
+
+use super::super::inodes::is_stamped;
+use super::super::path::{Area, Node, Path, parent};
+use super::walk::Place;
+use crate::preload::prelude::*;
+use crate::preload::sys::fs;
+
+/// Splits a native path before the `/` or `/.` with which the program ended it.
+fn split_ending(path: &Path) -> (&[u8], &[u8]) {
+    let mut endings = ["/", "/."].into_iter();
+    let ending = endings.find(|it| path.native().ends_with(it.as_bytes()));
+    path.native()
+        .split_at(path.native().len() - ending.map_or(0, str::len))
+}
+
+impl Task {
+    fn is_in_root(self, path: &Path) -> bool {
+        self.setup.root.is_some() && path.node.is_none() && path.area != Area::System
+    }
+
+    /// Returns the path of `place`, with the ending of `original`.
+    fn moved_to(self, original: &Path, mut place: Place) -> SysResult<Path> {
+        place.native.extend(split_ending(original).1);
+        self.path_of(place)
+    }
+
+    /// Returns a path through which the existing file at `path` can be changed.
+    pub fn changeable(self, path: Path) -> SysResult<Path> {
+        if let Some(Node::Link(target)) = &path.node
+            && self.is_lower(self.area_of(target))
+        {
+            return self.path_of(self.copy_up(target)?);
+        }
+        if !self.is_in_root(&path) {
+            return Ok(path);
+        }
+        let is_descriptor = path.native().starts_with(b"/proc/");
+        let stat = path.stat(if is_descriptor {
+            0
+        } else {
+            AT_SYMLINK_NOFOLLOW
+        })?;
+        match self.is_lower(path.area) {
+            false => Ok(path),
+            // The descriptor already refers to a copy, which may have been removed.
+            true if is_descriptor
+                && is_stamped(&stat)
+                && self.fs.root.copied.contains(&stat.key()) =>
+            {
+                Ok(Path::new(
+                    path.visible.clone(),
+                    path.native(),
+                    Area::Private,
+                ))
+            }
+            true => self.moved_to(&path, self.copy_up(&path.visible)?),
+        }
+    }
+
+    /// Returns a path through which the entry at `path` can be removed or replaced.
+    pub fn replaceable(self, path: Path) -> SysResult<Path> {
+        let (entry, ending) = split_ending(&path);
+        // Linux refuses to change `.` and `..`.
+        if !self.is_in_root(&path) || ending.len() > 1 {
+            return self.changeable(path);
+        }
+        let mut mounts = self.setup.mounts.iter();
+        if path.visible == b"/" || mounts.any(|it| it.visible == path.visible) {
+            return Err(EBUSY);
+        }
+        match fs::stat_at(AT_FDCWD, entry, AT_SYMLINK_NOFOLLOW) {
+            Ok(stat) if !stat.is(S_IFDIR) && !ending.is_empty() => Err(ENOTDIR),
+            _ if !self.is_lower(path.area) => Ok(path),
+            Ok(stat) if stat.is(S_IFDIR) || self.is_open(stat.key()) => self.changeable(path),
+            Ok(_) | Err(ENOENT) => self.moved_to(&path, self.upper_entry(&path.visible)?),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns a path through which a new entry can be created at `path`.
+    pub fn creatable(self, path: Path) -> SysResult<Path> {
+        if !self.is_in_root(&path) {
+            return Ok(path);
+        }
+        match fs::stat_at(AT_FDCWD, split_ending(&path).0, AT_SYMLINK_NOFOLLOW) {
+            Ok(_) => Err(EEXIST),
+            Err(ENOENT) if self.is_lower(path.area) => {
+                self.moved_to(&path, self.upper_entry(&path.visible)?)
+            }
+            Err(ENOENT) => Ok(path),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the paths through which the first of `paths` can be renamed to the second.
+    pub fn renamable(self, paths: [Path; 2]) -> SysResult<[Path; 2]> {
+        let in_root = || {
+            paths
+                .iter()
+                .filter(|it| self.is_in_root(it))
+                .map(split_ending)
+        };
+        for (entry, _) in in_root() {
+            fs::stat_at(AT_FDCWD, &[parent(entry), b"/"].concat(), 0)?;
+        }
+        if in_root().any(|(_, ending)| ending.len() > 1) {
+            return Err(EBUSY);
+        }
+        let [from, to] = paths;
+        let from = match split_ending(&from).1 {
+            b"" => self.replaceable(self.changeable(from)?)?,
+            _ => self.changeable(self.replaceable(from)?)?,
+        };
+        Ok([from, self.replaceable(to)?])
+    }
+}

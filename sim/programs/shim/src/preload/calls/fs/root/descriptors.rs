@@ -1,0 +1,105 @@
+//! Keeps the descriptors of lower files consistent with the files' copies. The process that causes
+//! a copy reopens its descriptors immediately, and any other process at its next call.
+#![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
+
+use super::super::inodes::Identity;
+use super::super::open::NativeFile;
+use super::super::path::{Storage, strip_directory};
+use crate::preload::kernel::Kernel;
+use crate::preload::prelude::*;
+use crate::preload::sys::fs::{self, InodeKey};
+
+impl Kernel {
+    /// Iterates over the open descriptions of the file with this key.
+    fn descriptions(&mut self, key: InodeKey) -> impl Iterator<Item = (FileId, &mut NativeFile)> {
+        self.files
+            .iter_mut()
+            .filter_map(move |(id, file)| match &mut file.kind {
+                Kind::Native(native) if native.identity.key == key => Some((*id, native)),
+                _ => None,
+            })
+    }
+}
+
+impl Task {
+    pub(super) fn is_open(mut self, key: InodeKey) -> bool {
+        self.descriptions(key).next().is_some()
+    }
+
+    /// Call this after an entry has been removed or replaced. Its path may then name another file.
+    pub fn forget_entry(mut self, entry: &Identity) {
+        self.fs.root.directories.clear();
+        if self.setup.root.is_some() {
+            for (_, NativeFile { identity, .. }) in self.descriptions(entry.key) {
+                if identity.path == entry.path
+                    && (entry.file_type == S_IFDIR || Task.is_lower(identity.area))
+                {
+                    identity.path.extend(b" (deleted)");
+                }
+            }
+        }
+    }
+
+    /// Points all of the running process's descriptors at the copies of their files.
+    pub(super) fn follow_copies(mut self) {
+        for fd in self.process().descriptors.keys() {
+            let _ = Task.follow_copy(nr::fstat, [*fd as usize; 6]);
+        }
+    }
+
+    /// If the first argument of a call is a descriptor of a lower file, points it at the file's
+    /// copy. Also makes that copy if the call would otherwise affect other hosts.
+    pub fn follow_copy(mut self, call: usize, [fd, command, ..]: [usize; 6]) -> SysResult<()> {
+        use nr::{fcntl, fremovexattr, fsetxattr};
+        let file = match self.descriptor(fd as i32).map(|it| &it.kind) {
+            Ok(Kind::Native(file)) if Task.is_lower(file.identity.area) => &file.identity,
+            _ => return Ok(()),
+        };
+        let locks = matches!(command, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW);
+        if matches!(call, fsetxattr | fremovexattr) || call == fcntl && locks {
+            Task.copy_up(&file.path)?;
+        }
+        if Task.fs.root.copied.contains(&file.key)
+            && fs::fstat(fd as i32)?.key() != file.key
+            && let Ok(copy) = fs::open(
+                &Task.native_path(&file.path),
+                O_RDONLY | O_NOFOLLOW | O_NONBLOCK,
+            )
+            && fs::fstat(copy.0)?.key() == file.key
+        {
+            let _ =
+                native!(lseek, fd, 0, SEEK_CUR).and_then(|at| native!(lseek, copy.0, at, SEEK_SET));
+            native!(dup3, copy.0, fd, native!(fcntl, fd, F_GETFD)? * O_CLOEXEC)?;
+        }
+        Ok(())
+    }
+
+    /// Attempts `flock` without blocking. Linux cannot hold the lock of a file in a copy-on-write
+    /// root, because the file may be shared with other runs, and may be copied later.
+    pub fn try_flock(mut self, fd: i32, operation: usize) -> SysResult {
+        let (id, file) = (self.file_id(fd)?, self.native_file(fd, EINVAL)?);
+        let is_in_volume = self.setup.mounts.iter().any(|it| {
+            strip_directory(&file.path, &it.visible).is_some()
+                && matches!(self.storage_of(&it.native), Storage::Volume(_))
+        });
+        if self.setup.root.is_none() || is_in_volume {
+            if self.is_lower(file.area) {
+                self.copy_up(&file.path)?;
+            }
+            return native!(flock, fd, operation | LOCK_NB);
+        }
+        let wanted = match operation & !LOCK_NB {
+            LOCK_UN => 0,
+            mode @ (LOCK_SH | LOCK_EX) => mode,
+            _ => return Err(EINVAL),
+        };
+        let conflicts = |held| held != 0 && wanted != 0 && (held | wanted) != LOCK_SH;
+        let is_refused = self
+            .descriptions(file.key)
+            .any(|(other, it)| other != id && conflicts(it.lock));
+        if let Kind::Native(own) = &mut self.file(id)?.kind {
+            own.lock = if is_refused { 0 } else { wanted };
+        }
+        if is_refused { Err(EAGAIN) } else { Ok(0) }
+    }
+}
