@@ -5,6 +5,7 @@ import io
 import json
 import os
 import re
+import shutil
 import subprocess
 import tarfile
 from dataclasses import dataclass
@@ -143,6 +144,18 @@ class Project:
         )
         assert done.returncode == code, done.stderr + done.stdout
         return done.stdout + (done.stderr if code else "")
+
+    def drop_privileges(self):
+        """Deny namespaces to later commands. Return the options that run them as another user."""
+        source = HERE.parents[1] / "sim/programs/tests/calls/restrict.c"
+        subprocess.run(["cc", "-w", source, "-o", "restrict"], cwd=self.directory, check=True)
+        self.command = ["./restrict", shutil.copy(os.environ["ZABSIM"], self.directory)]
+        if (self.directory / "cache").exists():
+            (self.directory / "cache").rename(self.directory / "first-cache")
+        if os.getuid() != 0:
+            return {}
+        os.chown(self.directory, 65534, 65534)
+        return {"user": 65534, "group": 65534, "extra_groups": []}
 
     def run(self, *programs, **keys):
         """Run a scenario that must pass, save it in `saved`, and return its output lines."""

@@ -8,14 +8,16 @@ Parts, with their default numbers of seeds:
   junit      20  The cost of a @ZabsimTest's later seeds, relative to its first
   out         2  The overhead of `run --out` on failing runs of Kafka
   replays    25  Cold replays of each system's accelerated runs, with random faults
+  images     31  Kafka and Patroni from images and from installed files, with warm caches
   built-in   15  `bench-runs pairs` with that number of rounds, and peak memory
 
-Only `campaigns` and `built-in` use the earlier builds. Every campaign starts with empty caches
-and includes warm-ups and all descendant processes. The exit code is 1 if a measurement is invalid,
+Only `campaigns` and `built-in` use the earlier builds. Campaigns include warm-ups and all descendant
+processes, and have empty caches except in `images`. The exit code is 1 if a measurement is invalid,
 for example because a run hung. A low ratio does not affect it.
 
 Needs `examples/install kafka solr patroni`, `cargo xtask fetch-zookeeper 3.9.5` and Maven. The
 native clusters also need `ip`, `unshare` and permission to create user namespaces.
+`images` needs `examples/compose/build.py kafka patroni`.
 `junit` builds the Java artifact from this checkout, which must match the new binary.
 """
 
@@ -70,12 +72,16 @@ class Benchmark:
             self.errors += 1
 
     def campaign(self, build: Build, system: System, faults: list[Fault] | None, seeds: int,
-                 *, recheck: bool = False, cwd: Path = ROOT) -> Usage:
+                 *, recheck: bool = False, is_warm: bool = False, cwd: Path = ROOT) -> Usage:
         """Run a campaign, print and verify its results, and return the cost of one run."""
         directory = self.directory()
         scenario, out = directory / "scenario.toml", directory / "out"
         text = system.scenario(faults)
         scenario.write_text(systems.without_jvm_options(text) if self.has_jvm_defaults else text)
+        if is_warm:
+            idle = directory / "idle.toml"
+            idle.write_text(system.scenario([]))
+            measure([build.path, "run", idle], cwd, directory)
         # One seed in 31 (2, 33, …) is cold, which would distort a short campaign from seed 1.
         command: Command = [
             build.path, "campaign", scenario, f"--seeds=3..{seeds + 2}", "--jobs=1", "--no-shrink",
@@ -128,6 +134,15 @@ def compare_with_native(bench: Benchmark, seeds: int) -> None:
             simulated = bench.campaign(bench.new, SYSTEMS[name], systems.ONE_RESTART, seeds)
             report(f"  relative to native: {simulated.cpu_s / real.cpu_s:.2f} of the CPU time, "
                    f"{simulated.wall_s / real.wall_s:.3f} of the wall time")
+
+
+def compare_images(bench: Benchmark, seeds: int) -> None:
+    for name in (name for name in bench.system_names if name in systems.IN_IMAGES):
+        installed, imaged = (
+            bench.campaign(bench.new, system, systems.TYPICAL_FAULTS, seeds, is_warm=True)
+            for system in (SYSTEMS[name], systems.IN_IMAGES[name])
+        )
+        report(f"  images change the CPU time by {imaged.cpu_s / installed.cpu_s - 1:+.0%}")
 
 
 def run_spring(bench: Benchmark, seeds: int) -> None:
@@ -195,6 +210,7 @@ PARTS: dict[str, tuple[Callable[[Benchmark, int], None], int]] = {
     "junit": (compare_junit_seeds, 20),
     "out": (compare_saving, 2),
     "replays": (verify_replays, 25),
+    "images": (compare_images, 31),
     "built-in": (compare_built_in, 15),
 }
 
@@ -214,7 +230,7 @@ def main() -> None:
     parser.add_argument("--parts", nargs="+", choices=PARTS, default=list(PARTS), metavar="PART",
                         help="run only these parts")
     parser.add_argument("--systems", nargs="+", choices=SYSTEMS, default=list(SYSTEMS),
-                        help="limit `campaigns`, `native` and `replays` to these systems")
+                        help="limit the parts that have several systems to these")
     parser.add_argument("--seeds", type=int, help="use this number of seeds in every part")
     parser.add_argument("--random-faults", action="store_true",
                         help="keep the random faults in `campaigns`; they differ between builds")

@@ -2,7 +2,7 @@
 
 import re
 import tomllib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -44,10 +44,14 @@ class System:
     path: str
     host_prefix: str
     options: tuple[str, ...] = ()
+    # Regular expressions and their replacements in the scenario.
+    changes: tuple[tuple[str, str], ...] = ()
 
     def scenario(self, faults: list[Fault] | None) -> str:
         """Return the scenario with these faults. `None` keeps its random faults."""
         text = (ROOT / self.path).read_text()
+        for pattern, replacement in self.changes:
+            text = re.sub(pattern, replacement, text)
         if faults is None:
             return text
         assert RANDOM_FAULTS in text, f"{self.path} must have the standard random faults"
@@ -69,3 +73,28 @@ SYSTEMS = {
     "zookeeper": System("tests/servers/ordinary.toml", "s", ("--zookeeper", str(ZOOKEEPER))),
 }
 KAFKA_TWIN = System("examples/kafka/kafka-flawed.toml", "broker-")
+
+
+def in_image(name: str, keys: str, *changes: tuple[str, str]) -> System:
+    """Return a system with the same commands and files, in its image from examples/compose."""
+    keys += f'image = "oci:target/images:{name}"\nentrypoint = []\nworking_directory = "/srv"\n'
+    return replace(SYSTEMS[name], changes=(
+        (r'files\."', 'files."/srv/'),
+        (r'volumes = \["(\w+)"', r'volumes = ["\1:/srv/\1"'),
+        *changes,
+        (r"\[\[program\]\]\n", rf"\g<0>{keys}"),
+    ))
+
+
+IN_IMAGES = {
+    "kafka": in_image(
+        "kafka", "",
+        (r'"@\S+java\.args"', '"@/etc/jvm.options", "-cp", "/opt/kafka/classes:/opt/kafka/lib/*"'),
+    ),
+    "patroni": in_image(
+        "patroni",
+        'user = "postgres"\nfiles."/opt/commits.py".copy = "examples/patroni/commits.py"\n',
+        ("target/examples/patroni/bin/", ""), ('"python"', '"python3"'),
+        ("{here}/examples/patroni", "/opt"), ("environment = .*", ""),
+    ),
+}

@@ -1,0 +1,63 @@
+"""The systems in examples/compose pass under random faults, and their flawed variants fail."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+from images import HERE, Project
+
+ROOT = HERE.parents[1]
+
+
+def build(*images):
+    subprocess.run([sys.executable, "-B", ROOT / "examples/compose/build.py", *images], check=True)
+
+
+def copy_image(tag, layout):
+    """Copy one image of the examples to a layout that every user can read."""
+    source = ROOT / "target/images"
+    index = json.loads((source / "index.json").read_text())
+    [entry] = index["manifests"] = [
+        it for it in index["manifests"] if tag in it["annotations"].values()
+    ]
+    manifest = json.loads(source.joinpath("blobs", *entry["digest"].split(":")).read_text())
+    (layout / "blobs/sha256").mkdir(parents=True)
+    (layout / "index.json").write_text(json.dumps(index))
+    blobs = [it["digest"] for it in (entry, manifest["config"], *manifest["layers"])]
+    for name in "oci-layout", *(f"blobs/{it.replace(':', '/')}" for it in blobs):
+        shutil.copyfile(source / name, layout / name)
+
+
+def test_the_lock_needs_no_privileges():
+    build("lock")
+    with tempfile.TemporaryDirectory() as directory:
+        project = Project(Path(directory))
+        shutil.copytree(ROOT / "examples/compose", project.directory / "examples/compose")
+        copy_image("lock", project.directory / "target/images")
+        account = project.drop_privileges()
+        campaign = ["campaign", "--seeds=1..20", "--no-shrink"]
+        project.zabsim(*campaign, "examples/compose/lock/compose.yaml", "--out=a", **account)
+        flawed = [*campaign, "examples/compose/lock/flawed.toml", "--out=b"]
+        assert "one-holder" in project.zabsim(*flawed, code=1, **account)
+
+
+def campaign(scenario, seeds, out):
+    command = ["campaign", scenario, f"--seeds=1..{seeds}", "--no-shrink", "--out", out]
+    return subprocess.run(
+        [os.environ["ZABSIM"], *command], cwd=ROOT, text=True, stdout=subprocess.PIPE
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("system", "seeds"), [("kafka", 16), ("patroni", 30)])
+def test_only_the_flawed_variant_loses_data(system, seeds, tmp_path):
+    build(system, "zookeeper-3.9")
+    correct = campaign(f"examples/compose/{system}/compose.yaml", 5, tmp_path / "a")
+    assert correct.returncode == 0, correct.stdout
+    flawed = campaign(f"examples/compose/{system}/flawed.toml", seeds, tmp_path / "b")
+    assert "check failed with exit code 1" in flawed.stdout
