@@ -118,7 +118,7 @@ fn only_a_running_machine_refuses_a_connection() {
         Vec::from_iter(BTreeSet::from_iter(outcomes))
     };
     assert_eq!(outcomes(|_| {}), ["0:Refused|||"]);
-    let moved = outcomes(|pair| pair.network.move_host(1));
+    let moved = outcomes(|pair| _ = pair.network.move_host(1));
     assert_eq!(moved, ["|0:HostUnreachable||", "|||0:TimedOut"]);
     let off = outcomes(|pair| pair.network.stop(pair.now, 1, true));
     assert_eq!(off, ["||0:HostUnreachable|", "|||0:TimedOut"]);
