@@ -15,7 +15,7 @@ jobs:
           - { runner: ubuntu-24.04, arch: x86_64 }
           - { runner: ubuntu-24.04-arm, arch: aarch64 }
     runs-on: ${{ matrix.runner }}
-    # The binaries need at most this image's glibc, 2.36. The seccomp option is as in ci.yml.
+    # The ARM64 binary needs at most this image's glibc, 2.36. The seccomp option is as in ci.yml.
     container: { image: "rust:bookworm", options: --security-opt seccomp=unconfined }
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
@@ -23,6 +23,9 @@ jobs:
       - uses: dtolnay/rust-toolchain@stable
         with:
           components: llvm-tools
+      # `cargo xtask portable` installs glibc 2.28 with micromamba.
+      - if: matrix.arch == 'x86_64'
+        uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask dist target/dist
       - name: Check that the tag matches the version
         if: github.ref_type == 'tag'

@@ -315,6 +315,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Build zabsim with profile-guided optimization",
             ),
             task(
+                "portable",
+                "tests/xtask/scripts/portable",
+                "Run a command with a toolchain that targets glibc 2.28",
+            ),
+            task(
                 "dist",
                 "tests/xtask/scripts/dist",
                 "Build and test the archive, wheel and container image",
