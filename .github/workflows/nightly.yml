@@ -33,7 +33,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly build crash-states sockets
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly build crash-states sockets dist
 
   shard:
     runs-on: ubuntu-latest
