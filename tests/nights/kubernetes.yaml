@@ -25,7 +25,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: zabsim
-          image: zabsim:0.1.0
+          image: zabsim:0.1.1
           command: [/usr/bin/zabsim]
           # --jobs matches the CPU request. The default is one worker per core of the node.
           args:
