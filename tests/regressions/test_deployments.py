@@ -69,3 +69,19 @@ def test_a_shared_claim_is_a_fault_target(project):
     )
     lines = project.run(program, fault=[fault({"crash": "holder:role"})])
     assert set(lines[3:]) == {"leader"}
+
+
+def test_a_compose_failure_replays_elsewhere_and_verifies_with_the_fixed_file(project):
+    text = """x-zabsim: {duration: 5s, fault: [{at: 1s, do: {pause: a}, for: 1s}]}
+services:
+  a: {image: ./app.tar, volumes: [./bin:/app], command: sh /app/main, environment: [CODE=%d]}"""
+    project.write("bin/main", "sleep 3; exit $CODE")
+    project.write("compose.yaml", text % 3)
+    project.zabsim("run", "compose.yaml", "--out=saved", code=5)
+    project.write("compose.yaml", text % 0)
+    project.directory /= "bin"
+    project.zabsim("replay", "../saved")
+    project.zabsim("verify", "../saved", "--runs=2", code=1)
+    project.zabsim("verify", "../saved", "--runs=2", "--with=../compose.yaml")
+    (project.directory / "../app.tar").unlink()
+    assert "app.tar" in project.zabsim("replay", "../saved", code=2)

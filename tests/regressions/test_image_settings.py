@@ -80,6 +80,7 @@ def test_logs_count_as_output(project, log, volumes):
         (["tmpfs:/data/sub"], "a sub", "a app-1 sub"),
         (["/data/sub", "shared:/data"], "a sub b", "a app-1 app-2 sub app-1 b"),
         (["/data", "shared:/data/sub"], "a sub b", "a app-1 sub app-1 app-2 b"),
+        (["tmpfs:/data", "/data/sub"], "sub b", "sub app-1 b"),
         (["/data", "tmpfs:/data/sub"], "a sub", "a app-1 sub"),
     ],
 )
@@ -154,3 +155,28 @@ def test_errors(project, keys, message):
 def test_failures_to_start(project, keys, message):
     project.image({"script": "#!/bin/bash\n", "dynamic": Path("/bin/true")}, Cmd=["id"])
     assert message in project.error(job(**keys), code=5)
+
+
+def test_a_volume_below_a_bind_starts_with_the_files_of_the_image(project):
+    project.write("source/sub/c", "")
+    program = job("ls /data/sub", volumes=["/data/sub"], files={"/data": {"copy": "source"}})
+    assert project.run(program) == ["b"]
+
+
+def test_the_first_image_with_files_fills_a_shared_volume(project):
+    first = service("sleep 2; ls /empty", name="first", volumes=["shared:/empty"])
+    assert project.run(first, job("true", volumes=["shared:/data/sub"], after=["first"])) == ["b"]
+
+
+def test_a_bind_in_a_shared_volume_is_private(project):
+    for copy in "12":
+        project.write(copy, copy)
+    files = {"/data/id": {"copy": "{host.index}"}}
+    project.run(job("sleep 1; cat /data/id", copies=2, volumes=["shared:/data"], files=files))
+    assert [project.printed(f"app-{copy}") for copy in "12"] == [["1"], ["2"]]
+
+
+def test_common_steps_of_entrypoints(project):
+    script = """nc -l -p 80 & sleep 3; busybox chroot / busybox netstat -ltn | grep -c :80
+        (echo ruok; sleep 1) | nc s1 2181"""
+    assert project.run(job(script), servers=1) == ["1", "imok"]

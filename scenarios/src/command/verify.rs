@@ -10,6 +10,7 @@ use std::time::Duration;
 use zabsim_campaign::internal::{read_insights, saved_run_dir};
 use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
+use zabsim_format::internal::library::find_named;
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_runner::internal::divergence;
 use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
@@ -44,6 +45,10 @@ pub(super) struct Arguments {
     /// core]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
+    /// Take the settings of the programs and real servers from this scenario or Compose file, if
+    /// the fix is there
+    #[arg(long, value_name = "FILE")]
+    with: Option<PathBuf>,
     /// Never lengthen a fault, because your system tolerates only faults up to some length
     #[arg(long)]
     no_stretch: bool,
@@ -63,6 +68,12 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             file.display()
         ));
     }
+    let fixed = arguments
+        .with
+        .as_ref()
+        .map(|it| find_named(it.as_os_str()))
+        .transpose()
+        .map_err(|it| it.to_string())?;
     let mut failures = Vec::new();
     for path in &arguments.failures {
         let (paths, further) = (expand(path)?, runs_with_unlisted_failures(path)?);
@@ -73,6 +84,9 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
                 failure.situation.clear();
             }
             failure.may_stretch = !arguments.no_stretch;
+            if let Some(fixed) = &fixed {
+                failure.scenario = failure.scenario.with_processes_of(fixed)?;
+            }
             commands::resolve(&failure.scenario).map_err(|error| error.to_string())?;
             failure.scenario.load_tree()?;
             failures.push((path, failure));

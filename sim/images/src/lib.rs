@@ -27,4 +27,4 @@ pub use config::{Config, HealthCheck};
 pub use error::Error;
 pub use image::Image;
 pub use opening::open;
-pub use reference::is_path;
+pub use reference::parse_path;

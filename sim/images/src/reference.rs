@@ -10,16 +10,11 @@ use crate::compression;
 const PREFIXES: [&str; 3] = ["oci:", "oci-archive:", "docker-archive:"];
 const EXTENSIONS: [&str; 5] = [".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst"];
 
-/// Returns whether [`open`](crate::open) reads `reference` as a path instead of a name.
+/// Returns the path and the tag of `reference`, or `None` if it is a name.
 ///
 /// A path starts with `/`, `.` or a skopeo prefix, has a tar file's extension, or leads from the
 /// current directory to an OCI layout or an archive. Other files and directories are ignored.
-pub fn is_path(reference: &str) -> bool {
-    parse_path(reference).is_some()
-}
-
-/// Returns the path and the tag of `reference`, or `None` if it is a name.
-pub(crate) fn parse_path(reference: &str) -> Option<(&str, Option<&str>)> {
+pub fn parse_path(reference: &str) -> Option<(&str, Option<&str>)> {
     let unprefixed = PREFIXES
         .iter()
         .find_map(|prefix| reference.strip_prefix(prefix));

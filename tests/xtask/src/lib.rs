@@ -112,7 +112,11 @@ mod tests {
         for entry in std::fs::read_dir(root().join(directory)).unwrap() {
             let entry = entry.unwrap();
             let (path, metadata) = (directory.join(entry.file_name()), entry.metadata().unwrap());
-            if metadata.is_dir() && !path.ends_with("target") && !path.ends_with("data") {
+            if metadata.is_dir()
+                && !["target", "data", "images"]
+                    .iter()
+                    .any(|it| path.ends_with(it))
+            {
                 executables(&path, found);
             } else if metadata.is_file() && metadata.permissions().mode() & 0o100 != 0 {
                 found.insert(path);

@@ -103,6 +103,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run the example programs: flawed ones must fail",
             ),
             task(
+                "images",
+                "examples/compose/build.py",
+                "Build the images of the Compose examples",
+            ),
+            task(
                 "clusters",
                 "examples/clusters/run",
                 "Run the example clusters: flawed ones must fail",

@@ -40,7 +40,7 @@ pub fn resolve_commands(
     programs: &[ProgramSpec],
     servers: Option<&RealServerSettings>,
 ) -> Result<ResolvedCommands, SetupError> {
-    use crate::simulator::hosts::launch::{environment, files, resolve};
+    use crate::simulator::hosts::launch::{environment, files, image, resolve};
     use crate::simulator::hosts::programs::Placeholders;
     let mut resolved = ResolvedCommands::default();
     let mut add = |process: String, path: PathBuf, explicit: &[(String, String)]| {
@@ -57,12 +57,14 @@ pub fn resolve_commands(
     for program in programs {
         let (host, polls) = (&program.host, program.host.poll_commands());
         for (index, name) in (1..).zip(program.names()) {
-            let values = Placeholders::before_run(programs, (&name, index)).values;
-            for version in program
-                .versions(index)
-                .iter()
-                .filter(|it| it.image.is_none())
-            {
+            let placeholders = Placeholders::before_run(programs, (&name, index));
+            for version in &program.versions(index) {
+                if version.image.is_some() {
+                    let expand = &|text: &str| placeholders.expand(text);
+                    image::resolve(version, expand)?;
+                    files::check_sources(&name, version, expand)?;
+                    continue;
+                }
                 let commands = [version.command(), &host.setup]
                     .into_iter()
                     .chain(polls.iter().map(Vec::as_slice));
@@ -78,7 +80,7 @@ pub fn resolve_commands(
                         &format!("the program {name}"),
                         command,
                         &version.environment,
-                        &values,
+                        &placeholders.values,
                     )?;
                     add(name.clone(), path, &version.environment);
                 }
@@ -145,7 +147,7 @@ impl ProgramSpec {
         #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
         for program in programs {
             use crate::simulator::hosts::directory::RunDirectory;
-            use crate::simulator::hosts::launch::{files, image};
+            use crate::simulator::hosts::launch::files;
             use crate::simulator::hosts::programs::{Placeholders, load_security};
             let (owner, host) = (format!("the program {}", program.name), &program.host);
             let others = [
@@ -161,9 +163,6 @@ impl ProgramSpec {
                     let templates = files::check_sources(&owner, &version, expand)?;
                     for text in version.texts().chain(&others).chain(&templates) {
                         placeholders.check(&owner, text)?;
-                    }
-                    if version.image.is_some() {
-                        image::resolve(&version, expand)?;
                     }
                 }
             }

@@ -141,7 +141,7 @@ fn four_letter_words() {
     assert_eq!(count("Mode: leader\nNode count: 5\nProposal sizes"), 1);
     assert_eq!(count("Mode: follower\nNode count: 5\n"), 2);
     assert_eq!(send_word("s1", "isro"), "rw");
-    assert!(send_word("s1", "ruok").contains("not in the whitelist"));
+    assert!(send_word("s1", "wchs").contains("not in the whitelist"));
 
     sleep_until(2_000);
     assert!(!send_word("s1", "isro").is_empty());

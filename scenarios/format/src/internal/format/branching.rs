@@ -35,9 +35,7 @@ impl Scenario {
     /// real servers benefits unless a script or an expectation may depend on a fresh ensemble.
     pub fn benefits_from_warm_up(&self) -> bool {
         let ensemble = &self.plan.ensemble;
-        // A standalone server cannot be saved in a checkpoint.
-        let is_standalone = ensemble.real_servers.is_some() && ensemble.servers() == 1;
-        if self.generate_all || is_standalone || !self.plan.branching.is_empty() {
+        if self.generate_all || !self.plan.branching.is_empty() {
             return false;
         }
         if !self.programs.is_empty() {

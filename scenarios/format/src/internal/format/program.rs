@@ -158,6 +158,32 @@ pub(super) fn expand_program_names(
     Ok(())
 }
 
+impl Scenario {
+    /// Returns this scenario with the settings that `other` has for the same programs and for real
+    /// servers. The numbers of copies stay, because the faults name them.
+    pub fn with_processes_of(mut self, other: &Scenario) -> Result<Scenario, String> {
+        for program in &mut self.programs {
+            let found = other.programs.iter().find(|it| it.name == program.name);
+            let missing = || {
+                format!(
+                    "{} has no program {}\nhint: pass the file that the failure came from",
+                    other.plan.name, program.name
+                )
+            };
+            *program = ProgramSpec {
+                copies: program.copies,
+                ..found.ok_or_else(missing)?.clone()
+            };
+        }
+        if let Some(servers) = &other.plan.ensemble.real_servers {
+            self.plan.ensemble.real_servers = Some(servers.clone());
+        }
+        validate_programs(&self.programs)
+            .map_err(|it| it.to_string())
+            .and(Ok(self))
+    }
+}
+
 fn read_name(value: &Value<'_>) -> Result<String, FormatError> {
     let name = value.str()?;
     ProgramSpec::check_name(name)

@@ -56,6 +56,8 @@ pub(crate) struct Source<'a> {
     /// The names of the scenario's programs and their copies, which faults may use as targets.
     /// Unset until the programs have been read.
     hosts: OnceCell<BTreeSet<String>>,
+    /// The entries of `[names]` that have one target. Faults may use those names too.
+    aliases: OnceCell<Vec<(String, String)>>,
 }
 
 impl<'a> Source<'a> {
@@ -65,6 +67,7 @@ impl<'a> Source<'a> {
             text,
             bases: &[],
             hosts: OnceCell::new(),
+            aliases: OnceCell::new(),
         }
     }
 
@@ -152,9 +155,17 @@ pub(crate) struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    /// Declares the names of the file's programs and their copies.
+    /// Declares the names of the file's programs and their copies, and those in `[names]`.
     pub(crate) fn declare_hosts(&self, names: BTreeSet<String>) {
         self.source.hosts.get_or_init(|| names);
+        let entries = self
+            .get("names")
+            .and_then(|it| it.entries().ok())
+            .unwrap_or_default();
+        let aliases = entries
+            .iter()
+            .filter_map(|(name, it)| Some((name.to_string(), it.str().ok()?.to_string())));
+        self.source.aliases.get_or_init(|| aliases.collect());
     }
 
     /// Wraps a parsed table. `what` names it in messages, as in `[[fault]]`.
@@ -393,6 +404,12 @@ impl<'a> Value<'a> {
     /// Iterates over the names from [`Table::declare_hosts`].
     pub(crate) fn hosts(&self) -> impl Iterator<Item = &'a String> {
         self.source.hosts.get().into_iter().flatten()
+    }
+
+    /// Returns the target that `[names]` gives to `name`, ignoring case.
+    pub(crate) fn alias(&self, name: &str) -> Option<&'a str> {
+        let mut aliases = self.source.aliases.get()?.iter();
+        Some(&aliases.find(|(it, _)| it.eq_ignore_ascii_case(name))?.1)
     }
 
     pub(crate) fn is_bool(&self) -> bool {

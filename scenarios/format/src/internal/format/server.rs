@@ -60,8 +60,14 @@ pub(super) fn read(
     table.finish()?;
     for versions in (1..=servers).map(|id| server.versions(id)) {
         ProcessSettings::validate(&versions).map_err(|(_, reason)| value.error(reason))?;
-        if versions[0].image.is_none() && !versions[0].volumes.is_empty() {
-            return Err(value.error("only a server with an `image` can have `volumes`"));
+        if versions
+            .iter()
+            .flat_map(|it| &it.volumes)
+            .any(|it| !it.starts_with('/'))
+        {
+            return Err(value.error(
+                "a server's `volumes` must be private paths of its `image`, such as \"/data\"",
+            ));
         }
     }
     Ok(Some(server))

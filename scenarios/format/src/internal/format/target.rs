@@ -62,29 +62,32 @@ pub(super) fn read(value: &Value<'_>) -> Result<Target, FormatError> {
         };
     }
     let text = value.str()?;
-    let program = || {
+    let program = |text: &str| {
         value
             .hosts()
             .find(|name| *name == text)
             .map(|name| HostTarget::Program(name.clone()).into())
     };
-    parse(text).or_else(program).ok_or_else(|| {
-        let allowed: Vec<_> = TARGETS.iter().map(|(name, _)| *name).collect();
-        // Substitute the user's number for `N` in the known names, so that a misspelled `follower2`
-        // gets the suggestion `follower-2`.
-        let number: String = text.chars().filter(char::is_ascii_digit).collect();
-        let number = if number.is_empty() { "1" } else { &number };
-        let fixed = allowed.iter().filter(|name| !name.contains("NAME"));
-        let known: Vec<String> = fixed
-            .map(|name| name.replace('N', number))
-            .chain(value.hosts().cloned())
-            .collect();
-        value.error(format!(
-            "invalid target \"{text}\"{}; allowed: {}, or a list of them",
-            did_you_mean(text, known.iter().map(String::as_str)),
-            allowed.join(", ")
-        ))
-    })
+    let find = |text| parse(text).or_else(|| program(text));
+    find(text)
+        .or_else(|| find(value.alias(text)?))
+        .ok_or_else(|| {
+            let allowed: Vec<_> = TARGETS.iter().map(|(name, _)| *name).collect();
+            // Substitute the user's number for `N` in the known names, so that a misspelled `follower2`
+            // gets the suggestion `follower-2`.
+            let number: String = text.chars().filter(char::is_ascii_digit).collect();
+            let number = if number.is_empty() { "1" } else { &number };
+            let fixed = allowed.iter().filter(|name| !name.contains("NAME"));
+            let known: Vec<String> = fixed
+                .map(|name| name.replace('N', number))
+                .chain(value.hosts().cloned())
+                .collect();
+            value.error(format!(
+                "invalid target \"{text}\"{}; allowed: {}, or a list of them",
+                did_you_mean(text, known.iter().map(String::as_str)),
+                allowed.join(", ")
+            ))
+        })
 }
 
 /// Parses a target, except for the bare name of a program. Returns `None` for other text.

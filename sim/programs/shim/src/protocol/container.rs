@@ -19,6 +19,7 @@ pub struct Root {
     /// The user and group of each path in the image whose parent has another owner, sorted by path.
     pub owners: Vec<(Vec<u8>, (u32, u32))>,
     /// Further files and directories that are copied on write, as (visible path, native path).
+    /// One at the path of a mount provides the initial contents of that mount.
     pub binds: Vec<(Vec<u8>, Vec<u8>)>,
     /// The visible path of the initial working directory.
     pub directory: Vec<u8>,

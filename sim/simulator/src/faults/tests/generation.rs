@@ -43,6 +43,8 @@ fn every_kind_occurs_in_a_hundred_seeds() {
     // Only scripts and cloud platforms have these kinds.
     let scripted_only = [
         "restart",
+        "upgrade",
+        "rollback",
         "preempt",
         "new-address",
         "heal",

@@ -28,7 +28,7 @@ use crate::spec::Unsynced;
 use crate::spec::limits::Capture;
 use std::collections::VecDeque;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use zabsim_collections::CompactSort;
 use zabsim_programs::files::FileEvent;
 use zabsim_programs::{Control, End, Error, Event, Input, Launch, Options, Output, WINDOW};
@@ -77,8 +77,8 @@ pub(crate) struct Host {
     pub(super) wants_upgrade: bool,
     /// The signal that begins a graceful stop.
     pub(super) stop_signal: i32,
-    /// The digest that identifies the host's image, if it has one.
-    pub(super) image_id: Option<String>,
+    /// The digest of the host's image, and a file by which a replay finds the image's checkout.
+    pub(super) image: Option<(String, Option<PathBuf>)>,
     pub(crate) disk: Disk,
     /// A digest of what has happened to `disk`, which is not updated while a tape is playing.
     pub(super) disk_history: u64,
@@ -161,7 +161,7 @@ impl Host {
             is_upgraded: false,
             wants_upgrade: false,
             stop_signal: SIGTERM,
-            image_id: None,
+            image: None,
             disk_history: 0,
             guest: Guest::default(),
             shares_files: false,
@@ -193,8 +193,11 @@ impl Host {
         self.classes.clear();
         (self.options.report_reads, self.options.report_file_events) = (true, true);
         self.options.report_actions = capture.keeps_host_activity;
-        if let Some(id) = &self.image_id {
-            capture.update_activity(|it| _ = it.images.insert((launch.host.clone(), id.clone())));
+        if let Some((id, file)) = &self.image {
+            capture.update_activity(|it| {
+                it.images.insert((launch.host.clone(), id.clone()));
+                it.files.extend(file.clone());
+            });
         }
         self.identity.power_on(self.clock.read(at) * 1_000);
         self.guest.start(launch, &self.options)?;

@@ -11,6 +11,10 @@ use std::path::Path;
 struct Strings<'a> {
     /// The paths and lists of paths that zabsim itself opens.
     opened: Vec<&'a mut String>,
+    /// The references to images.
+    images: Vec<&'a mut String>,
+    /// The paths of the files that are placed in images.
+    bound: Vec<&'a mut String>,
     /// The texts that only programs interpret.
     passed: Vec<&'a mut String>,
 }
@@ -24,7 +28,7 @@ impl<'a> Strings<'a> {
                 strings.add_command(&mut program.host.setup);
                 strings.add_environment(&mut program.environment);
             }
-            strings.add_files(&mut program.host.files);
+            strings.add_files(&mut program.host.files, program.host.layers.has_image());
             strings.add_layers(&mut program.host.layers);
         }
         if let Some(servers) = &mut plan.ensemble.real_servers {
@@ -44,9 +48,9 @@ impl<'a> Strings<'a> {
     fn add_layers(&mut self, layers: &'a mut Layers) {
         let has_image = layers.has_image();
         for layer in layers.iter_mut() {
-            self.opened
-                .extend(layer.image.iter_mut().chain(&mut layer.zookeeper));
-            self.add_files(&mut layer.files);
+            self.opened.extend(&mut layer.zookeeper);
+            self.images.extend(&mut layer.image);
+            self.add_files(&mut layer.files, has_image);
             if !has_image {
                 self.add_command(layer.run.as_deref_mut().unwrap_or_default());
                 self.add_environment(&mut layer.environment);
@@ -54,11 +58,14 @@ impl<'a> Strings<'a> {
         }
     }
 
-    fn add_files(&mut self, files: &'a mut [(String, FileSource)]) {
+    fn add_files(&mut self, files: &'a mut [(String, FileSource)], has_image: bool) {
         for (_, source) in files {
             match source {
                 FileSource::Text(text) => self.passed.push(text),
-                FileSource::Template(path) | FileSource::Copy(path) => self.opened.push(path),
+                FileSource::Template(path) | FileSource::Copy(path) => match has_image {
+                    true => self.bound.push(path),
+                    false => self.opened.push(path),
+                },
             }
         }
     }
@@ -83,20 +90,43 @@ impl Relocation {
     /// Prepares a saved scenario for a replay, in which programs see the saved run's paths.
     pub fn prepare_replay(&self, plan: &mut Plan, programs: &mut [ProgramSpec]) {
         plan.relocation = self.clone();
-        for list in Strings::of(plan, programs).opened {
+        for list in self.anchor_images(Strings::of(plan, programs)).opened {
             *list = self.current_list(&list.replace("{here}", &self.here().to_string_lossy()));
         }
     }
 
     /// Prepares a saved scenario for new runs, in which programs see the current paths.
     pub fn prepare_new_runs(&self, plan: &mut Plan, programs: &mut [ProgramSpec]) {
-        let Strings { opened, passed } = Strings::of(plan, programs);
+        let Strings { opened, passed, .. } = self.anchor_images(Strings::of(plan, programs));
         for list in opened {
             *list = self.current_list(&self.expand_here(list));
         }
         for text in passed {
             *text = self.current_text(&self.expand_here(text));
         }
+    }
+
+    /// Makes the relative paths of images and their files start in the saved run's directory, as
+    /// the paths of a Compose file start in that file's. Adds them to the opened paths.
+    fn anchor_images<'a>(&self, mut strings: Strings<'a>) -> Strings<'a> {
+        let is_elsewhere = self.current_path(self.here()) != env::current_dir().unwrap_or_default();
+        let anchored = |path: &str| match is_elsewhere && !path.starts_with("{here}") {
+            true => self.here().join(path).display().to_string(),
+            false => path.to_string(),
+        };
+        for reference in &mut strings.images {
+            if let Some((path, tag)) = zabsim_images::parse_path(reference).filter(|_| is_elsewhere)
+            {
+                **reference = anchored(path) + &tag.map_or(String::new(), |tag| format!(":{tag}"));
+            }
+        }
+        strings
+            .bound
+            .iter_mut()
+            .for_each(|path| **path = anchored(path));
+        strings.opened.append(&mut strings.images);
+        strings.opened.append(&mut strings.bound);
+        strings
     }
 
     /// Expands `{here}` if the checkout is not the working directory.

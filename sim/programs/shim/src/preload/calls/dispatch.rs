@@ -248,6 +248,8 @@ impl Task {
             getdents64 => self.getdents64(fd, a[1], a[2] as u32 as usize),
             getcwd => self.getcwd(a[0], a[1]),
             chdir => self.chdir(&path(0)?),
+            // Entrypoints use `chroot --userspec=USER /` to drop privileges.
+            chroot if Task.credentials().can(CAP_DAC_OVERRIDE) && path(0)?.visible == b"/" => Ok(0),
             fchdir => self.chdir(&opened()?),
 
             stat => user::write(a[1], self.stat(&path(0)?, 0)?),

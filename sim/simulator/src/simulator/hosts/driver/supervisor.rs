@@ -163,7 +163,10 @@ impl Simulator {
         if let Err(reason) = started {
             return self.program_exited(
                 host,
-                ProgramEnd::Failed(format!("cannot be started: {reason}")),
+                ProgramEnd::Failed(format!(
+                    "cannot be started: {}",
+                    reason.trim_start_matches("cannot start ")
+                )),
             );
         }
         let unit = self.unit(host);

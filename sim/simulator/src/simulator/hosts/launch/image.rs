@@ -66,6 +66,20 @@ pub(crate) fn resolve(
     }
 }
 
+fn normalized(path: &str) -> PathBuf {
+    Path::new("/").join(path).components().collect()
+}
+
+/// Returns the directory of a private volume. A flat name keeps nested volumes apart.
+fn private_volume(host: &Path, visible: &Path) -> PathBuf {
+    host.join("volumes").join(
+        visible
+            .to_string_lossy()
+            .replace('%', "%%")
+            .replace('/', "%"),
+    )
+}
+
 fn bytes(path: &Path) -> Vec<u8> {
     path.as_os_str().as_encoded_bytes().to_vec()
 }
@@ -95,16 +109,21 @@ pub(crate) fn configure(
     for (name, value) in config.environment.iter().cloned().chain(explicit) {
         set(launch, name, value);
     }
-    let mut binds = Vec::new();
+    let (mut binds, mut bound) = (Vec::new(), Vec::new());
     for (index, (path, source)) in settings.files.iter().enumerate() {
         let mut native = launch.folder.join(format!("files/{index}"));
         if let FileSource::Copy(from) = source {
             native = fs::canonicalize(expand(from))?;
+            bound.push((Volume::Private, path.as_str()));
+        } else if path.ends_with('/') {
+            native = launch.folder.join("files/empty");
+            create_for_host(&native)?;
+            bound.push((Volume::Private, path.as_str()));
         } else if let Some(text) = template(source, expand)? {
             create_for_host(&launch.folder.join("files"))?;
             write_text(&native, &expand(&text))?;
         }
-        binds.push((path.trim_end_matches('/').into(), bytes(&native)));
+        binds.push((bytes(&normalized(path)), bytes(&native)));
     }
     let chosen = |setting: &Option<String>, default: &String| {
         setting.as_deref().map_or(default.clone(), expand)
@@ -125,14 +144,29 @@ pub(crate) fn configure(
         host.stop_signal = signal_number(signal).unwrap_or(host.stop_signal);
     }
     host.disk.empty_temporary_directories()?;
-    host.image_id = Some(image.id.clone());
+    let reference = expand(settings.image.as_deref().unwrap_or_default());
+    let path = zabsim_images::parse_path(&reference)
+        .map(|(path, _)| std::path::absolute(path))
+        .transpose()?;
+    host.image = Some((
+        image.id.clone(),
+        path.map(|it| {
+            if it.is_dir() {
+                it.join("oci-layout")
+            } else {
+                it
+            }
+        }),
+    ));
     let declared = config
         .volumes
         .iter()
         .map(|path| (Volume::Private, path.as_str()));
     mount(
         host,
-        declared.chain(settings.volumes.iter().map(|it| Volume::parse(it))),
+        declared
+            .chain(bound)
+            .chain(settings.volumes.iter().map(|it| Volume::parse(it))),
     )
 }
 
@@ -143,18 +177,12 @@ fn mount<'a>(
 ) -> io::Result<()> {
     let (directory, options) = (&host.launch.folder, &mut host.options);
     (options.volumes, options.temporary_directories) = Default::default();
-    let normalized = |path| PathBuf::from_iter(Path::new("/").join(path).components());
     for (visible, volume) in
         BTreeMap::from_iter(volumes.map(|(kind, path)| (normalized(path), kind)))
     {
-        // A flat name keeps nested volumes apart, and cannot leave the directory.
-        let flat = visible
-            .to_string_lossy()
-            .replace('%', "%%")
-            .replace('/', "%");
         host.shares_files |= matches!(volume, Volume::Shared(_));
         let native = match volume {
-            Volume::Private => directory.join("volumes").join(flat),
+            Volume::Private => private_volume(directory, &visible),
             Volume::Shared(name) => volume_directory(directory, name),
             Volume::Temporary => {
                 options.temporary_directories.push(visible);
@@ -167,13 +195,19 @@ fn mount<'a>(
     Ok(())
 }
 
-/// Discards the changes to the image, as replacing a container does, and optionally the volumes.
-pub(crate) fn discard_changes(directory: &Path, includes_volumes: bool) -> io::Result<()> {
-    remove_directory(&directory.join("root"))?;
-    match includes_volumes {
-        true => remove_directory(&directory.join("volumes")),
-        false => Ok(()),
+/// Discards the changes to the image and to the files that differ between two versions, as
+/// replacing a container does.
+pub(crate) fn replace(directory: &Path, [old, new]: [&ProcessSettings; 2]) -> io::Result<()> {
+    for (path, _) in old.files.iter().filter(|it| !new.files.contains(it)) {
+        let volume = private_volume(directory, &normalized(path));
+        fs::remove_file(&volume).or_else(|_| remove_directory(&volume))?;
     }
+    remove_directory(&directory.join("root"))
+}
+
+/// Discards the changes to the image, and the private volumes.
+pub(crate) fn wipe(directory: &Path) -> io::Result<()> {
+    remove_directory(&directory.join("root")).and(remove_directory(&directory.join("volumes")))
 }
 
 /// Gives a host without an image a new copy-on-write view of the machine's files.

@@ -107,7 +107,7 @@ pub(crate) fn select_version<'a>(
         host.options.preloaded_classes.clear();
         if new.image.is_some() {
             host.flush_disk("upgrade");
-            image::discard_changes(&host.launch.folder, false)?;
+            image::replace(&host.launch.folder, [old, new])?;
         } else if old.files != new.files {
             host.flush_disk("upgrade");
             files::replace(&host.launch.folder, [old, new], expand)?;

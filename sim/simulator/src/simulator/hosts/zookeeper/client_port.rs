@@ -155,10 +155,12 @@ impl EnsembleConnection {
     pub(crate) fn respond_to_word(&mut self, status: &ServerStatus) {
         let Some(word) = self.word.take() else { return };
         // ZooKeeper allows `srvr` and `isro` without `4lw.commands.whitelist`, and clients depend
-        // on them.
+        // on them. Deployments usually add `ruok` and `stat`, for which start scripts wait.
         self.wire.codec.answer(&match word {
             _ if !status.is_up => String::new(),
             Word::Srvr => status.srvr(None),
+            Word::Stat => status.srvr(Some("")),
+            Word::Ruok => "imok".to_string(),
             Word::Isro => status.isro().to_string(),
             _ => format!("{word} is not executed because it is not in the whitelist.\n"),
         });

@@ -120,7 +120,7 @@ pub(crate) fn configure_server(
 
 /// Deletes all data of the server in `directory`, except its `myid` file.
 pub(crate) fn wipe_data(directory: &Path) -> io::Result<()> {
-    image::discard_changes(directory, true)?;
+    image::wipe(directory)?;
     let data = directory.join("data");
     let id = fs::read(data.join("myid"));
     zabsim_programs::empty_directory(&data)?;

@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn each_complete_synced_record_is_read_once() {
         let directory = RunDirectory::take().unwrap();
-        let mut log = LogFiles::new(directory.path());
+        let mut log = LogFiles::new(&directory.path().join("version-2"));
         let zxids = |txns: io::Result<Vec<CommittedTxn>>| {
             Vec::from_iter(txns.unwrap().iter().map(|txn| txn.zxid.0))
         };
@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn a_hole_is_a_commit_that_is_in_neither_log_nor_snapshot() {
         let directory = RunDirectory::take().unwrap();
-        let files = || LogFiles::new(directory.path());
+        let files = || LogFiles::new(&directory.path().join("version-2"));
         let holes = || files().holes((1..=9).map(Zxid)).unwrap();
         let write = |name: &str, bytes: &[u8]| fs::write(files().directory.join(name), bytes);
         assert_eq!(holes(), []);

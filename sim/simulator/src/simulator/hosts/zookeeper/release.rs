@@ -42,10 +42,7 @@ pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
             let mut texts = files::check_sources(SERVERS_NAME, &version, expand)?;
             texts.extend(version.texts().cloned());
             check_placeholders(SERVERS_NAME, &texts, &values)?;
-            match version.image {
-                Some(_) => image::resolve(&version, expand).map(drop),
-                None => executable(&version).map(drop),
-            }
+            executable(&version).map(drop)
         };
         check().map_err(|error| error.to_string())?;
     }
@@ -71,7 +68,11 @@ pub(super) fn executable(settings: &ProcessSettings) -> Result<Option<PathBuf>, 
         Some(_) => "java",
         None => settings.command().first().map_or("", String::as_str),
     };
-    if settings.image.is_some() || name.contains("{folder}") {
+    if settings.image.is_some() {
+        let values = placeholders(Path::new(""), 0);
+        return image::resolve(settings, &|it| expand(it, &values)).and(Ok(None));
+    }
+    if name.contains("{folder}") {
         return Ok(None);
     }
     let here = env::current_dir().unwrap_or_default();

@@ -89,15 +89,16 @@ pub fn files_below(native: &[u8]) -> Vec<(Vec<u8>, fs::Stat)> {
     files
 }
 
-/// Whether `entry` of the directory `parent` is a directory in which zabsim has saved a run.
+/// Whether `entry` of the directory `parent` is a directory in which zabsim has saved runs.
 fn is_saved_run(parent: i32, entry: &Entry) -> bool {
     let has =
         |file: &&str| fs::stat_at(parent, &[&entry.name, file.as_bytes()].concat(), 0).is_ok();
     u32::from(entry.kind) << 12 != S_IFREG
         && !matches!(&entry.name[..], b"." | b"..")
-        && ["/run.json", "/history.jsonl", "/scenario.toml"]
-            .iter()
-            .all(has)
+        && (has(&"/campaign.jsonl")
+            || ["/run.json", "/history.jsonl", "/scenario.toml"]
+                .iter()
+                .all(has))
 }
 
 /// Hides saved runs and caches, because saving a run must not change its replay. Python lists the

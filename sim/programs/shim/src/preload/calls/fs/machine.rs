@@ -44,10 +44,12 @@ const CONSTANT_FILES: &[(&str, &str)] = &[
 
 /// The files in `/proc` and `/sys` that [`Task::machine_file`] computes. Directory listings need
 /// their names.
-const COMPUTED_FILES: [&str; 12] = [
+const COMPUTED_FILES: [&str; 14] = [
     "/proc/cpuinfo",
     "/proc/meminfo",
     "/proc/net/if_inet6",
+    "/proc/net/tcp",
+    "/proc/net/tcp6",
     "/proc/stat",
     "/proc/sys/kernel/hostname",
     "/proc/sys/kernel/random/boot_id",
@@ -221,6 +223,8 @@ impl Task {
                 Some(server) => format!("nameserver {}", setup.ip_family.first_address(server)),
                 None => "nameserver 127.0.0.53\noptions timeout:1 attempts:1".into(),
             },
+            "/proc/net/tcp" => self.tcp_table(AF_INET),
+            "/proc/net/tcp6" => self.tcp_table(AF_INET6),
             "/etc/machine-id" => uuid(setup.machine_id).replace('-', ""),
             "/proc/net/if_inet6" => {
                 // The columns are the address, interface index, prefix length, scope and flags.

@@ -15,6 +15,7 @@ mod messages;
 mod options;
 mod remote;
 pub mod socket;
+mod table;
 
 pub use address::as_ipv6;
 

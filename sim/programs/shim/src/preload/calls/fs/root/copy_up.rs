@@ -45,8 +45,9 @@ pub(super) fn create_stub(lower: &[u8], native: &[u8]) -> SysResult {
 }
 
 impl Task {
-    /// Creates a copy of `lower` at the native path `to`. A directory's entries become stubs.
-    pub(super) fn copy_to(mut self, lower: &Place, to: &[u8]) -> SysResult {
+    /// Creates a copy of `lower` at the native path `to`. A directory's entries become stubs,
+    /// unless the copy `is_deep`.
+    pub(super) fn copy_to(mut self, lower: &Place, to: &[u8], is_deep: bool) -> SysResult {
         let native = fs::stat_at(AT_FDCWD, &lower.native, AT_SYMLINK_NOFOLLOW)?;
         let path = nul_terminated(to);
         let owner = self.lower_owner(lower);
@@ -57,7 +58,8 @@ impl Task {
         } else {
             let source = fs::open(&lower.native, O_RDONLY)?;
             if native.is(S_IFDIR) {
-                native!(mkdir, path.as_ptr(), 0o700)?;
+                // An empty volume exists already.
+                let _ = native!(mkdir, path.as_ptr(), 0o700);
                 native!(chmod, path.as_ptr(), 0o700)?;
                 for (name, is_link) in visible_names(source.0, lower.area)? {
                     let entry = Place {
@@ -65,8 +67,8 @@ impl Task {
                         native: join(&lower.native, &name),
                         area: lower.area,
                     };
-                    match is_link {
-                        true => self.copy_to(&entry, &join(to, &name))?,
+                    match is_link || is_deep {
+                        true => self.copy_to(&entry, &join(to, &name), is_deep)?,
                         false => create_stub(&entry.native, &join(to, &name))?,
                     };
                 }
@@ -114,7 +116,7 @@ impl Task {
             S_IFREG | S_IFDIR => drop(fs::open(&lower.native, O_RDONLY)?),
             _ => return Err(EROFS),
         }
-        let copied = replace_entry(&upper.native, || self.copy_to(&lower, &upper.native));
+        let copied = replace_entry(&upper.native, || self.copy_to(&lower, &upper.native, false));
         if let (Err(Errno(error)), true) = (copied, self.link.started) {
             let path = String::from_utf8_lossy(visible);
             self.fail(&format!(
@@ -128,6 +130,9 @@ impl Task {
 
     /// Copies up the directory of a visible path, and returns the place of the path's entry there.
     pub(super) fn upper_entry(self, visible: &[u8]) -> SysResult<Place> {
+        if let Some(place) = self.mounted_at(visible) {
+            return Ok(place);
+        }
         let directory = self.copy_up(parent(visible))?;
         Ok(Place {
             visible: visible.to_vec(),

@@ -4,6 +4,7 @@ use super::super::directory::visible_names;
 use super::super::inodes::{INITIAL_TIME, stamp};
 use super::super::path::{Area, join, parent};
 use super::copy_up::{create_stub, replace_entry};
+use super::stat_of_stub;
 use super::walk::Place;
 use crate::preload::calls::process::credentials::Credentials;
 use crate::preload::prelude::*;
@@ -26,6 +27,10 @@ fn exists(native: &[u8]) -> bool {
     fs::stat_at(AT_FDCWD, native, AT_SYMLINK_NOFOLLOW).is_ok()
 }
 
+fn is_directory(native: &[u8]) -> bool {
+    exists(&[native, b"/"].concat())
+}
+
 /// Creates an empty native directory.
 fn create_directory(native: &[u8], owner: [u32; 2]) -> SysResult {
     let (path, times) = (nul_terminated(native), stamp(owner, INITIAL_TIME));
@@ -45,24 +50,30 @@ impl Task {
                 .map_err(failed_to("create", &root.upper))?;
         }
         self.create_temporary_directories();
-        let new_volumes = self.setup.mounts.iter().map(|it| it.native.clone());
-        let new_volumes = Vec::from_iter(new_volumes.filter(|it| !exists(it)));
-        let mounts = self
-            .setup
-            .mounts
-            .extract_if(.., |it| it.visible != it.native);
-        let mounts = mounts.map(|it| (it.visible.clone(), Ok(it)));
-        let binds = root
-            .binds
-            .iter()
-            .map(|(visible, native)| (visible.clone(), Err(native)));
-        // Parents come first. At the same path, a bind provides the contents of a volume.
-        let mut steps = Vec::from_iter(binds.chain(mounts));
+        let mounts = Vec::from_iter(
+            self.setup
+                .mounts
+                .extract_if(.., |it| it.visible != it.native),
+        );
+        let mut binds = root.binds.clone();
+        for mount in mounts.iter().filter(|it| !it.volatile) {
+            let source = binds
+                .extract_if(.., |(visible, _)| *visible == mount.visible)
+                .last();
+            let filled = self.fill(mount, source.map(|(_, native)| native), is_new);
+            filled.map_err(failed_to("fill", &mount.visible))?;
+        }
+        // Parents come first.
+        let binds = binds
+            .into_iter()
+            .map(|(visible, native)| (visible, Err(native)));
+        let mut steps =
+            Vec::from_iter(binds.chain(mounts.into_iter().map(|it| (it.visible.clone(), Ok(it)))));
         steps.sort_by_key(|(visible, _)| visible.len());
         for (visible, step) in steps {
             let placed = match step {
                 Ok(mount) => self.mount(mount),
-                Err(native) => self.bind_file(&visible, native, is_new && !root.lower.is_empty()),
+                Err(native) => self.bind_file(&visible, &native, is_new && !root.lower.is_empty()),
             };
             placed.map_err(failed_to("mount", &visible))?;
             self.fs.root.directories.clear();
@@ -70,16 +81,6 @@ impl Task {
         if self.image().is_some() {
             self.create_system_directories(&root)
                 .map_err(failed_to("create", &root.upper))?;
-            // A volume outlives its image.
-            for it in self
-                .setup
-                .mounts
-                .iter()
-                .filter(|it| new_volumes.contains(&it.native))
-            {
-                self.copy_up_tree(&it.visible)
-                    .map_err(failed_to("fill", &it.visible))?;
-            }
             self.log_in(&root.user)?;
         }
         let directory = self.create_directories(&root.directory);
@@ -97,7 +98,7 @@ impl Task {
             native: join(b"/", &root.lower),
             area: Area::Machine,
         };
-        self.copy_to(&lower, &root.upper)
+        self.copy_to(&lower, &root.upper, false)
     }
 
     /// Creates the directories of the generated files, which an image need not have.
@@ -111,17 +112,28 @@ impl Task {
         Ok(())
     }
 
-    /// Copies up all files of the image at or below a visible path.
-    fn copy_up_tree(self, visible: &[u8]) -> SysResult<()> {
-        if self.area_of(visible) != Area::Shared
-            && let Ok(directory) =
-                fs::open(&self.copy_up(visible)?.native, O_DIRECTORY | O_NOFOLLOW)
-        {
-            for (name, _) in visible_names(directory.0, Area::Private)? {
-                self.copy_up_tree(&join(visible, &name))?;
+    /// Gives a new volume the contents of its bound `source`, or else the image's files at its path.
+    /// The latter also applies to a volume that is still empty when the root `is_new`.
+    fn fill(self, mount: &Mount, source: Option<Vec<u8>>, is_new: bool) -> SysResult {
+        if let Some(source) = source {
+            return if exists(&mount.native) {
+                Ok(0)
+            } else {
+                create_stub(&source, &mount.native)
+            };
+        }
+        // Without a stamp, the directory belongs to the first user who changes it.
+        let path = nul_terminated(&mount.native);
+        let _ = native!(mkdir, path.as_ptr(), 0o755);
+        let names = || visible_names(fs::open(&mount.native, O_RDONLY)?.0, Area::Private);
+        if is_new && self.image().is_some() && names().is_ok_and(|it| it.is_empty()) {
+            let covered = self.locate(&mount.visible, true)?;
+            if covered.area == Area::Machine && is_directory(&covered.native) {
+                // A volume outlives its image, so it must have no stubs.
+                self.copy_to(&covered, &mount.native, true)?;
             }
         }
-        Ok(())
+        Ok(0)
     }
 
     /// Creates a visible directory and its parents if they are missing, and returns its place.
@@ -141,12 +153,7 @@ impl Task {
     /// Makes the `native` file appear at a visible path, if nothing is there or if it `replaces`.
     fn bind_file(self, visible: &[u8], native: &[u8], replaces: bool) -> SysResult {
         let place = self.locate(visible, true)?;
-        // An upper directory is in a volume that already has the bind, and its later changes.
-        let is_kept = match fs::stat_at(AT_FDCWD, &place.native, 0) {
-            Ok(stat) => !replaces || stat.is(S_IFDIR) && !self.is_lower(place.area),
-            Err(_) => false,
-        };
-        if is_kept || place.area == Area::System {
+        if exists(&place.native) && !replaces || place.area == Area::System {
             return Ok(0);
         }
         self.create_directories(parent(&place.visible))?;
@@ -154,18 +161,22 @@ impl Task {
         replace_entry(&entry, || create_stub(native, &entry))
     }
 
-    /// Adds `mount` to the mount table. A new volume starts with the files that it covers.
+    /// Adds `mount` to the mount table, and creates its mount point if that is missing.
     fn mount(mut self, mut mount: Mount) -> SysResult {
-        let covered = self.create_directories(&mount.visible)?;
-        if !exists(&mount.native) {
-            let path = nul_terminated(&mount.native);
-            match self.is_lower(covered.area) {
-                true => self.copy_to(&covered, &mount.native)?,
-                // Without a stamp, the directory belongs to the first user who changes it.
-                false => native!(mkdir, path.as_ptr(), 0o755)?,
-            };
+        let stat = stat_of_stub(AT_FDCWD, &mount.native)
+            .map_or_else(|| fs::stat_at(AT_FDCWD, &mount.native, 0), Ok)?;
+        let point = self.locate(&mount.visible, true)?;
+        if stat.is(S_IFDIR) {
+            self.create_directories(&point.visible)?;
+        } else if is_directory(&point.native) {
+            return Err(EISDIR);
+        } else if !exists(&point.native) && point.area != Area::System {
+            self.create_directories(parent(&point.visible))?;
+            let entry = self.upper_entry(&point.visible)?.native;
+            let path = nul_terminated(&entry);
+            replace_entry(&entry, || native!(mknod, path.as_ptr(), S_IFREG | 0o644))?;
         }
-        mount.visible = covered.visible;
+        mount.visible = point.visible;
         self.setup.mounts.insert(0, mount);
         Ok(0)
     }

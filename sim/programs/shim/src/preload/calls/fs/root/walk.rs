@@ -113,21 +113,9 @@ impl Task {
             native: join(&directory.native, name),
             area: directory.area,
         };
-        let mut mounts = self
-            .setup
-            .mounts
-            .iter()
-            .filter(|it| it.visible != it.native);
-        if let Some(mount) = mounts.find(|it| it.visible == place.visible) {
-            walk.is_unstable |= matches!(self.storage_of(&mount.native), Storage::Volume(_));
-            place.native.clone_from(&mount.native);
-            self.report_lookup(&place.native);
-            place.area = if mount.volatile {
-                Area::Temporary
-            } else {
-                Area::Private
-            };
-            return Ok(place);
+        if let Some(mounted) = self.mounted_at(&place.visible) {
+            walk.is_unstable |= matches!(self.storage_of(&mounted.native), Storage::Volume(_));
+            place = mounted;
         }
         if place.area == Area::System || matches!(&place.visible[..], b"/dev" | b"/proc" | b"/sys")
         {
@@ -157,6 +145,24 @@ impl Task {
             Err(_) => walk.is_unstable = true,
         }
         Ok(place)
+    }
+
+    /// Returns the place of the mount at exactly this visible path. It may be a stub.
+    pub(super) fn mounted_at(self, visible: &[u8]) -> Option<Place> {
+        let mount = self
+            .setup
+            .mounts
+            .iter()
+            .find(|it| it.visible == visible && it.visible != it.native)?;
+        Some(Place {
+            visible: mount.visible.clone(),
+            native: mount.native.clone(),
+            area: if mount.volatile {
+                Area::Temporary
+            } else {
+                Area::Private
+            },
+        })
     }
 
     /// Follows a link in the visible `directory`.

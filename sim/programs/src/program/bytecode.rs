@@ -3,7 +3,8 @@
 //! Each module is compiled by a new process that runs none of the program's code. The result is a
 //! function of the interpreter and the source, so caching it cannot change a run.
 
-use crate::{End, Launch, Options, Output, Program, Root, cache, platform, remove_directory};
+use super::Program;
+use crate::{End, Launch, Options, Output, Root, cache, platform, remove_directory};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::process::{Command, Stdio};
