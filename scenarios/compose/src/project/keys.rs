@@ -16,12 +16,12 @@ const MAPPINGS: [(&str, &str, &str); 13] = [
         "/services/*",
         "annotations attach build cgroup cgroup_parent command configs container_name depends_on \
          deploy develop domainname entrypoint environment expose extra_hosts healthcheck hostname \
-         image isolation label_file labels links logging network_mode networks platform ports \
+         image init isolation label_file labels links logging network_mode networks platform ports \
          profiles pull_policy pull_refresh_after restart scale secrets stop_grace_period \
          stop_signal tmpfs user volumes working_dir",
         "blkio_config cap_add cap_drop cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period \
          cpu_rt_runtime cpu_shares cpus cpuset credential_spec device_cgroup_rules dns dns_opt \
-         dns_search group_add init ipc mac_address mem_limit mem_reservation mem_swappiness \
+         dns_search group_add ipc mac_address mem_limit mem_reservation mem_swappiness \
          memswap_limit oom_kill_disable oom_score_adj pid pids_limit privileged read_only runtime \
          security_opt shm_size stdin_open storage_opt sysctls tty ulimits use_api_socket \
          userns_mode uts",
@@ -52,7 +52,7 @@ const MAPPINGS: [(&str, &str, &str); 13] = [
         "type source target read_only consistency bind volume tmpfs image",
         "",
     ),
-    ("/services/*/volumes/*/volume", "labels", "nocopy"),
+    ("/services/*/volumes/*/volume", "labels nocopy", ""),
     ("/services/*/configs/*", "source target", "uid gid mode"),
     ("/volumes/*", "name labels driver", "external driver_opts"),
     (

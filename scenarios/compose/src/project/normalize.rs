@@ -137,6 +137,9 @@ fn volume(item: &Node, scope: Scope) -> Result<(String, Node)> {
                 item.new_plain(options.split(',').any(|it| it == "ro")),
             ),
         ]);
+        if options.split(',').any(|it| it == "nocopy") {
+            long.set("volume", item.new_map([("nocopy", item.new_plain(true))]));
+        }
     }
     if long.text("type") == Some("bind") {
         scope.rebase(long.get_mut("source"))?;

@@ -72,7 +72,7 @@ impl Service {
             keys: keys.clone(),
             image,
             copies,
-            names: names(name, keys)?,
+            names: names(name, keys, copies)?,
             dependencies,
             host,
         })
@@ -102,10 +102,10 @@ impl Service {
     }
 }
 
-fn names(service: &str, keys: &Node) -> Result<Vec<String>> {
-    let own = ["container_name", "hostname"]
-        .iter()
-        .filter_map(|it| keys.get(it));
+fn names(service: &str, keys: &Node, copies: u32) -> Result<Vec<String>> {
+    // A replica must resolve its host name to its own address only.
+    let hostname = keys.get("hostname").filter(|_| copies == 1);
+    let own = keys.get("container_name").into_iter().chain(hostname);
     let aliases = keys
         .entries_of("networks")
         .flat_map(|it| it.1.items_of("aliases"));
@@ -113,7 +113,7 @@ fn names(service: &str, keys: &Node) -> Result<Vec<String>> {
     for name in own.chain(aliases) {
         names.push(name.str()?.into());
     }
-    if let Some(domain) = keys.get("domainname") {
+    if let Some(domain) = keys.get("domainname").filter(|_| copies == 1) {
         names.push(format!(
             "{}.{}",
             keys.text("hostname").unwrap_or(service),

@@ -4,7 +4,7 @@ use super::inputs::Inputs;
 use crate::Result;
 use crate::node::{Node, Tag, Value};
 use indexmap::IndexMap;
-use libyaml_safer::{EventData, Parser, ScalarStyle};
+use libyaml_safer::{EventData, Parser, ScalarStyle, Scanner, TokenData};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::rc::Rc;
@@ -13,6 +13,11 @@ use std::rc::Rc;
 pub fn parse(text: &str, file: &Path, inputs: &Inputs) -> Result<Vec<Node>> {
     // The parser panics if a block scalar ends without a line break. `event` removes this one.
     let terminated = format!("{text}\n");
+    if let Some(line) = comma_after_tag(&terminated) {
+        let message =
+            "invalid YAML: a comma follows a tag\nhint: quote a value that starts with `!`";
+        return Err(Node::at(file, line).error(message));
+    }
     let mut parser = Parser::new();
     parser.set_input(
         if text.ends_with('\n') {
@@ -34,6 +39,31 @@ pub fn parse(text: &str, file: &Path, inputs: &Inputs) -> Result<Vec<Node>> {
     Ok(documents)
 }
 
+/// Returns the line where a comma directly follows a tag, as in `[!, a]`. The parser would print a
+/// panic there, so this scans a copy with a space before each comma.
+fn comma_after_tag(text: &str) -> Option<usize> {
+    let spaced = text.contains('!').then(|| text.replace(',', " ,"))?;
+    let (mut scanner, mut depth) = (Scanner::new(), 0_u8);
+    scanner.set_input(spaced.as_bytes());
+    loop {
+        let token = scanner.next()?.ok()?;
+        let end = token.end_mark;
+        match token.data {
+            // Give up on deep nesting, where scanning takes quadratic time.
+            TokenData::FlowSequenceStart | TokenData::FlowMappingStart => {
+                depth = depth.checked_add(1)?
+            }
+            TokenData::FlowSequenceEnd | TokenData::FlowMappingEnd => {
+                depth = depth.checked_sub(1)?
+            }
+            TokenData::Tag { .. } if spaced.get(end.index as usize..)?.starts_with(" ,") => {
+                return Some(end.line as usize + 1);
+            }
+            _ => {}
+        }
+    }
+}
+
 struct Reader<'a> {
     parser: Parser<&'a [u8]>,
     text: &'a str,
@@ -44,7 +74,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn event(&mut self) -> Result<EventData> {
-        // The parser panics if a comma directly follows a tag, as in `[!, a]`.
+        // The parser can still panic if `comma_after_tag` gave up, as it does at `!<a,b>`.
         let parsed = catch_unwind(AssertUnwindSafe(|| self.parser.parse()));
         let invalid_tag = "invalid YAML\nhint: quote a value that starts with `!`";
         let parsed = parsed.map_err(|_| self.position.error(invalid_tag))?;

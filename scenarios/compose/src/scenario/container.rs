@@ -20,7 +20,12 @@ pub const KEYS: [&str; 10] = [
     "volumes",
 ];
 
-pub fn table<'a>(service: &'a Service, mounts: &Mounts<'a>, inputs: &Inputs) -> Result<Node> {
+pub fn table<'a>(
+    service: &'a Service,
+    is_server: bool,
+    mounts: &Mounts<'a>,
+    inputs: &Inputs,
+) -> Result<Node> {
     let Service {
         name, keys, image, ..
     } = service;
@@ -52,8 +57,15 @@ pub fn table<'a>(service: &'a Service, mounts: &Mounts<'a>, inputs: &Inputs) -> 
             );
         }
     }
+    // `hostname -f` prints only `hostname`, so that must already include the domain.
+    if let Some(domain) = keys.get("domainname").filter(|it| it.as_str() != Some("")) {
+        let hostname = keys.text("hostname").unwrap_or_default();
+        if !hostname.ends_with(&format!(".{}", domain.str()?)) {
+            inputs.ignore(domain, "domainname");
+        }
+    }
     for (name, value) in keys.entries_of("environment").filter(|it| !it.1.is_null()) {
         table.add("environment", value.new_map([(name, literal(value)?)]));
     }
-    mounts.apply(service, &mut table).map(|()| table)
+    mounts.apply(service, is_server, &mut table).map(|()| table)
 }

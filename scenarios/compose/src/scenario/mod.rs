@@ -32,10 +32,11 @@ pub fn translate(project: &Project) -> Result<Translation> {
     network::check(project)?;
     let servers = zookeeper::ensemble(project)?;
     let hosts = Hosts::new(project, &servers);
+    let order = Order::new(project, &hosts)?;
     let builder = Builder {
         project,
-        order: Order::new(project, &hosts)?,
-        mounts: Mounts::new(project)?,
+        mounts: Mounts::new(project, &hosts, &order)?,
+        order,
         hosts,
     };
     let mut scenario = root.new_map([
@@ -68,10 +69,7 @@ pub fn translate(project: &Project) -> Result<Translation> {
     }
     programs.extend_from_slice(extension.remove("program").unwrap_or_default().items());
     match programs.is_empty() {
-        true => scenario.set(
-            "workload",
-            root.new_list([root.new_map([("kind", root.new_text("mixed"))])]),
-        ),
+        true => scenario.set("workload", root.new_list([default_workload(root)])),
         false => scenario.set("program", root.new_list(programs)),
     }
     scenario.merge(extension);
@@ -79,6 +77,19 @@ pub fn translate(project: &Project) -> Result<Translation> {
         &scenario,
         project.inputs.take_warnings(&root.file),
     ))
+}
+
+/// Returns the workload for a project without programs, which is slow enough for real servers.
+fn default_workload(at: &Node) -> Node {
+    // Older servers fail on `check` (ZOOKEEPER-2623) and `add_watch` (ZOOKEEPER-4466).
+    const OPS: &str = "create delete set get exists children sync multi get_acl set_acl who_am_i \
+        remove_watches check_watches multi_read ephemerals all_children_number add_auth";
+    let list = |words: &str| at.new_list(words.split(' ').map(|it| at.new_text(it)));
+    at.new_map([
+        ("kind", at.new_text("mixed")),
+        ("ops", list(OPS)),
+        ("think", list("100ms 900ms")),
+    ])
 }
 
 struct Builder<'a> {
@@ -100,12 +111,20 @@ impl<'a> Builder<'a> {
                 keys.new_list(servers.iter().map(|it| keys.new_plain(it.quorum_port))),
             );
         }
+        if let Some((setting, at)) = servers.iter().find_map(Server::setting_that_hides_log) {
+            table.set("zab", at.new_plain(false));
+            self.project.inputs.warn(
+                at,
+                format!("{setting} hides ZooKeeper's log, so only its responses are checked"),
+            );
+        }
         for (Server { service, .. }, number) in servers.iter().zip(1..) {
             let mut copy = service
                 .keys
                 .new_map([("hostname", service.keys.new_text(&service.name))]);
             copy.merge(container::table(
                 service,
+                true,
                 &self.mounts,
                 &self.project.inputs,
             )?);
@@ -159,15 +178,14 @@ impl<'a> Builder<'a> {
         if service.copies > 1 {
             program.set("copies", keys.new_plain(service.copies));
         }
-        program.merge(container::table(service, &self.mounts, inputs)?);
+        program.merge(container::table(service, false, &self.mounts, inputs)?);
         if let Some(period) = keys.get("stop_grace_period") {
             program.set(
                 "stop_timeout",
                 values::timeout(values::duration_us(period)?, period),
             );
         }
-        let kind = keys.text("x-zabsim.kind");
-        if kind != Some("check") {
+        if keys.text("x-zabsim.kind") != Some("check") {
             let at = keys.get("depends_on").unwrap_or(keys);
             for name in self.order.after[&*service.name]
                 .iter()
@@ -175,7 +193,7 @@ impl<'a> Builder<'a> {
             {
                 program.add("after", at.new_list([at.new_text(name)]));
             }
-            let is_job = kind.map_or(self.order.jobs.contains(&*service.name), |it| it == "job");
+            let is_job = self.order.is_job(service);
             match is_job {
                 true => program.set("kind", keys.new_text("job")),
                 false => supervision::health_check(service, inputs, &mut program)?,

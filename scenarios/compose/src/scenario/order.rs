@@ -10,7 +10,7 @@ pub struct Order<'a> {
     /// For each service, the services that must be ready or have succeeded before it starts.
     pub after: BTreeMap<&'a str, BTreeSet<&'a str>>,
     /// The services whose completion another service waits for.
-    pub jobs: BTreeSet<&'a str>,
+    jobs: BTreeSet<&'a str>,
     visited: BTreeSet<&'a str>,
 }
 
@@ -21,6 +21,11 @@ impl<'a> Order<'a> {
             order.visit(service, project, hosts)?;
         }
         Ok(order)
+    }
+
+    pub fn is_job(&self, service: &Service) -> bool {
+        let kind = service.keys.text("x-zabsim.kind");
+        kind.map_or(self.jobs.contains(&*service.name), |it| it == "job")
     }
 
     fn visit(&mut self, service: &'a Service, project: &'a Project, hosts: &Hosts) -> Result<()> {

@@ -47,6 +47,7 @@ pub fn read(service: &Service, flavor: Flavor, project: &Project) -> Result<Node
             Some("MY_ID" | "MYID" | "SERVER_ID" | "ID") => settings.set("myid", value.clone()),
             // Images generate a configuration file only if none is mounted.
             _ if file.is_some() => {}
+            Some("TLS_QUORUM_ENABLE") => settings.set("sslquorum", value.clone()),
             Some("PORT" | "PORT_NUMBER") => settings.set("clientport", value.clone()),
             Some("SERVERS" | "CFG_EXTRA") if text.contains('=') => {
                 assign(&mut settings, text.split_whitespace(), value)

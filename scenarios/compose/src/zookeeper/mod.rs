@@ -59,6 +59,19 @@ impl<'a> Server<'a> {
         })
     }
 
+    /// Returns a setting that keeps zabsim from observing the committed log, and its position.
+    pub fn setting_that_hides_log(&self) -> Option<(&'static str, &Node)> {
+        let settings = ["forceSync=no", "sslQuorum=true", "portUnification=true"];
+        settings.into_iter().find_map(|setting| {
+            let (key, word) = setting.split_once('=')?;
+            let value = self.settings.get(&key.to_lowercase())?;
+            value
+                .as_str()?
+                .eq_ignore_ascii_case(word)
+                .then_some((setting, value))
+        })
+    }
+
     /// Whether this server's configuration has `other` as a member.
     fn lists(&self, other: &Server) -> bool {
         let is_named = self.peers.iter().any(|it| other.service.names.contains(it));

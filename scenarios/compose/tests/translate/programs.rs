@@ -58,15 +58,17 @@ services:
         compose,
         &[("d/f", "")],
         "[[program]]
-        volumes = ['/o', 'both:/b', '/d', '/n']
-        files = { '/d'.copy = 'DIR/d', '/text' = '{lbrace}name}' }
+        volumes = ['/o', 'both:/b', '/n']
+        files = { '/d'.copy = 'DIR/d', '/n/' = '', '/text' = '{lbrace}name}' }
         [[program]]
         volumes = ['both:/b']
         files = { '/f'.copy = 'DIR/d/f', '/run/secrets/key'.copy = 'DIR/d/f' }",
     );
-    let [missing, ignored] = &result.warnings[..] else {
+    let [shared, nested, missing, ignored] = &result.warnings[..] else {
         panic!("{result:?}")
     };
+    assert!(shared.contains("shared volumes: both\n"));
+    assert!(nested.contains("a bind of `one` contains one of `two`"));
     assert!(missing.contains("no.conf does not exist"));
     assert!(ignored.contains("cpus (line 7), the mount of"));
 }
@@ -101,5 +103,47 @@ services:
     for (text, line) in [("duration", 3), ("ready.port", 13), ("servers", 0)] {
         let index = result.toml.lines().position(|it| it.starts_with(text));
         assert_eq!(result.origins[index.unwrap()].1, line);
+    }
+}
+
+#[test]
+fn one_warning_names_the_shared_volumes_of_tested_services() {
+    let compose = "
+volumes: {twice: , data: , out: }
+services:
+  init: {image: a, volumes: ['data:/d', 'out:/o', './f:/f']}
+  db:
+    image: a
+    volumes: ['twice:/x', 'twice:/y', 'data:/d', 'out:/o:ro', './f:/f']
+    depends_on: {init: {condition: service_completed_successfully}}
+  load: {image: a, volumes: ['out:/o'], x-zabsim: {protected: true}}
+  last: {image: a, volumes: ['out:/o'], x-zabsim: {kind: check}}";
+    let expected =
+        "program = [{}, { volumes = ['twice:/x', 'twice:/y', 'data:/d', 'out:/o'] }, {}, {}]";
+    let warnings = check(compose, &[("f", "")], expected).warnings;
+    assert!(matches!(&warnings[..], [it] if it.contains("volumes: data, twice\n")));
+}
+
+#[test]
+fn nocopy_volumes_start_empty() {
+    let keys = "volumes: ['v:/a:ro,nocopy', {target: /b, volume: {nocopy: true}}, /c]";
+    let expected = "[[program]]
+        volumes = ['/a', '/b', '/c']
+        files = { '/a/' = '', '/b/' = '', '/c/' = 'absent' }";
+    let result = check(&(app(keys) + "\nvolumes: {v: }"), &[], expected);
+    assert!(result.warnings.is_empty());
+}
+
+#[test]
+fn replicas_do_not_register_their_host_name() {
+    for (hostname, warnings) in [("foo", 1), ("foo.ex", 0)] {
+        let keys = format!("hostname: {hostname}\ndomainname: ex\nscale: 2\ninit: true");
+        let result = check(
+            &app(&keys),
+            &[],
+            "names = { foo = 'absent', 'foo.ex' = 'absent' }",
+        );
+        assert_eq!(result.warnings.len(), warnings);
+        assert!(result.warnings.iter().all(|it| it.contains("domainname")));
     }
 }

@@ -95,3 +95,47 @@ services:
         workload = [{ kind = 'mixed' }]",
     );
 }
+
+#[test]
+fn servers_get_only_private_volumes() {
+    let compose = "
+volumes: {log: }
+services:
+  zk: {image: zookeeper, tmpfs: /t, volumes: ['log:/l', {type: tmpfs, target: /u}]}
+  backup: {image: a, volumes: ['log:/b']}";
+    let expected = "server.copy.1.volumes = ['/l', '/u', '/t']
+        program = [{ volumes = ['/b'] }]";
+    let warnings = check(compose, &[], expected).warnings;
+    assert_eq!(warnings.len(), 3);
+    assert!(warnings.iter().all(|it| it.contains("a private volume")));
+}
+
+#[test]
+fn only_responses_are_checked_if_the_log_is_hidden() {
+    for (keys, zab) in [
+        ("environment: [ZOO_CFG_EXTRA=forceSync=no]", "false"),
+        ("environment: [JVMFLAGS=-Dzookeeper.forceSync=no]", "false"),
+        ("environment: [ZOO_CFG_EXTRA=sslQuorum=true]", "false"),
+        ("environment: [ZOO_TLS_QUORUM_ENABLE=true]", "false"),
+        ("volumes: ['./c:/conf']", "false"),
+        ("environment: [ZOO_CFG_EXTRA=forceSync=yes]", "'absent'"),
+    ] {
+        let result = check(
+            &format!("services: {{zk: {{image: zookeeper, {keys}}}}}"),
+            &[("c/zoo.cfg", "portUnification=true")],
+            &format!("server.zab = {zab}"),
+        );
+        assert_eq!(
+            result.warnings.concat().contains("only its responses"),
+            zab == "false"
+        );
+    }
+}
+
+#[test]
+fn the_default_workload_suits_older_real_servers() {
+    let expected = "workload = [{ think = ['100ms', '900ms'] }]";
+    let toml = check("services: {zk: {image: zookeeper}}", &[], expected).toml;
+    let has = |op: &str| toml.contains(&format!("{op:?}"));
+    assert!(has("multi") && !has("check") && !has("add_watch"));
+}
