@@ -15,7 +15,7 @@ use crate::{compression, manifest, reference, tools};
 
 /// Opens the linux/amd64 image `reference`, and unpacks it unless it is already in `cache`.
 ///
-/// `reference` is one of the following ([`parse_path`](crate::is_path) tells which):
+/// `reference` is one of the following:
 ///
 /// - `PATH` or `PATH:TAG`, for an OCI layout, an OCI archive or a `docker save` file. Archives may
 ///   be compressed with gzip or zstd. The prefixes `oci:`, `oci-archive:` and `docker-archive:` are

@@ -34,7 +34,6 @@ impl Scenario {
     /// A scenario with programs benefits if its faults already wait for them. A scenario with only
     /// real servers benefits unless a script or an expectation may depend on a fresh ensemble.
     pub fn benefits_from_warm_up(&self) -> bool {
-        let ensemble = &self.plan.ensemble;
         if self.generate_all || !self.plan.branching.is_empty() {
             return false;
         }
