@@ -37,8 +37,8 @@ pub(super) struct Arguments {
     /// Verify these saved runs, shrunk or adopted scenarios, directories of them, or campaigns
     #[arg(value_name = "FAILURE", required = true)]
     failures: Vec<PathBuf>,
-    /// Stop when this number of variations has reached the failure's situation, or after three times
-    /// as many attempts
+    /// Stop when this number of variations has reached the failure's situation, or after three
+    /// times as many attempts
     #[arg(long, value_name = "N", default_value = "32")]
     runs: NonZeroU64,
     /// Execute this number of runs in parallel, which does not affect the result [default: one per

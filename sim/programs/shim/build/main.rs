@@ -35,7 +35,8 @@ fn build() {
     );
 }
 
-/// Writes the Linux constants to `abi.rs` and compiles `adapter.so` and `shim.so`, all in `OUT_DIR`.
+/// Writes the Linux constants to `abi.rs` and compiles `adapter.so` and `shim.so`, all in
+/// `OUT_DIR`.
 #[cfg(target_arch = "x86_64")]
 fn build() {
     use std::path::PathBuf;

@@ -76,11 +76,11 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
     let ensemble = &simulator.plan.ensemble;
     let mut options =
         Options {
-            // A real leader responds to its own clients' syncs from its applied tree, which can lag a
-            // follower's tree. The checks allow this lag only for an ensemble of real servers.
+            // A real leader responds to its own clients' syncs from its applied tree, which can lag
+            // a follower's tree. The checks allow this lag only for an ensemble of real servers.
             leader_may_lag: ensemble.real_servers.is_some() && ensemble.servers() > 1,
-            // If the servers do not use ZAB, zabsim cannot tell whether every response and watch event
-            // has been delivered.
+            // If the servers do not use ZAB, zabsim cannot tell whether every response and watch
+            // event has been delivered.
             quiet_end: !ensemble.is_opaque()
                 && *ending == Ending::Finished { all_returned: true }
                 && !simulator.may_owe_events(),

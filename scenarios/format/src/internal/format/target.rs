@@ -73,8 +73,8 @@ pub(super) fn read(value: &Value<'_>) -> Result<Target, FormatError> {
         .or_else(|| find(value.alias(text)?))
         .ok_or_else(|| {
             let allowed: Vec<_> = TARGETS.iter().map(|(name, _)| *name).collect();
-            // Substitute the user's number for `N` in the known names, so that a misspelled `follower2`
-            // gets the suggestion `follower-2`.
+            // Substitute the user's number for `N` in the known names, so that a misspelled
+            // `follower2` gets the suggestion `follower-2`.
             let number: String = text.chars().filter(char::is_ascii_digit).collect();
             let number = if number.is_empty() { "1" } else { &number };
             let fixed = allowed.iter().filter(|name| !name.contains("NAME"));

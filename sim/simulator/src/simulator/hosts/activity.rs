@@ -14,8 +14,8 @@ use std::path::PathBuf;
 use zabsim_programs::{Action, Event};
 use zabsim_types::Time;
 
-/// The first new code site of a step becomes a landmark, and so does one in this many of the others.
-/// A JVM reaches too many sites to report them all.
+/// The first new code site of a step becomes a landmark, and so does one in this many of the
+/// others. A JVM reaches too many sites to report them all.
 const SITES_PER_LANDMARK: u64 = 32;
 
 /// The names and sizes of Java classes.

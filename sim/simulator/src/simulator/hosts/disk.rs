@@ -350,7 +350,8 @@ impl Disk {
         };
         let is_earlier = |write: &cache::Write| write.sequence < entry.sequence;
         match (&entry.change, self.file_system) {
-            // With `auto_da_alloc`, ext4 writes a file's new blocks before the file replaces another.
+            // With `auto_da_alloc`, ext4 writes a file's new blocks before the file replaces
+            // another.
             (FileEvent::Renamed { replaces: true, .. }, FileSystem::Ext4) => {
                 file.allocate_blocks(entry.sequence);
             }

@@ -110,7 +110,8 @@ pub(crate) struct Host {
     /// Whether the next fsync must fail. The flag stays set across restarts until an fsync fails
     /// or the faults end.
     pub(super) fails_next_sync: bool,
-    /// Whether a read after the next start must return wrong data. The flag stays set until one has.
+    /// Whether a read after the next start must return wrong data. The flag stays set until one
+    /// has.
     has_bad_read: bool,
     preemptions: preemptions::Preemptions,
     /// The number of active pause faults.

@@ -113,8 +113,9 @@ impl Task {
         result
     }
 
-    /// Returns whether a call may change a file that a crash does not roll back, such as a temporary
-    /// file or one on a volume. Paths are not resolved yet, so every change to a name counts.
+    /// Returns whether a call may change a file that a crash does not roll back, such as a
+    /// temporary file or one on a volume. Paths are not resolved yet, so every change to a name
+    /// counts.
     fn may_be_irreversible(self, call: usize, a: [usize; 6]) -> bool {
         match call {
             write | writev | pwrite64 | pwritev | pwritev2 | sendfile | ftruncate | fallocate => {

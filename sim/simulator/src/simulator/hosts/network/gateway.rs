@@ -2,11 +2,12 @@
 //!
 //! Servers receive their clients' frames through another network (`environment/network`), from
 //! recorded inputs. A program's connection therefore ends at a *gateway*, whose caller converts
-//! between bytes and those inputs. The program's end is an ordinary socket with all of TCP's timers.
+//! between bytes and those inputs. The program's end is an ordinary socket with all of TCP's
+//! timers.
 //!
-//! The other network adds the latency, so this part of the path has none. It also holds the server's
-//! frames during a partition, so the gateway never retransmits. All events are in the queue of the
-//! program's host, so that a server behaves the same in a replay without the programs.
+//! The other network adds the latency, so this part of the path has none. It also holds the
+//! server's frames during a partition, so the gateway never retransmits. All events are in the
+//! queue of the program's host, so that a server behaves the same in a replay without the programs.
 //!
 //! `host` is the program's host, and `number` is the program's number for its socket.
 

@@ -16,8 +16,8 @@ use zabsim_programs::Launch;
 /// to run as root.
 const DEFAULT_USER: u32 = 1_000;
 
-/// Creates a host below `root`, with `names` as for [`new_host`]. `number` is the zero-based index of
-/// this copy among the copies of all programs.
+/// Creates a host below `root`, with `names` as for [`new_host`]. `number` is the zero-based index
+/// of this copy among the copies of all programs.
 pub(crate) fn program_host(
     plan: &Plan,
     seed: u64,

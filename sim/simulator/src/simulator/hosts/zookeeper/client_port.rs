@@ -100,8 +100,9 @@ impl EnsembleConnection {
         self.id = None;
     }
 
-    /// Forwards as much data as possible in both directions. Returns what to send to the program and
-    /// to the simulator, in that order. Unless the server `can_respond`, it does not react to a FIN.
+    /// Forwards as much data as possible in both directions. Returns what to send to the program
+    /// and to the simulator, in that order. Unless the server `can_respond`, it does not react to a
+    /// FIN.
     pub(crate) fn pump(&mut self, can_respond: bool) -> (Vec<GatewayOutput>, Vec<ExternalInput>) {
         let (mut outputs, mut requests) = (Vec::new(), Vec::new());
         let mut has_progressed = true;

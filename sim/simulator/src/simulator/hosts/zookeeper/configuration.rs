@@ -19,8 +19,8 @@ use std::path::Path;
 use std::{env, fs, io};
 use zabsim_types::internal::access::OPTIONAL_PROVIDERS;
 
-/// Creates the servers' hosts below `root`, each with its configuration and versions. `run` executes
-/// a training run if the JVM's class archive must be built.
+/// Creates the servers' hosts below `root`, each with its configuration and versions. `run`
+/// executes a training run if the JVM's class archive must be built.
 pub(crate) fn server_hosts(
     plan: &Plan,
     settings: &RealServerSettings,

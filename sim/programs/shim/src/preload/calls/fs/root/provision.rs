@@ -112,8 +112,8 @@ impl Task {
         Ok(())
     }
 
-    /// Gives a new volume the contents of its bound `source`, or else the image's files at its path.
-    /// The latter also applies to a volume that is still empty when the root `is_new`.
+    /// Gives a new volume the contents of its bound `source`, or else the image's files at its
+    /// path. The latter also applies to a volume that is still empty when the root `is_new`.
     fn fill(self, mount: &Mount, source: Option<Vec<u8>>, is_new: bool) -> SysResult {
         if let Some(source) = source {
             return if exists(&mount.native) {
