@@ -6,7 +6,7 @@
 use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
-use crate::spec::programs::{ProgramSpec, regex, without_escapes};
+use crate::spec::programs::{ProgramSpec, plain_line, regex};
 use crate::spec::{Expectation, ProgramKind};
 use regex::Regex;
 use zabsim_model::internal::first_overlap;
@@ -118,7 +118,7 @@ impl FailureWatch {
         let requirements = &self.copies[copy];
         let is_forbidden = |line: &str| {
             let mut patterns = requirements.forbidden_lines.iter();
-            patterns.any(|it| it.is_match(without_escapes(line).trim_end_matches('\r')))
+            patterns.any(|it| it.is_match(&plain_line(line)))
         };
         let failed_at = match event {
             ProgramEvent::Ends(end) if requirements.is_service || *end != ProgramEnd::Exited(0) => {

@@ -193,6 +193,14 @@ pub fn readable_line(line: &str) -> String {
     zabsim_types::visible::expand_tabs(&without_escapes(line))
 }
 
+/// Returns a line as patterns see it: without escape sequences or a final carriage return.
+pub(crate) fn plain_line(line: &str) -> Cow<'_, str> {
+    match without_escapes(line) {
+        Cow::Borrowed(line) => line.trim_end_matches('\r').into(),
+        Cow::Owned(line) => line.trim_end_matches('\r').to_string().into(),
+    }
+}
+
 /// Removes ANSI escape sequences (ECMA-48) from a line.
 pub(crate) fn without_escapes(line: &str) -> Cow<'_, str> {
     static ESCAPES: LazyLock<Regex> = LazyLock::new(|| {

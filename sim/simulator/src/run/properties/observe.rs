@@ -7,7 +7,7 @@ use crate::environment::external::{
 };
 use crate::environment::host_event::{ClaimChange, HostEvent};
 use crate::run::RunOutcome;
-use crate::spec::programs::{Lapse, ProgramSpec, without_escapes};
+use crate::spec::programs::{Lapse, ProgramSpec, plain_line};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::calm;
 use zabsim_properties::claims::{Claims, Holder};
@@ -31,7 +31,7 @@ pub(super) fn observe<'a>(
     (run.end, run.log) = (inputs.end, outcome.log.as_ref());
     run.starting_tree = outcome.starting_tree.as_deref();
     run.wall_clock_start_us = WALL_CLOCK_START_US;
-    let plain = |text: &str| without_escapes(text).trim_end_matches('\r').to_string();
+    let plain = |text: &str| plain_line(text).into_owned();
     // The copies that a `restart` fault is stopping.
     let mut terminating = BTreeSet::new();
     for (at, input) in inputs.inputs.iter().map(|(at, input)| (*at, input)) {

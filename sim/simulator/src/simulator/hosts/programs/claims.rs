@@ -5,7 +5,7 @@
 
 use crate::environment::external::ProgramEvent;
 use crate::environment::host_event::{ClaimChange, HostEvent};
-use crate::spec::programs::{ClaimSpec, Lapse, WHAT, regex, without_escapes};
+use crate::spec::programs::{ClaimSpec, Lapse, WHAT, plain_line, regex};
 use crate::spec::{ClaimOptions, HostOptions};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -92,7 +92,7 @@ impl ClaimReader {
     /// Whether an output line matches the `from` pattern of a claim.
     pub(crate) fn starts_claim(&self, line: &str) -> bool {
         let mut printed = self.rules.iter().filter(|rule| rule.options.poll.is_none());
-        printed.any(|rule| rule.from.is_match(&without_escapes(line)))
+        printed.any(|rule| rule.from.is_match(&plain_line(line)))
     }
 
     /// Like [`read`](Self::read), but for a line of the poll results of the rule `index`. The end
@@ -118,10 +118,10 @@ impl ClaimReader {
         if self.rules.is_empty() {
             return events;
         }
-        let plain = without_escapes(line);
+        let plain = plain_line(line);
         // Try the raw line too, because a pattern that spells out escape sequences cannot match the
         // plain one.
-        let forms = [plain.trim_end_matches('\r'), line];
+        let forms = [&*plain, line];
         let forms = &forms[..if forms[0] == line { 1 } else { 2 }];
         for index in 0..self.rules.len() {
             let rule = &mut self.rules[index];

@@ -19,7 +19,7 @@ pub(crate) use taps::{Tap, add_probes, log_streams, tap_files};
 use super::network::HostId;
 use super::zookeeper::EnsembleConnection;
 use crate::environment::external::{ConnectionId, ProgramEnd};
-use crate::spec::programs::{ProgramSpec, regex, without_escapes};
+use crate::spec::programs::{ProgramSpec, plain_line, regex};
 use crate::spec::random::Stream;
 use crate::spec::{HostOptions, ProcessSettings, ProgramKind, Readiness, RestartPolicy, streams};
 use regex::Regex;
@@ -267,7 +267,7 @@ impl Unit {
             .ready_line
             .as_ref()
             .filter(|_| !self.is_ready && self.phase == Phase::Running);
-        pattern.is_some_and(|pattern| pattern.is_match(&without_escapes(line)))
+        pattern.is_some_and(|pattern| pattern.is_match(&plain_line(line)))
     }
 
     /// Returns the delay before the restart that follows `end`, or `None` if there is no restart.

@@ -6,7 +6,7 @@
 //! the precision of [`SAMPLES_PER_INTERVAL`], and so does a replay.
 
 use crate::spec::Expectation;
-use crate::spec::programs::{ProgramSpec, regex, without_escapes};
+use crate::spec::programs::{ProgramSpec, plain_line, regex, without_escapes};
 use regex::Regex;
 use std::borrow::Cow;
 use std::mem::take;
@@ -122,8 +122,7 @@ impl OutputFilter {
         line: &str,
         has_effect: bool,
     ) -> bool {
-        let plain = without_escapes(line);
-        let plain = plain.trim_end_matches('\r');
+        let plain = &*plain_line(line);
         let is_for_front_end = self.has_front_end && plain.contains(FRONT_END_PREFIX);
         if is_for_front_end && !has_effect {
             // The front end takes the lines that follow for a traceback.
