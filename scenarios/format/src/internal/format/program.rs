@@ -162,6 +162,13 @@ impl Scenario {
     /// Returns this scenario with the settings that `other` has for the same programs and for real
     /// servers. The numbers of copies stay, because the faults name them.
     pub fn with_processes_of(mut self, other: &Scenario) -> Result<Scenario, String> {
+        if self.programs.is_empty() && other.plan.ensemble.real_servers.is_none() {
+            return Err(format!(
+                "{} has no programs or real servers of the failed run\n\
+                 hint: to test other settings, edit the failure's minimal.toml",
+                other.plan.name
+            ));
+        }
         for program in &mut self.programs {
             let found = other.programs.iter().find(|it| it.name == program.name);
             let missing = || {

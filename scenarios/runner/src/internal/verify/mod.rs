@@ -208,12 +208,11 @@ pub fn verify(
         idle_caches().push(cache);
         outcome
     };
-    while result.reached < wanted
-        && result.runs / ATTEMPTS_PER_RUN < wanted
-        && result.verdict() != Verdict::Fail
-    {
+    let attempts = wanted.saturating_mul(ATTEMPTS_PER_RUN);
+    while result.reached < wanted && result.runs < attempts && result.verdict() != Verdict::Fail {
         on_progress(&result);
-        let numbers = Vec::from_iter(result.runs..result.runs + BATCH.min(wanted - result.reached));
+        let end = result.runs + BATCH.min(wanted - result.reached);
+        let numbers = Vec::from_iter(result.runs..end.min(attempts));
         for outcome in spread(&numbers, threads.min(numbers.len()), run) {
             result.runs += 1;
             match outcome {

@@ -69,6 +69,21 @@ fn an_adopted_failure_passes_only_if_its_situation_recurs_without_a_failure() {
 }
 
 #[test]
+fn the_attempts_end_at_three_times_the_runs() {
+    let test_dir = with_failure();
+    test_dir.write_file("app.sh", "sleep 99");
+    let text = test_dir.printed(6, "verify saved --runs 9");
+    assert!(text.contains("0 of 27 variations"), "{text}");
+}
+
+#[test]
+fn a_fixed_file_must_have_something_to_replace() {
+    let test_dir = TestDir::new();
+    test_dir.assert_exit(1, "run standard --bug fear#34 --out saved");
+    test_dir.assert_rejected("verify saved --with small.toml", "no programs");
+}
+
+#[test]
 fn only_failures_can_be_verified() {
     let test_dir = TestDir::new();
     test_dir.assert_exit(0, "run small.toml --out passed");
