@@ -26,12 +26,26 @@ pub fn symptom(check: &str, shape: &str, phase: &str) -> Option<String> {
 pub fn essential(mut cause: Cause) -> Cause {
     let code = &*cause.code;
     (cause.fields).retain(|name, _| name != OTHERS && !INCIDENTAL_FIELDS.contains(&(code, name)));
+    // Numbered resources, such as shards, share their code.
+    if let Some(claim) = cause.fields.get_mut("claim") {
+        *claim = without_numbers(claim);
+    }
     if code == "overlapping-claims" {
         let mut holders = ["first", "second"].map(|it| cause.fields.remove(it).unwrap_or_default());
         holders.sort();
         cause = cause.with("holders", holders.join(" "));
     }
     cause
+}
+
+/// Replaces each sequence of digits with one zero.
+fn without_numbers(name: &str) -> String {
+    let mut characters = Vec::from_iter(
+        name.chars()
+            .map(|it| if it.is_ascii_digit() { '0' } else { it }),
+    );
+    characters.dedup_by(|one, other| [*one, *other] == ['0'; 2]);
+    String::from_iter(characters)
 }
 
 /// Whether a run that failed with `shape` had other failures too.
@@ -71,6 +85,20 @@ impl RunReport {
         if let Some(mut cause) = self.cause().filter(|_| !failures.is_empty()) {
             cause.facts.get_or_insert_default().failures = failures;
             self.set_cause(cause);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbered_claims_have_the_same_symptom() {
+        for code in ["overlapping-claims", "vacant"] {
+            let of = |claim: &str| essential(Cause::new(code).with("claim", claim));
+            assert_eq!(of("shard 1"), of("shard 23"));
+            assert_ne!(of("shard 1"), of("lease 1"));
         }
     }
 }
