@@ -397,9 +397,11 @@ impl Shrinker<'_> {
             return;
         }
         let listed = |all| preemptions::with_listed(&self.best.scenario, all);
-        let candidates = vec![listed(&[]), listed(&self.preemptions)];
-        if self.accept_first(candidates.clone(), 1)
-            || self.accept_first(candidates, SEEDS_FOR_SIMPLER)
+        let (none, all) = (listed(&[]), listed(&self.preemptions));
+        // Most failures need no preemption, and another seed shows that more cheaply than removing
+        // hundreds of them does.
+        if !self.accept_first(vec![none], SEEDS_FOR_SIMPLER)
+            && self.accept_first(vec![all], SEEDS_FOR_SIMPLER)
         {
             self.remove_late_preemptions();
             // Few of them matter, and the same seed is the most likely to fail again.
