@@ -122,6 +122,7 @@ fn suggest_claim(name: &str, lines: &[&str]) -> String {
         .map(|until| format!(", until = '{until}'"));
     format!(
         "# Its output suggests an exclusive role. Fail if two copies hold it concurrently.\n\
+         # For several locks, replace `what` with a (?<what>...) group in both patterns.\n\
          # claims = {{ what = \"role\", from = '{from}'{} }}\n",
         until.unwrap_or_default()
     )
