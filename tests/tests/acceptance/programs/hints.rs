@@ -95,6 +95,10 @@ fn a_lost_watch_on_a_node_of_the_starting_tree_is_reported() {
     let scenario = format!("tree = {tree:?}\n[[program]]\nname = 'app'\nrun = {command:?}\n");
     let ran = run(temp.path(), &scenario, &[]);
     assert!(ran.out.contains("hints.md#lost-watch"), "{ran:?}");
+
+    // Several hosts and runs give one warning.
+    let ran = run(temp.path(), &(scenario + "copies = 3"), &["--seeds=1..2"]);
+    assert_eq!(ran.err.matches("#lost-watch").count(), 1, "{ran:?}");
 }
 
 /// Reconnects five times, and each time leaks the resource that `LEAK` names.

@@ -25,6 +25,18 @@ use zabsim_types::{HistoryEvent, diagnosis};
 /// The page of the manual that has a section for each hint.
 const MANUAL: &str = "docs/reference/hints.md";
 
+/// Returns the end of a hint's messages.
+fn reference(hint: Hint) -> String {
+    format!("(see {MANUAL}#{})", hint.name())
+}
+
+/// Whether a warning in the timeline comes from a hint.
+pub(crate) fn is_hint(summary: &str) -> bool {
+    Hint::ALL
+        .iter()
+        .any(|it| summary.ends_with(&reference(*it)))
+}
+
 /// Adds a check for each hint to `report`, and at most one warning for each hint and copy of a
 /// program. If the run has passed so far, the earliest hint at the level `Error` fails it. `lanes`
 /// lists the copies of the programs, each with its clients. `tree` precedes `log`.
@@ -59,7 +71,7 @@ pub(crate) fn add_to_report(
         if host.level(hint) == HintLevel::Off || !reported.insert((hint, misuse.host)) {
             continue;
         }
-        let summary = format!("{} (see {MANUAL}#{name})", misuse.message);
+        let summary = format!("{} {}", misuse.message, reference(hint));
         let message = format!("{} {summary}", host.name);
         if host.level(hint) == HintLevel::Error && report.verdict == Verdict::Pass {
             let found = diagnosis!("misuse", "{message}")

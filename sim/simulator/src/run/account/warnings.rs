@@ -3,6 +3,7 @@
 
 use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
+use crate::record::hints::is_hint;
 use crate::record::unchecked_locks::unchecked_lock;
 use crate::spec::{Hint, hint_warnings};
 use serde::{Deserialize, Serialize};
@@ -63,6 +64,7 @@ pub fn warnings_of(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<W
     let entries = inputs.map_or(&[][..], |_| &report.timeline).iter();
     for entry in entries.filter(|entry| entry.topic == Topic::Process) {
         if let TimelineEvent::Warning { summary } = entry.event()
+            && !is_hint(&summary)
             && !warnings.iter().any(|it| it.message.ends_with(&summary))
         {
             warnings.push(Warning::of_host(summary));
