@@ -94,7 +94,6 @@ final class Simulation {
         delete(directory);
         Files.write(account, batch.entries(), StandardOpenOption.APPEND);
         for (long seed = first; seed < first + batch.entries().size(); seed++) {
-            delete(runs.resolve("seed-" + seed));
             measureCoverage(seed, false);
         }
         return batch;
@@ -106,11 +105,18 @@ final class Simulation {
      */
     private boolean check(long seed, Object earlier) throws IOException, InterruptedException {
         Path directory = runs.resolve("seed-" + seed);
+        // `zabsim verify` needs a saved failure after the fix, so only a new failure replaces it.
+        // A backup already exists if the last build was interrupted.
+        Path backup = runs.resolve("backup-" + seed);
+        if (Files.exists(directory) && !Files.exists(backup)) {
+            Files.move(directory, backup);
+        }
         delete(directory);
         Result run = run(seed, runs, directory);
         Optional<String> difference = Batch.compare(earlier, directory);
         if (difference.isPresent()) {
             Result both = new Result(run.code(), difference.get() + "\n" + run.output());
+            delete(backup);
             throw failure(seed, directory, both, conclude());
         }
         Optional<String> skip = findSkip(runs, directory);
@@ -122,10 +128,14 @@ final class Simulation {
                 Files.write(account, Files.readAllBytes(entry), StandardOpenOption.APPEND);
             }
             if (run.code() != 0) {
+                delete(backup);
                 throw failure(seed, directory, run, conclude());
             }
         }
         delete(directory);
+        if (Files.exists(backup)) {
+            Files.move(backup, directory);
+        }
         return skip.isPresent();
     }
 
