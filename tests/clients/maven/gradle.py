@@ -52,6 +52,8 @@ def check() -> None:
     for last, runs in ((seed, True), (seed, False), (seed + 1, True)):
         output = gradle(f"ZABSIM_SEEDS={seed}..{last} gradle test", passes=True)
         assert ("zabsim: LockTest.oneHolderAtATime" in output) == runs, output
+    output = gradle(f"ZABSIM_FOR=1s ZABSIM_SEEDS={seed}..{seed + 1} gradle test", passes=True)
+    assert "zabsim: LockTest.oneHolderAtATime" in output, output
 
     project.replace(PROJECT / "build.gradle", "id 'java'", "id 'java'\nid 'jacoco'")
     with (PROJECT / "build.gradle").open("a") as file:
