@@ -53,7 +53,12 @@ pub fn json_schema() -> Value {
     ]);
     top.extend(settings(SETTINGS));
     let mut schema = documented("", &[], top);
-    schema["anyOf"] = serde_json::json!([{ "required": ["name"] }, { "required": ["extends"] }]);
+    // Only a scenario that extends another can omit its name and its programs' commands.
+    let commands = ["run", "image", "copy"].map(|key| serde_json::json!({ "required": [key] }));
+    schema["anyOf"] = serde_json::json!([
+        { "required": ["name"], "properties": { "program": { "items": { "anyOf": commands } } } },
+        { "required": ["extends"] },
+    ]);
     schema["$schema"] = "http://json-schema.org/draft-07/schema#".into();
     schema["title"] = "zabsim scenario".into();
     schema
