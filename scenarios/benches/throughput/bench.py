@@ -11,9 +11,9 @@ Parts, with their default numbers of seeds:
   images     31  Kafka and Patroni from images and from installed files, with warm caches
   built-in   15  `bench-runs pairs` with that number of rounds, and peak memory
 
-Only `campaigns` and `built-in` use the earlier builds. Campaigns include warm-ups and all descendant
-processes, and have empty caches except in `images`. The exit code is 1 if a measurement is invalid,
-for example because a run hung. A low ratio does not affect it.
+Only `campaigns` and `built-in` use the earlier builds. Campaigns include warm-ups and all
+descendant processes, and have empty caches except in `images`. The exit code is 1 if a measurement
+is invalid, for example because a run hung. A low ratio does not affect it.
 
 Needs `examples/install kafka solr patroni`, `cargo xtask fetch-zookeeper 3.9.5` and Maven. The
 native clusters also need `ip`, `unshare` and permission to create user namespaces.
