@@ -175,6 +175,15 @@ fn a_run_resumes_from_the_last_checkpoint_before_it_differs() {
 }
 
 #[test]
+fn different_branch_points_share_a_cache_for_warm_ups() {
+    let cache = Checkpoints::for_warm_ups(1);
+    for at in ["2s", "1s", "2s"] {
+        assert_eq!(resume(&cache, &[STORE, &BRANCH.replace("2s", at)], 1), 0);
+    }
+    assert_eq!(cache.hits(), 2);
+}
+
+#[test]
 fn a_full_budget_keeps_only_the_warm_up() {
     let tree = Checkpoints::with_budget(1, 1, 0);
     assert_eq!(

@@ -38,6 +38,13 @@ impl Checkpoints {
         Checkpoints::with_budget(capacity, 0, GAIN_MIN)
     }
 
+    /// Like [`Checkpoints::new`], but each checkpoint is taken at the end of a warm-up. Runs with
+    /// different branch points can then share it.
+    pub fn for_warm_ups(capacity: usize) -> Checkpoints {
+        // A tree in which no optional checkpoint fits or is worth taking.
+        Checkpoints::with_budget(capacity, 1, u32::MAX)
+    }
+
     /// Like [`Checkpoints::new`], but also keeps optional checkpoints in a share of the machine's
     /// memory.
     #[doc(hidden)]
