@@ -20,6 +20,8 @@ mod zookeeper;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+pub use zabsim_images::HealthCheck;
+
 /// Supplies file contents, variables and images. The translation itself asks the file system only
 /// whether a path exists, and whether it is a file or a directory.
 pub trait Context {
@@ -40,21 +42,6 @@ pub struct ImageFacts {
     pub environment: Vec<(String, String)>,
     /// `HEALTHCHECK`, or `None` if it is absent or disabled.
     pub health_check: Option<HealthCheck>,
-}
-
-/// An image's health check. `None` selects Docker's default.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct HealthCheck {
-    /// The executable and its arguments, without `CMD` or `CMD-SHELL`.
-    pub command: Vec<String>,
-    /// The time between two checks.
-    pub interval_us: Option<u64>,
-    /// The time limit of one check.
-    pub timeout_us: Option<u64>,
-    /// The time after the start in which failures do not count.
-    pub start_period_us: Option<u64>,
-    /// The number of consecutive failures that make a container unhealthy.
-    pub retries: Option<u32>,
 }
 
 /// The scenario for a set of Compose files.

@@ -4,7 +4,7 @@ use super::BYTES_MAX;
 use super::reader::{Base, FormatError};
 use crate::internal::text_file::{has_extension, read_bounded};
 use std::path::{Path, PathBuf};
-use zabsim_compose::{Context, Error, HealthCheck, ImageFacts};
+use zabsim_compose::{Context, Error, ImageFacts};
 use zabsim_simulator::internal::image_configuration;
 
 pub(crate) fn is_compose_file(path: &Path) -> bool {
@@ -50,13 +50,7 @@ impl Context for Machine {
         Some(ImageFacts {
             command: [image.entrypoint, image.command].concat(),
             environment: image.environment,
-            health_check: image.health_check.map(|it| HealthCheck {
-                command: it.command,
-                interval_us: it.interval_us,
-                timeout_us: it.timeout_us,
-                start_period_us: it.start_period_us,
-                retries: it.retries,
-            }),
+            health_check: image.health_check,
         })
     }
 }
