@@ -194,10 +194,7 @@ pub(super) fn read_run(value: &Value<'_>) -> Result<Vec<String>, FormatError> {
         ));
     }
     let arguments = value.list()?;
-    let arguments: Vec<String> = arguments
-        .iter()
-        .map(|word| word.str().map(String::from))
-        .collect::<Result<_, _>>()?;
+    let arguments: Vec<String> = arguments.iter().map(string).collect::<Result<_, _>>()?;
     match arguments.first().map(String::as_str) {
         None | Some("") => Err(value.error(
             "`run` names no program\nhint: for example, [\"python3\", \"{here}/worker.py\"]",

@@ -87,7 +87,7 @@ fn are_replicas(one: &ProgramSpec, other: &ProgramSpec) -> bool {
             it.name.replace(char::is_numeric, ""),
         ))
     };
-    kind(one).is_some() && kind(one) == kind(other)
+    kind(one).is_some_and(|it| Some(it) == kind(other))
 }
 
 impl Usage {
