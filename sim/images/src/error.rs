@@ -7,7 +7,7 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 /// The reason that an image cannot be opened. Text from the image is escaped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
-    /// What went wrong, in one line.
+    /// The cause, in one line.
     pub problem: String,
     /// How to fix it, in one line.
     pub hint: String,

@@ -68,7 +68,7 @@ pub(crate) struct Whiteout {
     pub name: Option<Vec<u8>>,
 }
 
-/// What `Tree::resolve` does about a missing directory.
+/// The handling of a missing directory in `Tree::resolve`.
 #[derive(Clone, Copy, PartialEq)]
 enum Missing {
     Create,

@@ -36,8 +36,8 @@ pub(crate) fn min_latency_us(plan: &Plan) -> u64 {
 }
 
 /// Creates the host `name`, with an empty directory below `root` and no command yet. `crash_stream`
-/// decides which unsynced changes survive a crash. `machine` is the host whose identity it shares,
-/// which is usually `name` itself.
+/// decides which unsynced changes survive a crash. `machine` is the host whose identity it shares.
+/// It usually equals `name`.
 pub(super) fn new_host(
     plan: &Plan,
     seed: u64,
