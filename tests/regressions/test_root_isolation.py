@@ -1,5 +1,6 @@
 """A host sees only its own root, and its changes reach no other host and no real file."""
 
+import os
 import tempfile
 from pathlib import Path
 
@@ -98,3 +99,17 @@ def test_a_run_needs_no_privileges(script):
         [expected] = project.hashes()
         account = project.drop_privileges()
         assert project.hashes(**account) == [expected]
+
+
+def test_an_unreadable_bind_source_is_not_modified():
+    with tempfile.TemporaryDirectory() as directory:
+        project = Project(Path(directory))
+        project.image({})
+        secret = project.write("source/secret", "x\n")
+        project.scenario(job("cat /bound/secret || :", files={"/bound": {"copy": "source"}}))
+        account = project.drop_privileges()
+        os.chown(secret, account.get("user", -1), -1)
+        secret.chmod(0)
+        changed_at = secret.stat().st_ctime_ns
+        project.hashes(**account)
+        assert secret.stat().st_ctime_ns == changed_at

@@ -149,6 +149,8 @@ impl Task {
         access: impl Fn() -> SysResult<T>,
     ) -> SysResult<T> {
         match access() {
+            // Lower files belong to the real machine, so their modes must never change.
+            result if self.is_lower(path.area) => result,
             Err(EACCES) if self.image().is_some() && self.credentials().can(CAP_DAC_OVERRIDE) => {
                 with_access(parent(path.native()), || {
                     access().or_else(|_| with_access(path.native(), &access))
