@@ -35,7 +35,11 @@ impl Scope<'_> {
             Some((kind @ ("oci" | "oci-archive" | "docker-archive"), path)) => {
                 (format!("{kind}:"), path)
             }
-            _ if node.str()?.starts_with(['.', '/']) => (String::new(), node.str()?),
+            _ if zabsim_images::parse_path(node.str()?)
+                .is_some_and(|(it, _)| it.contains(['.', '/'])) =>
+            {
+                (String::new(), node.str()?)
+            }
             _ => return Ok(()),
         };
         let (path, tag) = path.split_at(path.find(':').unwrap_or(path.len()));

@@ -72,12 +72,12 @@ services:
         (".env", "COMPOSE_PROFILES=a,used"),
         ("sub/.env", "TAG=2"),
         ("sub/more.yml", "services: {more: {image: 'oci:x:$TAG'}}"),
-        ("sub/base.yml", "services: {base: {image: ../y.tar}}"),
+        ("sub/base.yml", "services: {base: {image: y.tar}}"),
     ];
     check(
         compose,
         &others,
-        "program = [{ image = 'oci:DIR/sub/x:2' }, { image = 'DIR/y.tar' }]",
+        "program = [{ image = 'oci:DIR/sub/x:2' }, { image = 'DIR/sub/y.tar' }]",
     );
 }
 
