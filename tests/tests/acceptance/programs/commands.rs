@@ -225,7 +225,7 @@ fn a_setup_error_exits_with_2_before_any_run() {
         (format!("run = [{:?}]", path_str(&plain)), "chmod +x"),
         (
             format!("run = [{:?}]", path_str(&broken)),
-            "/no/such/shell is not found",
+            "broken\") cannot start: /no/such/shell is not found",
         ),
         (
             format!("run = [{:?}]", path_str(&unknown)),

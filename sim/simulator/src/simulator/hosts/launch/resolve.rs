@@ -35,7 +35,7 @@ pub(crate) fn resolve(
         expand(name, placeholders),
         env::current_dir().unwrap_or_default(),
     );
-    let explain = |name: &str, error| match error {
+    let explain = |owner: &str, name: &str, error| match error {
         Error::Missing(..) => SetupError::new(
             format!(
                 "{owner} cannot start: {} is not found on PATH ({search_path})",
@@ -58,11 +58,15 @@ pub(crate) fn resolve(
             "specify an executable file, or make this one executable with chmod +x",
         ),
     };
-    let find =
-        |name: &str| find_command(name, &search_path, &here).map_err(|error| explain(name, error));
-    let file = find(&name)?;
+    let find = |owner: &str, name: &str| {
+        find_command(name, &search_path, &here).map_err(|error| explain(owner, name, error))
+    };
+    let file = find(owner, &name)?;
     if let Some(interpreter) = interpreter(&file) {
-        find(&interpreter)?;
+        find(
+            &format!("{owner} (the #! line of {})", quoted(&name)),
+            &interpreter,
+        )?;
     }
     Ok(file)
 }
