@@ -39,7 +39,7 @@ pub struct ProcessSettings {
     pub environment: Vec<(String, String)>,
     /// The files to place. Their paths are absolute in an image, and otherwise relative.
     pub files: Vec<(String, FileSource)>,
-    /// The shared directories or, in an image, the texts of [`Volume`]s.
+    /// The shared directories or, in an image, the volumes as text.
     pub volumes: Vec<String>,
     /// The image's `USER[:GROUP]`, as names or numbers.
     pub user: Option<String>,
