@@ -107,7 +107,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     for it in &configurations {
         let (template, path) = (shell_word(it.template_path(&name)), shell_word(&it.path));
         output.print(&format!(
-            "           {template}: {path} with {{servers}} as its ZooKeeper address\n"
+            "           {template}: {path} with {{servers}} as its ZooKeeper address; hosts read this copy\n"
         ));
     }
     if finished.report.verdict == Verdict::Pass {
