@@ -17,6 +17,7 @@
 //! | `ZABSIM_SEED=7` | Run only that seed |
 //! | `ZABSIM_SEEDS=1..100000` | Search that range |
 //! | `ZABSIM_FOR=8h` | Search for that much wall-clock time |
+//! | `ZABSIM_VERIFY=7` | Run variations of that seed's saved failure; select only its test |
 //!
 //! A search uses all CPUs, continues after a failure, and reports each distinct failure once. With
 //! `ZABSIM_FOR`, a test of [`programs()`] under `standard` faults is guided like a campaign, unless
@@ -110,6 +111,7 @@ mod reporter;
 mod search;
 mod seeds;
 pub(crate) mod served;
+mod verify;
 
 pub use child_process::{Held, Process};
 pub use programs::{Programs, programs};
@@ -122,6 +124,7 @@ use search::search;
 use seeds::{Seeds, choose_seeds};
 use std::future::Future;
 use std::time::Duration;
+use verify::SavedFailure;
 use zabsim_simulator::internal::spec::Plan;
 use zabsim_simulator::internal::{
     DirectedTest, Rules, RunOptions, RunOutcome, ambient, generate_faults, run_test,
@@ -216,7 +219,15 @@ impl Setup {
         F: Fn(Sim) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        let this = &self;
+        self.run_seeds(choose_seeds(seeds), test);
+    }
+
+    #[track_caller]
+    fn run_seeds<F, Fut>(&self, wanted: Seeds, test: F)
+    where
+        F: Fn(Sim) -> Fut,
+        Fut: Future<Output = ()> + Send + 'static,
+    {
         let reporter = Reporter::of_this_test(|_, line| match line.topic {
             // `Topic::Hold` entries record that a client acquired a resource. Show them only for
             // claims.
@@ -225,7 +236,7 @@ impl Setup {
             // routine.
             topic => topic != Topic::Recovery,
         });
-        match choose_seeds(seeds) {
+        match wanted {
             Seeds::List(seeds) => {
                 for seed in seeds {
                     let outcome = self.run(seed, DirectedTest::by(&test), false);
@@ -243,7 +254,14 @@ impl Setup {
             Seeds::Search { seeds, time } => {
                 search(seeds, time, &reporter, |seed| {
                     let test = DirectedTest::by(&test);
-                    Box::new(move || this.run(seed, test, false))
+                    Box::new(move || self.run(seed, test, false))
+                });
+            }
+            Seeds::Verify(seed) => {
+                let saved = SavedFailure::load(&reporter, seed);
+                saved.verify(&reporter, self.plan_of(seed), &[], |it| {
+                    let test = DirectedTest::by(&test);
+                    Box::new(move || run_test(test, &it.plan, it.seed, RunOptions::default()))
                 });
             }
         }
@@ -260,14 +278,19 @@ impl Setup {
 
     /// Executes one seed. If `record` is set, the outcome includes a recording for the HTML report.
     fn run(&self, seed: u64, test: DirectedTest, record: bool) -> RunOutcome {
-        let mut plan = self.plan.clone();
-        plan.faults = generate_faults(seed, &self.profile, &plan);
         let options = RunOptions {
             record,
             context: ambient::context(),
             ..RunOptions::default()
         };
-        run_test(test, &plan, seed, options)
+        run_test(test, &self.plan_of(seed), seed, options)
+    }
+
+    /// Returns the plan with the random faults of `seed`.
+    fn plan_of(&self, seed: u64) -> Plan {
+        let mut plan = self.plan.clone();
+        plan.faults = generate_faults(seed, &self.profile, &plan);
+        plan
     }
 }
 

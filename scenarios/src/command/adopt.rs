@@ -1,7 +1,7 @@
 //! `zabsim adopt`: saves a failure that has been shrunk to a minimal scenario as a regression
 //! scenario, which must pass once the bug is fixed.
 
-use super::saved_run::reject_campaign;
+use super::saved_run::{Execution, SavedRun, reject_campaign};
 use super::{MEMORY_MIB, Output, require_directory};
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
@@ -177,14 +177,17 @@ fn scenario_file_of(run: &Path) -> Result<PathBuf, String> {
     };
     reject_campaign(directory)?;
     let file = directory.join(MINIMAL);
-    match file.exists() {
-        true => Ok(file),
-        false => Err(format!(
-            "{} has no {MINIMAL}\nhint: create it with `zabsim shrink {}`",
-            directory.display(),
-            shell_word(run)
-        )),
+    if file.exists() {
+        return Ok(file);
     }
+    if let Ok(saved) = SavedRun::read(run, Execution::FORBIDDEN) {
+        saved.require_scenario()?;
+    }
+    Err(format!(
+        "{} has no {MINIMAL}\nhint: create it with `zabsim shrink {}`",
+        directory.display(),
+        shell_word(run)
+    ))
 }
 
 /// Returns the file for the regression `name` in the directory `into`. Fails if the directory is

@@ -29,7 +29,7 @@ use zabsim_simulator::internal::RunContext;
 use zabsim_simulator::internal::spec::limits::{
     Capture, Captured, HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, StepWindow,
 };
-use zabsim_simulator::internal::{RecordedInputs, parse_seed, recording_of_saved_run};
+use zabsim_simulator::internal::{RecordedInputs, parse_seed, recording_of_saved_run, short_seed};
 use zabsim_support::internal::require_contained;
 use zabsim_types::internal::run::{RUN_SCHEMA, RunReport};
 use zabsim_types::recording::Recording;
@@ -253,9 +253,11 @@ impl SavedRun {
         match self.is_from_test() {
             true => Err(format!(
                 "{}: this run was saved by a test and has no scenario\n\
-                 hint: reproduce it by running the test: {}",
+                 hint: reproduce it by running the test: {}\n\
+                 hint: to verify a fix, run that test with ZABSIM_VERIFY={} instead",
                 self.file.display(),
-                self.report.reproduce
+                self.report.reproduce,
+                short_seed(self.seed)
             )),
             false => Ok(()),
         }

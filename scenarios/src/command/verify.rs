@@ -15,8 +15,9 @@ use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_runner::internal::divergence;
 use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
 use zabsim_runner::internal::shrink::{SITUATION_REMARK, remark};
-use zabsim_runner::internal::verify::{self, KnownFailure, Situation, Verification};
+use zabsim_runner::internal::verify::{self, KnownFailure, Verification};
 use zabsim_simulator::internal::NOT_EXERCISED;
+use zabsim_simulator::internal::verification::DEFAULT_RUNS;
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 use zabsim_types::internal::run::Verdict;
@@ -38,8 +39,8 @@ pub(super) struct Arguments {
     #[arg(value_name = "FAILURE", required = true)]
     failures: Vec<PathBuf>,
     /// Stop when this number of variations has reached the failure's situation, or after three
-    /// times as many attempts
-    #[arg(long, value_name = "N", default_value = "32")]
+    /// times as many attempts. Aiming the faults again restarts both counts
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_RUNS)]
     runs: NonZeroU64,
     /// Execute this number of runs in parallel, which does not affect the result [default: one per
     /// core]
@@ -101,21 +102,21 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         let result = verify::verify(failure, arguments.runs.get(), threads, &mut |so_far| {
             if logged_at.elapsed() >= PROGRESS_INTERVAL {
                 logged_at = clock::now();
-                output.progress(&format!("{}: {}", path.display(), counts(so_far)));
+                output.progress(&format!("{}: {}", path.display(), so_far.counts()));
             }
         });
         let mut reproduce = "rerun with --out FILE, then: zabsim run FILE".to_string();
         if let Some(failed) = result.failures.first()
             && let Some(file) = out.take()
         {
-            match replace(file, &failed.scenario.to_toml()) {
+            match replace(file, &failed.details.scenario.to_toml()) {
                 Ok(()) => reproduce = format!("zabsim run {}", shell_word(file)),
                 Err(reason) => output.warning(&reason),
             }
         }
         match arguments.json {
             true => output.print_json(&to_json(path, &result)),
-            false => output.print(&render(path, failure, &result, &reproduce)),
+            false => output.print(&render(path, &result, &reproduce)),
         };
         verdicts.push(result.verdict());
     }
@@ -245,64 +246,32 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
     Ok(KnownFailure::of_run(&finished))
 }
 
-/// Returns the numbers of the variations with the same failure, and with another.
-fn failure_counts(result: &Verification) -> (usize, usize) {
-    let same = result.failures.iter().filter(|it| it.is_same).count();
-    (same, result.failures.len() - same)
-}
-
-fn counts(result: &Verification) -> String {
-    let (same, others) = failure_counts(result);
-    let mut text = format!(
-        "{} of {} variations reached the situation, and {same} of them failed",
-        result.reached, result.runs
-    );
-    text.extend((others > 0).then(|| format!("; {others} failed in another way")));
-    text
-}
-
 fn to_json(path: &Path, result: &Verification) -> String {
-    let (failed, failed_otherwise) = failure_counts(result);
+    let (failed, failed_otherwise) = result.failure_counts();
     let value = json!({
         "failure": path.to_string_lossy(),
         "verdict": result.verdict().word(),
         "runs": result.runs,
         "reached": result.reached,
+        "aimed_again": result.is_aimed_again,
         "failed": failed,
         "failed_otherwise": failed_otherwise,
-        "violation": result.failures.first().map(|it| &it.reason),
+        "violation": result.failures.first().map(|it| &it.details.reason),
     });
     value.to_string()
 }
 
-fn render(path: &Path, failure: &KnownFailure, result: &Verification, reproduce: &str) -> String {
-    let answer = match result.verdict() {
-        Verdict::Pass => "fixed",
-        Verdict::Fail => "NOT FIXED",
-        _ => "undecided",
-    };
-    let list = |label: &str, conditions: &Situation| {
-        let texts = Vec::from_iter(
-            conditions
-                .iter()
-                .map(|it| it.to_string().replace('\n', " ")),
-        );
-        (!texts.is_empty()).then(|| format!("{label:<10} {}\n", texts.join("; ")))
-    };
-    let mut text = format!(
-        "{}\nVerdict    {answer}: {}\n",
-        path.display(),
-        counts(result)
-    );
-    text.extend(list("Situation", &failure.situation));
+fn render(path: &Path, result: &Verification, reproduce: &str) -> String {
+    let mut text = format!("{}\n{}", path.display(), result.summary());
     if let Some(failed) = result.failures.first() {
-        text += &format!("Violation  {}\nReproduce  {reproduce}\n", failed.reason);
+        text += &format!(
+            "Violation  {}\nReproduce  {reproduce}\n",
+            failed.details.reason
+        );
         if failed.is_stretched {
-            text +=
-                "Note       this variation has longer faults; --no-stretch keeps their length\n";
+            text += "Note       this variation may have longer faults; --no-stretch keeps their length\n";
         }
     } else if result.reached == 0 {
-        text.extend(list("Never met", &result.never_met));
         text += "Next       if the fix removed that situation, test the new code with `zabsim campaign`\n";
     }
     text + "\n"

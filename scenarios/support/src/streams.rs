@@ -40,8 +40,6 @@ pub const CORPUS: &str = "corpus";
 pub const SEARCH_PLANNER: &str = "search planner";
 /// How a run of a search differs from the run that it is derived from.
 pub const SEARCH_DERIVATION: &str = "search derivation";
-/// How a variation of a failure differs from it.
-pub const VERIFICATION: &str = "verification";
 /// Which runs of a campaign are executed twice.
 pub const CAMPAIGN_RECHECK: &str = "campaign recheck";
 /// Variants of a scenario that exposes an injected bug. They are generated while searching for a

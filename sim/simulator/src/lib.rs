@@ -11,6 +11,7 @@
 //! | --- | --- |
 //! | `compat` | the released types and functions, which convert to and from the engine's |
 //! | `exports.rs` | the engine's interface for the other crates |
+//! | `verification` | decides from variations of a failure whether it is fixed |
 //! | `guide` | chooses the runs of a search from the results of earlier ones |
 //! | `directed` | runs driven by an async test |
 //! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
@@ -49,6 +50,8 @@ mod record;
 mod run;
 mod simulator;
 mod spec;
+#[doc(hidden)]
+pub mod verification;
 
 /// The interface for zabsim's other crates. Any release can change it.
 #[doc(hidden)]

@@ -23,6 +23,7 @@ pub(crate) mod programs;
 mod properties;
 pub(crate) mod random;
 mod relocation;
+pub mod renaming;
 pub(crate) mod seed;
 pub mod settings;
 pub(crate) mod streams;
@@ -212,6 +213,9 @@ pub enum ServerProgram {
     /// A command and its arguments, with placeholders such as `{configuration}`.
     Command(Vec<String>),
 }
+
+/// The start of the label of a fault that a test's code injects.
+pub(crate) const TEST_FAULT_PREFIX: &str = "test-";
 
 /// A fault: an action, its trigger and its duration.
 #[derive(Clone, PartialEq, Debug)]

@@ -10,6 +10,7 @@ mod properties;
 use super::reporter::Reporter;
 use super::search::search;
 use super::seeds::{Seeds, choose_seeds, env_var, has_overrides};
+use super::verify::SavedFailure;
 use super::{Setup, ensemble};
 use guide::{Branch, Guide};
 use std::error::Error;
@@ -22,6 +23,7 @@ use zabsim_simulator::internal::account::{
 };
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
 use zabsim_simulator::internal::spec::{FaultSelection, Plan, aims_faults};
+use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{
     COPIES_MAX, ClaimSpec, ProgramRun, ProgramSpec, RequiredHolder, check_properties,
     check_required_holders, run_with_programs,
@@ -311,7 +313,7 @@ impl Programs {
 
     /// Validates the configuration and runs the seeds. Panics in the same cases as [`Self::run`].
     #[track_caller]
-    fn run_seeds(&self, wanted: Seeds) {
+    pub(super) fn run_seeds(&self, wanted: Seeds) {
         assert!(
             !self.specs.is_empty(),
             "no programs to run\nhint: add one with `start` or `processes`"
@@ -389,6 +391,7 @@ impl Programs {
                 let run = &run;
                 search(seeds, time, &reporter, |seed| Box::new(move || run(seed)));
             }
+            Seeds::Verify(seed) => return self.verify(seed, &reporter),
         }
         let account = account.into_inner().expect("the mutex is not poisoned");
         let rule = Rule {
@@ -396,6 +399,32 @@ impl Programs {
             has_all_seeds: !has_overrides(),
         };
         reporter.conclude(&account, rule);
+    }
+
+    /// Verifies the fix of the failure that was saved for `seed`.
+    #[track_caller]
+    fn verify(&self, seed: u64, reporter: &Reporter) {
+        let (saved, mut plan) = (SavedFailure::load(reporter, seed), self.plan(seed));
+        if let Some(text) = &saved.branch {
+            let branch =
+                Branch::parse(text).unwrap_or_else(|it| panic!("invalid saved branch: {it}"));
+            plan.branching.points = branch.points;
+        }
+        saved.verify(reporter, plan, &self.specs, |variation| {
+            Box::new(move || {
+                let (setup, plan) = (self.test_setup(), variation.plan.clone());
+                let mut outcome = self.execute_plan(variation, RunContext::default());
+                let (goals, run) = (
+                    setup.declared_goals(),
+                    (&outcome.report, &outcome.history[..]),
+                );
+                let activity = setup.activity(&plan, run, outcome.inputs.as_ref());
+                // A pass does not count if a property examined nothing.
+                outcome.report.as_expected &=
+                    missed_goals(goals.iter(), run, activity.as_ref()).is_empty();
+                outcome
+            })
+        });
     }
 
     /// Returns a guide if the faults are aimed and the seeds have no end.
@@ -452,17 +481,21 @@ impl Programs {
     fn execute(&self, seed: u64, branch: &Branch, context: RunContext) -> RunOutcome {
         let mut plan = self.plan(seed);
         plan.branching.points.clone_from(&branch.points);
+        let aimed = aims_faults(&self.setup.profile, &self.specs).then(|| FaultSelection {
+            goals: branch.goals.clone(),
+            ..FaultSelection::default()
+        });
+        self.execute_plan(Variation { plan, seed, aimed }, context)
+    }
+
+    fn execute_plan(&self, variation: Variation, context: RunContext) -> RunOutcome {
+        let Variation { plan, seed, aimed } = variation;
         let options = RunOptions {
             context,
             ..RunOptions::default()
         };
-        let specs = self.specs.clone();
-        let aimed = aims_faults(&self.setup.profile, &specs).then(|| FaultSelection {
-            goals: branch.goals.clone(),
-            ..FaultSelection::default()
-        });
         let run = ProgramRun {
-            programs: specs,
+            programs: self.specs.clone(),
             held: &self.held,
             aimed,
             may_end_early: true,

@@ -1,7 +1,8 @@
 //! Produces a test's output: failure messages, saved runs, and warnings about what was not checked.
 
 use super::assertions::{checks_no_client, source};
-use super::seeds::{BRANCH_VARIABLE, SEED_VARIABLE, env_var};
+use super::seeds::{BRANCH_VARIABLE, SEED_VARIABLE, VERIFY_VARIABLE, env_var};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -19,6 +20,14 @@ use zabsim_types::internal::run::{RunReport, TimelineEntry, Verdict};
 use zabsim_types::text::by_name;
 use zabsim_types::visible::shown;
 
+/// The file of a saved run with what a verification needs besides the report and the history.
+pub(super) const TEST_FILE: &str = "test.json";
+
+thread_local! {
+    /// The number of reporters that this test has created.
+    static CALLS: Cell<u32> = const { Cell::new(0) };
+}
+
 /// Selects the timeline entries that a failure message shows.
 type Filter = Box<dyn Fn(&RunReport, &TimelineEntry) -> bool + Send + Sync>;
 
@@ -26,6 +35,8 @@ type Filter = Box<dyn Fn(&RunReport, &TimelineEntry) -> bool + Send + Sync>;
 pub(super) struct Reporter {
     /// The test's name, if it has one.
     test: Option<String>,
+    /// The number of earlier calls that ran seeds in the same test.
+    pub(super) call: u32,
     /// The call site in the test.
     location: &'static Location<'static>,
     /// The source file of the call site, read on first use. `None` if it cannot be found.
@@ -68,6 +79,7 @@ impl Reporter {
         let name = thread.name().filter(|name| *name != "main");
         Reporter {
             test: name.map(String::from),
+            call: CALLS.replace(CALLS.get() + 1),
             location: Location::caller(),
             source: OnceLock::new(),
             filter: Box::new(filter),
@@ -84,6 +96,48 @@ impl Reporter {
 
     /// Saves a failed run and builds its messages.
     pub(super) fn failure(&self, outcome: &RunOutcome, seed: u64) -> Failure {
+        let test = self
+            .test
+            .as_ref()
+            .map_or(String::new(), |name| format!(" {name}"));
+        let (shown_seed, branch) = (short_seed(seed), self.branch_assignment(seed));
+        let command = format!("{SEED_VARIABLE}={shown_seed}{branch} cargo test{test}");
+        let location = self.run_directory(seed);
+        let mut failure = self.describe(outcome, seed, &command, location.as_deref());
+        if location.is_some_and(|it| it.join(TEST_FILE).exists()) {
+            failure.full += &format!("\nverify a fix with: {}", self.verify_command(seed));
+        }
+        failure
+    }
+
+    /// Saves a failed variation inside the failure of `seed`, and returns its message.
+    pub(super) fn failed_variation(&self, outcome: &RunOutcome, seed: u64) -> String {
+        let location = self.run_directory(seed).map(|it| it.join("variation"));
+        let failure = self.describe(
+            outcome,
+            seed,
+            &self.verify_command(seed),
+            location.as_deref(),
+        );
+        format!("a variation of {}", failure.full)
+    }
+
+    fn verify_command(&self, seed: u64) -> String {
+        let test = self
+            .test
+            .as_ref()
+            .map_or(String::new(), |name| format!(" {name} -- --exact"));
+        format!("{VERIFY_VARIABLE}={} cargo test{test}", short_seed(seed))
+    }
+
+    /// Saves a failed run in `location`, and builds its messages. `command` reproduces it.
+    fn describe(
+        &self,
+        outcome: &RunOutcome,
+        seed: u64,
+        command: &str,
+        location: Option<&Path>,
+    ) -> Failure {
         let report = &outcome.report;
         let is_test_panic = report
             .cause()
@@ -122,18 +176,12 @@ impl Reporter {
                 format!("  {at:>width$} {:<3} {what}", entry.who)
             })
             .collect();
-        let test = self.test.as_ref().map(|name| format!(" {name}"));
-        let shown_seed = short_seed(seed);
-        let (run, branch) = (self.run_name(seed), self.branch_assignment(seed));
-        let command = format!(
-            "ZABSIM_SEED={shown_seed}{branch} cargo test{}",
-            test.unwrap_or_default()
-        );
+        let (run, shown_seed) = (self.run_name(seed), short_seed(seed));
         let mut full = format!(
             "seed {shown_seed}: {word}\n{violation}\nlast events:\n{}\nreproduce with: {command}",
             timeline.join("\n"),
         );
-        match self.save(outcome, seed, &command) {
+        match location.map(|it| self.save(it, outcome, seed, command)) {
             None => {}
             Some(Ok(location)) => {
                 let location = location.display();
@@ -226,7 +274,7 @@ impl Reporter {
 
     /// Returns the directory in `target/zabsim` for a failed run. Returns `None` if the executable
     /// is not in Cargo's target directory, as for a doctest.
-    fn run_directory(&self, seed: u64) -> Option<PathBuf> {
+    pub(super) fn run_directory(&self, seed: u64) -> Option<PathBuf> {
         let program = std::env::current_exe().ok()?;
         let deps_dir = program.parent().filter(|dir| dir.ends_with("deps"))?;
         let target_dir = deps_dir.parent()?.parent()?;
@@ -241,20 +289,28 @@ impl Reporter {
         )
     }
 
-    /// Saves a run and returns its directory, or `None` if there is no [`Self::run_directory`].
-    fn save(&self, outcome: &RunOutcome, seed: u64, command: &str) -> Option<io::Result<PathBuf>> {
-        let location = self.run_directory(seed)?;
+    /// Saves a run in `location`, and returns the path to display.
+    fn save(
+        &self,
+        location: &Path,
+        outcome: &RunOutcome,
+        seed: u64,
+        command: &str,
+    ) -> io::Result<PathBuf> {
         let report = RunReport {
             scenario: self.name().to_string(),
             about: "A test".to_string(),
             reproduce: command.to_string(),
             ..outcome.report.clone()
         };
-        let activity = self.take_activity(seed);
-        Some(
-            save_into(&location, &report, outcome, activity)
-                .map(|()| relative_to_working_dir(&location)),
-        )
+        let branch = self.branches().get(&seed).cloned();
+        save_into(location, &report, outcome, self.take_activity(seed))?;
+        let aims = outcome.inputs.iter().flat_map(|it| it.aims());
+        let aims = Vec::from_iter(aims.map(|(_, aim)| aim));
+        let test =
+            serde_json::json!({ "schema": 1, "call": self.call, "aims": aims, "branch": branch });
+        fs::write(location.join(TEST_FILE), test.to_string())?;
+        Ok(relative_to_working_dir(location))
     }
 
     /// Prints the number of runs of a search that passed. `--show-output` displays it.

@@ -13,12 +13,16 @@ pub(super) const BRANCH_VARIABLE: &str = "ZABSIM_BRANCH";
 const SEEDS_VARIABLE: &str = "ZABSIM_SEEDS";
 /// The environment variable that limits the wall-clock duration of a search.
 const DURATION_VARIABLE: &str = "ZABSIM_FOR";
+/// The environment variable that selects the seed of a saved failure, to verify its fix.
+pub(super) const VERIFY_VARIABLE: &str = "ZABSIM_VERIFY";
 
 /// The seeds that a test runs.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) enum Seeds {
     /// Run these seeds, and stop at the first failure.
     List(Vec<u64>),
+    /// Run variations of the saved failure of this seed.
+    Verify(u64),
     /// Run the range until it ends or `time` is up, and report each distinct failure once.
     Search {
         seeds: RangeInclusive<u64>,
@@ -33,6 +37,10 @@ pub(super) enum Seeds {
 /// # Panics
 /// If there are no seeds, or a variable has an invalid value.
 pub(super) fn choose_seeds(own: impl IntoIterator<Item = u64>) -> Seeds {
+    if let Some(text) = env_var(VERIFY_VARIABLE) {
+        let seed = parse_seed(&text);
+        return Seeds::Verify(seed.unwrap_or_else(|it| panic!("{VERIFY_VARIABLE}: {it}")));
+    }
     match parse_overrides(
         env_var(SEED_VARIABLE),
         env_var(SEEDS_VARIABLE),

@@ -6,12 +6,12 @@
 //!
 //! Call `begin`, `mutate` and `finish`, in that order.
 
-use super::edit::hosts::rename_hosts;
 use super::edit::remove::without_faults;
 use super::format::{Expect, Scenario};
 use super::random;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
+use zabsim_simulator::internal::spec::renaming::rename_hosts;
 use zabsim_simulator::internal::spec::{Action, Fault, Trigger};
 use zabsim_simulator::internal::{ProgramSpec, Stream, validate_fault_hosts};
 use zabsim_types::Time;

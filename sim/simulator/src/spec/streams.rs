@@ -86,3 +86,5 @@ pub(crate) const BRANCH: &str = "branch";
 pub(crate) const BRANCH_HOST: &str = "branch host";
 /// The strategy and the starting state of each run of a guided search.
 pub(crate) const PLANNER: &str = "search planner";
+/// How a variation of a failure differs from it.
+pub(crate) const VERIFICATION: &str = "verification";

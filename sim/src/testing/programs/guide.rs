@@ -37,7 +37,7 @@ impl Branch {
         Branch::parse(&text).unwrap_or_else(|it| panic!("invalid {BRANCH_VARIABLE}: {it}\n{hint}"))
     }
 
-    fn parse(text: &str) -> Result<Branch, String> {
+    pub(super) fn parse(text: &str) -> Result<Branch, String> {
         let (points, goals): Encoded = serde_json::from_str(text).map_err(|it| it.to_string())?;
         if !points.is_sorted_by(|earlier, later| earlier.0 < later.0) {
             return Err("its times are out of order".into());

@@ -86,6 +86,8 @@ fn no_run_parameter_is_a_thread_local() {
         [
             // The number of times that the current test has started processes.
             "sim/src/testing/child_process",
+            // The number of simulations that the current test has started.
+            "sim/src/testing/reporter",
             // The injected bugs whose code the current run has reached.
             "sim/bugs/src/",
             // Whether a panic is being caught.

@@ -4,11 +4,11 @@
 //! fault inherits the removed fault's trigger. Clients are renumbered, and a removed server is
 //! replaced by one that remains.
 
-use super::hosts::{names_host, rename_hosts, rename_target};
 use super::visit::{each_client_list, each_target};
 use crate::internal::format::Scenario;
 use std::ops::Range;
 use zabsim_simulator::internal::ProgramSpec;
+use zabsim_simulator::internal::spec::renaming::{names_host, rename_hosts, rename_target};
 use zabsim_simulator::internal::spec::{
     Aim, Expectation, Fault, Plan, ProgramKind, Target, Trigger,
 };

@@ -9,7 +9,7 @@ use crate::environment::network::{Item, LinkKind, Node};
 use crate::record::trace::{Actor, Entry};
 use crate::simulator::clients::test_requests::{Mailbox, TestChannel, TestRequest, TestResponse};
 use crate::simulator::{Ending, Simulator};
-use crate::spec::Action;
+use crate::spec::{Action, TEST_FAULT_PREFIX};
 use zabsim_client::{Client, Input};
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::{FaultRecord, Topic};
@@ -211,7 +211,7 @@ impl Simulator {
     fn inject_for_test(&mut self, action: Action, lasts_us: Option<u64>) -> Option<String> {
         let test_driver = self.clients.test_driver.as_mut()?;
         test_driver.requested_fault_count += 1;
-        let label = format!("test-{}", test_driver.requested_fault_count);
+        let label = format!("{TEST_FAULT_PREFIX}{}", test_driver.requested_fault_count);
         let result = self.inject_unplanned(label, action, lasts_us)?;
         Some(result.unwrap_or_else(|reason| reason))
     }

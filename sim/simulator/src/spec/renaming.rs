@@ -1,15 +1,15 @@
-//! Rewrites the names of programs and their copies in a scenario's faults, for when copies are
+//! Rewrites the names of programs and their copies in a plan's faults, for when copies are
 //! removed or renumbered.
 
-use zabsim_simulator::internal::spec::fields::Field;
-use zabsim_simulator::internal::spec::{Action, Fault, HostTarget, Target};
+use super::fields::Field;
+use super::{Action, Fault, HostTarget, Target};
 
 /// Maps a name to its replacement, or to `None` if that host no longer exists.
 type Rename<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Renames or removes each program that `fault` names. Returns false if a target or a group
 /// becomes empty, in which case the fault must be removed.
-pub(crate) fn rename_hosts(fault: &mut Fault, rename: Rename<'_>) -> bool {
+pub fn rename_hosts(fault: &mut Fault, rename: Rename<'_>) -> bool {
     let filter = fault.trigger.program_filter_mut();
     filter.is_none_or(|filter| rename_target(filter, rename))
         && fault
@@ -28,7 +28,7 @@ pub(crate) fn rename_hosts(fault: &mut Fault, rename: Rename<'_>) -> bool {
 }
 
 /// Whether `fault` refers to a program or a copy by this name.
-pub(crate) fn names_host(fault: &Fault, name: &String) -> bool {
+pub fn names_host(fault: &Fault, name: &String) -> bool {
     let named = HostTarget::Program(name.clone());
     let is_in = |filter: &mut Target| filter.members().contains(&&named.clone().into());
     matches!(&fault.action, Action::Program { programs, .. } if programs.contains(name))
@@ -48,7 +48,7 @@ fn rename_list(targets: &mut Vec<Target>, rename: Rename<'_>) -> bool {
 }
 
 /// Renames the programs in `target`. Returns false if the target no longer refers to any host.
-pub(crate) fn rename_target(target: &mut Target, rename: Rename<'_>) -> bool {
+pub fn rename_target(target: &mut Target, rename: Rename<'_>) -> bool {
     let renamed = match target {
         Target::Hosts(HostTarget::Program(name)) => rename(name).map(HostTarget::Program),
         Target::Hosts(HostTarget::AnyCopy(name)) => rename(name).map(HostTarget::AnyCopy),

@@ -1,0 +1,173 @@
+//! Verifies the fix of a failed scenario. The simulator's `verification` module has the method.
+
+pub use verification::Situation;
+
+use super::header::{CAUSE_REMARK, SITUATION_REMARK, remark};
+use super::run::{Finished, RunSettings, run_as};
+use super::stored::with_current_error;
+use std::sync::{Mutex, PoisonError};
+use zabsim_format::internal::format::Scenario;
+use zabsim_reports::internal::reason;
+use zabsim_simulator::internal::verification::{
+    self, Condition, ObservedRun, Original, Outcome, Variation, Verifier,
+};
+use zabsim_simulator::internal::{Checkpoints, RecordedInputs, RunContext};
+use zabsim_support::parallel::spread;
+use zabsim_types::cause::Cause;
+use zabsim_types::internal::run::Verdict;
+use zabsim_types::visible::visible_json;
+
+/// The results of a scenario's variations.
+pub type Verification = verification::Verification<FailedScenario>;
+
+/// A variation that violated a check.
+pub struct FailedScenario {
+    /// The variation, with its seed.
+    pub scenario: Scenario,
+    /// The violation in one line.
+    pub reason: String,
+}
+
+/// A failure to verify.
+pub struct KnownFailure {
+    /// The scenario that failed, with its seed.
+    pub scenario: Scenario,
+    /// The cause of the violation. With `None`, any violation counts as this failure.
+    cause: Option<Cause>,
+    /// The conditions under which the failure occurred.
+    pub situation: Situation,
+    /// Whether variations may make faults last longer.
+    pub may_stretch: bool,
+}
+
+impl KnownFailure {
+    /// Describes the failure of a run.
+    pub fn of_run(finished: &Finished) -> KnownFailure {
+        KnownFailure {
+            scenario: finished.generated.with_listed_aims(observed(finished).aims),
+            cause: finished.report.cause().map(with_current_error),
+            situation: situation_of_failure(finished),
+            may_stretch: true,
+        }
+    }
+
+    /// Describes the failure of a scenario file with this `text`. If its leading comments have no
+    /// situation, each of its faults must fire.
+    pub fn of_file(scenario: Scenario, text: &str) -> Result<KnownFailure, String> {
+        let situation = match remark(text, SITUATION_REMARK) {
+            Some(json) => serde_json::from_str(json).map_err(|error| {
+                format!("invalid `Situation` comment: {error}\nhint: delete that line")
+            })?,
+            None => scenario
+                .plan
+                .faults
+                .iter()
+                .map(Condition::of_fault)
+                .collect(),
+        };
+        let cause = remark(text, CAUSE_REMARK)
+            .and_then(Cause::parse)
+            .map(with_current_error);
+        Ok(KnownFailure {
+            scenario,
+            cause,
+            situation,
+            may_stretch: true,
+        })
+    }
+
+    fn verifier(&self) -> Verifier {
+        let scenario = &self.scenario;
+        let run = Variation {
+            plan: scenario.plan.clone(),
+            seed: scenario.seed.unwrap_or(1),
+            aimed: None,
+        };
+        Verifier {
+            original: Original {
+                run,
+                programs: scenario.programs.clone(),
+                keeps_scripted_faults: !(scenario.plan.ops.is_empty() && scenario.holds.is_empty()),
+                may_stretch: self.may_stretch,
+            },
+            cause: self.cause.clone(),
+            situation: self.situation.clone(),
+        }
+    }
+
+    fn run(
+        &self,
+        verifier: &Verifier,
+        variation: &Variation,
+        checkpoints: &Checkpoints,
+    ) -> Outcome<FailedScenario> {
+        let mut scenario = self.scenario.clone();
+        (scenario.plan, scenario.seed) = (variation.plan.clone(), Some(variation.seed));
+        if let Some(aimed) = &variation.aimed {
+            (scenario.random, scenario.fault_selection) = (Some("standard".into()), aimed.clone());
+        }
+        scenario.expect.verdict = Verdict::Pass;
+        let finished = RunContext::with_checkpoints(Some(checkpoints), |context| {
+            let settings = RunSettings {
+                context,
+                ..RunSettings::default()
+            };
+            run_as(&scenario, &scenario.plan.name, variation.seed, settings)
+        });
+        let run = observed(&finished);
+        verifier.evaluate(&run, || FailedScenario {
+            scenario: scenario.with_listed_aims(run.aims.iter().copied()),
+            reason: reason(&finished.report),
+        })
+    }
+}
+
+fn observed(finished: &Finished) -> ObservedRun<'_> {
+    let aims = finished.inputs.iter().flat_map(RecordedInputs::aims);
+    ObservedRun {
+        plan: &finished.generated.plan,
+        aims: aims.map(|(_, aim)| aim).collect(),
+        programs: &finished.generated.programs,
+        report: &finished.report,
+        history: &finished.history,
+    }
+}
+
+/// Returns the last faults before a run's violation, and the expiries that followed them.
+pub fn situation_of_failure(finished: &Finished) -> Situation {
+    verification::situation_of_failure(&observed(finished))
+}
+
+/// Formats a situation as a leading comment of a scenario file.
+pub fn situation_comment(situation: &Situation) -> String {
+    match serde_json::to_string(situation) {
+        Ok(json) if !situation.is_empty() => {
+            format!("# {SITUATION_REMARK}{}.\n", visible_json(&json))
+        }
+        _ => String::new(),
+    }
+}
+
+/// Runs variations until `wanted` have reached the situation or the failure recurs, and calls
+/// `on_progress` between batches.
+pub fn verify(
+    failure: &KnownFailure,
+    wanted: u64,
+    threads: usize,
+    on_progress: &mut dyn FnMut(&Verification),
+) -> Verification {
+    let verifier = failure.verifier();
+    // A cache serves one run at a time.
+    let idle_caches = Mutex::new(Vec::new());
+    let idle_caches = || idle_caches.lock().unwrap_or_else(PoisonError::into_inner);
+    let run = |variation: &Variation| {
+        let cache = idle_caches().pop().unwrap_or_else(|| Checkpoints::tree(1));
+        let outcome = failure.run(&verifier, variation, &cache);
+        idle_caches().push(cache);
+        outcome
+    };
+    verifier.verify(wanted, &mut |so_far, batch| {
+        on_progress(so_far);
+        spread(batch, threads.min(batch.len()), run)
+    })
+}
