@@ -413,6 +413,8 @@ impl PowerLoss<'_> {
             let earlier = |than: u64| page.versions.partition_point(|it| it.write.sequence < than);
             let most = match page.new_from {
                 _ if page.has_failed => 0,
+                // The page may have got its block in time, so later writes need no commit.
+                Some(first) if earlier(first) < earlier(before) => earlier(resized),
                 Some(first) => earlier(before.max(first.min(resized))),
                 None if start + PAGE_BYTES > smallest => earlier(resized),
                 None => usize::MAX,

@@ -208,6 +208,20 @@ fn the_last_write_tears_at_a_sector_of_an_old_block_or_at_a_new_block() {
 }
 
 #[test]
+fn an_overwrite_of_an_unsynced_block_can_survive_a_lost_rename() {
+    let states = std::collections::BTreeSet::from_iter((1..=200).map(|seed| {
+        let mut fixture = Fixture::new(FileSystem::Ext4, seed);
+        fixture.append("a", "old");
+        fixture.rename("a", "b");
+        fixture.write("b", 0, b"new, longer");
+        fixture.crash(Unsynced::Drawn);
+        fixture.read("a").unwrap_or_default()
+    }));
+    // The size needs a commit, which would include the rename.
+    assert_eq!(Vec::from_iter(states), ["", "new", "old"]);
+}
+
+#[test]
 fn a_lost_rename_restores_the_replaced_file() {
     let mut fixture = ext4();
     fixture.append("epoch", "1");
