@@ -27,11 +27,18 @@ ENTRIES=(
 NAMES=("${ENTRIES[@]%% *}")
 ON_REAL_SERVERS=(patroni bookkeeper solr spark)
 
+# Runs the scenario $1. Solr itself sometimes shows the symptom $2, and must then pass the next two
+# seeds.
 check_real_servers() {
-    local report
-    report=$("$ZABSIM" run "$1" --seed 1 --zookeeper /usr/share/java) ||
-        fail "$1 fails on real ZooKeeper servers:"$'\n'"$report"
-    echo "$1: seed 1 passes on real ZooKeeper servers"
+    local report seeds=1..1 run=("$ZABSIM" run "$1" --zookeeper /usr/share/java)
+    if ! report=$("${run[@]}" --seed 1); then
+        [[ $1 == */solr.toml && $report =~ $2 ]] ||
+            fail "$1 fails on real ZooKeeper servers:"$'\n'"$report"
+        echo "warning: $1: seed 1 on real ZooKeeper servers shows \"${BASH_REMATCH[0]}\"" >&2
+        seeds=2..3
+        "${run[@]}" --seeds $seeds || fail "$1 fails repeatedly on real ZooKeeper servers"
+    fi
+    echo "$1: seeds $seeds pass on real ZooKeeper servers"
 }
 
 # Runs in a subshell, so that the other entries still run after a failure.
@@ -47,7 +54,8 @@ check_entry() (
     PATH=/usr/local/bin:/usr/bin:/bin
     unset JAVA_HOME VIRTUAL_ENV CONDA_PREFIX
     find_bug "$scenario-flawed.toml" "$symptom" 22 --warm-up
-    [[ " ${ON_REAL_SERVERS[*]} " != *" $name "* ]] || check_real_servers "$scenario.toml"
+    [[ " ${ON_REAL_SERVERS[*]} " != *" $name "* ]] ||
+        check_real_servers "$scenario.toml" "$symptom"
 )
 
 (($#)) || set -- "${NAMES[@]}"

@@ -70,17 +70,25 @@ def test_errors(project, keys, message):
     assert message in project.error(service("true", **keys), fault=[UPGRADE])
 
 
-def run_on_releases(scenario, *releases):
+def run_on_releases(scenario, *releases, options=()):
     subprocess.run([HERE.parent / "servers/fetch", *releases], check=True)
-    command = [os.environ["ZABSIM"], "run", f"tests/servers/{scenario}.toml", "-v"]
+    command = [os.environ["ZABSIM"], "run", f"tests/servers/{scenario}.toml", "-v", *options]
     return subprocess.run(command, cwd=HERE.parents[1], text=True, stdout=subprocess.PIPE)
 
 
 @pytest.mark.slow
 def test_zookeeper_is_upgraded_and_rolled_back_under_faults():
-    done = run_on_releases("upgrade", "3.8.6", "3.9.6")
-    assert done.returncode == 0, done.stdout
-    assert done.stdout.count("is upgraded") == done.stdout.count("is rolled back") == 3
+    runs = [
+        run_on_releases("upgrade", "3.8.6", "3.9.6", options=[f"--seed={seed}"])
+        for seed in (1, 2, 3)
+    ]
+    # ZooKeeper can refuse to start after an interrupted synchronization, whether or not it was
+    # upgraded. See docs/concepts/zookeeper-differences.md.
+    runs = [it for it in runs if it.returncode != 3 or "older than the last zxid" not in it.stdout]
+    assert len(runs) >= 2
+    for done in runs:
+        assert done.returncode == 0, done.stdout
+        assert done.stdout.count("is upgraded") == done.stdout.count("is rolled back") == 3
 
 
 def test_zookeeper_3056():
