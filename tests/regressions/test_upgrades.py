@@ -88,7 +88,7 @@ def test_zookeeper_is_upgraded_and_rolled_back_under_faults():
     assert len(runs) >= 2
     for done in runs:
         assert done.returncode == 0, done.stdout
-        assert done.stdout.count("is upgraded") == done.stdout.count("is rolled back") == 3
+        assert done.stdout.count("is upgraded\n") == done.stdout.count("is rolled back\n") == 3
 
 
 def test_zookeeper_3056():
