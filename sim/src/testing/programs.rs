@@ -410,14 +410,12 @@ impl Programs {
                 Branch::parse(text).unwrap_or_else(|it| panic!("invalid saved branch: {it}"));
             plan.branching.points = branch.points;
         }
+        let goals = &self.test_setup().declared_goals();
         saved.verify(reporter, plan, &self.specs, |variation| {
             Box::new(move || {
                 let (setup, plan) = (self.test_setup(), variation.plan.clone());
                 let mut outcome = self.execute_plan(variation, RunContext::default());
-                let (goals, run) = (
-                    setup.declared_goals(),
-                    (&outcome.report, &outcome.history[..]),
-                );
+                let run = (&outcome.report, &outcome.history[..]);
                 let activity = setup.activity(&plan, run, outcome.inputs.as_ref());
                 // A pass does not count if a property examined nothing.
                 outcome.report.as_expected &=

@@ -20,7 +20,7 @@ use zabsim_types::visible::shown;
 /// A failed run that the test has saved.
 pub(super) struct SavedFailure {
     seed: u64,
-    /// Which call of the test failed.
+    /// The index of the failed call in its test.
     call: u32,
     report: RunReport,
     history: Vec<HistoryEvent>,
