@@ -38,7 +38,7 @@ claims = {{ what = "lock", from = "leads", until = "steps down" }}
 [[fault]]
 label = "random-expire-1"
 generated = true
-when = {{ site = "create /old", nth = 4 }}
+when = {{ site = "create /old", server = "app", nth = 4 }}
 do = {{ partition = [["holder:lock"], ["servers"]] }}
 for = "10s"
 """
@@ -55,3 +55,11 @@ def test_faults_are_aimed_at_the_new_requests(project, steps_down, code):
     if code:
         project.zabsim("run", "again.toml", code=1)
         project.zabsim("verify", "saved", "--runs", "1", "--no-stretch", code=6)
+
+
+def test_no_fault_is_aimed_if_the_failure_names_no_program(project):
+    project.write("app.toml", SCENARIO.replace('server = "app", ', ""))
+    project.write("app.py", f"PATH, STEPS_DOWN = '/old', False{WORKER}")
+    project.zabsim("run", "app.toml", "--out", "saved", code=1)
+    project.write("app.py", f"PATH, STEPS_DOWN = '/new', True{WORKER}")
+    assert "aimed at the new code" not in project.zabsim("verify", "saved", "--runs", "1", code=6)

@@ -5,14 +5,13 @@
 //! to other copies. It adds no kind of fault, because the system may not promise to survive others.
 
 use super::situation::{Condition, Situation};
-use crate::faults::aimed::AIMED_KINDS;
+use crate::faults::aimed::aimed_kind;
 use crate::faults::validate;
 use crate::spec::programs::ProgramSpec;
 use crate::spec::random::Stream;
 use crate::spec::renaming::{names_host, rename_hosts};
 use crate::spec::{Action, Fault, FaultSelection, Plan, Trigger, streams};
 use std::collections::BTreeSet;
-use zabsim_types::internal::RANDOM_PREFIX;
 
 /// The percentages by which consecutive variations stretch time. Their number is prime, so that
 /// each combines with each copy.
@@ -112,8 +111,12 @@ impl Original {
         let programs = self
             .programs
             .iter()
-            .filter(|it| it.names().iter().any(was_hit));
+            .filter(|it| was_hit(&it.name) || it.names().iter().any(was_hit));
         selection.targets.included = programs.map(|it| it.name.clone()).collect();
+        // An empty list would allow every program, including those that must not fail.
+        if selection.targets.included.is_empty() {
+            return None;
+        }
         let kinds = BTreeSet::from_iter(aimed.iter().filter_map(aimed_kind));
         selection.kinds.included = kinds.into_iter().map(String::from).collect();
         selection.failures_max = u32::try_from(aimed.len()).ok();
@@ -122,14 +125,6 @@ impl Original {
         out.plan.safety_us = out.plan.safety_us.max(EXTENSION_US);
         validate(&out.plan).is_ok().then_some(out)
     }
-}
-
-/// Returns the kind in the label of an aimed fault, or `None` for any other fault.
-fn aimed_kind(fault: &Fault) -> Option<&'static str> {
-    AIMED_KINDS.iter().map(|it| it.name).find(|kind| {
-        let number = fault.label.strip_prefix(&format!("{RANDOM_PREFIX}{kind}-"));
-        fault.generated && number.is_some_and(|it| it.starts_with(|c: char| c.is_ascii_digit()))
-    })
 }
 
 fn vary_faults(plan: &mut Plan, original: &Original, number: u64) {

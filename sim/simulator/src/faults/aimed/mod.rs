@@ -25,6 +25,7 @@ pub(crate) use choice::{CopyState, Situation};
 pub(crate) use enumeration::Enumeration;
 pub use kinds::AIMED_KINDS;
 pub(crate) use kinds::Trait;
+pub(crate) use script::aimed_kind;
 pub(crate) use site::Site;
 pub use site::check_site;
 pub(crate) use usage::Usage;

@@ -1,6 +1,7 @@
 //! Converts an [`Aim`] to ordinary faults. A run that lists those faults equals the run that chose
 //! them. Saved runs store only the aim, so an existing kind must keep its effect.
 
+use super::kinds::AIMED_KINDS;
 use crate::spec::{
     Action, Aim, EventPattern, Fault, HostTarget, Plan, ProgramFault, Target, Trigger, Unsynced,
 };
@@ -36,6 +37,14 @@ fn partition(one: Target, others: Vec<Target>) -> Action {
 
 /// The effects of a power loss on unsynced writes, of which an aim's `variant` selects one.
 const POWER_LOSSES: [Unsynced; 3] = [Unsynced::Lost, Unsynced::Drawn, Unsynced::Torn];
+
+/// Returns the kind in the label of an aimed fault, or `None` for any other fault.
+pub(crate) fn aimed_kind(fault: &Fault) -> Option<&'static str> {
+    AIMED_KINDS.iter().map(|it| it.name).find(|kind| {
+        let number = fault.label.strip_prefix(&format!("{RANDOM_PREFIX}{kind}-"));
+        fault.generated && number.is_some_and(|it| it.starts_with(|c: char| c.is_ascii_digit()))
+    })
+}
 
 impl Aim {
     /// Returns the label of the first fault.
