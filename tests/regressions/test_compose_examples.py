@@ -47,9 +47,9 @@ def test_the_lock_needs_no_privileges():
 
 
 def campaign(scenario, seeds, out):
-    command = ["campaign", scenario, f"--seeds=1..{seeds}", "--no-shrink", "--out", out]
+    command = ["campaign", scenario, f"--seeds=1..{seeds}", "--no-shrink", "--fail-fast"]
     return subprocess.run(
-        [os.environ["ZABSIM"], *command], cwd=ROOT, text=True, stdout=subprocess.PIPE
+        [os.environ["ZABSIM"], *command, "--out", out], cwd=ROOT, text=True, stdout=subprocess.PIPE
     )
 
 
