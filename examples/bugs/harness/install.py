@@ -77,10 +77,10 @@ def install_rust(release: Release, directory: Path) -> None:
     # Outside the repository, zabsim's own Cargo configuration does not apply.
     with tempfile.TemporaryDirectory() as build:
         shutil.copytree(release.sources, build, dirs_exist_ok=True)
-        execute("cargo", "build", "--quiet", "--locked", "--target-dir", target,
+        execute("cargo", "build", "--quiet", "--locked", "--examples", "--target-dir", target,
                 "--features", f"v{release.version.replace('.', '_')}", cwd=build)
     (directory / "bin").mkdir(parents=True, exist_ok=True)
-    shutil.copy(target / f"debug/{release.project}-workload", directory / "bin")
+    shutil.copy(target / f"debug/examples/{release.project}-workload", directory / "bin")
 
 
 def link_postgresql(directory: Path) -> None:
