@@ -3,7 +3,8 @@
 
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_shim::protocol::{Event, FileEvent, Output, Report};
+use zabsim_shim::protocol::internal::Report;
+use zabsim_shim::protocol::{Event, FileEvent, Output};
 
 /// The maximum number of printed bytes in a description. Longer text is shown as a prefix and a
 /// digest.

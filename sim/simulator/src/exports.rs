@@ -56,7 +56,7 @@ pub use crate::spec::programs::{
 };
 pub use crate::spec::random::Stream;
 pub use crate::spec::seed::{parse_seed, parse_seeds, seed_text, short_seed};
-pub use crate::{debugging, divergence, guide, origin, verification};
+pub use crate::{debugger, divergence, guide, origin, verification};
 pub use zabsim_types::internal::RANDOM_PREFIX;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]

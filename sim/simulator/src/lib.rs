@@ -16,7 +16,7 @@
 //! | `directed` | runs driven by an async test |
 //! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
 //! | `simulator` | the event loop and its subsystems, such as servers, clients, hosts and faults |
-//! | `debugging.rs` | the interface through which `zabsim debug` stops a run |
+//! | `debugger.rs` | the interface through which `zabsim debug` stops a run |
 //! | `origin` | where a run was saved, to replay it in another checkout |
 //! | `divergence` | what hosts read and did, to explain a replay that diverges |
 //! | `record` | the trace and its hash, the recording, the committed log and the timeline |
@@ -35,7 +35,7 @@
 
 mod compat;
 #[doc(hidden)]
-pub mod debugging;
+pub mod debugger;
 mod directed;
 #[doc(hidden)]
 pub mod divergence;
@@ -57,10 +57,13 @@ pub mod verification;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::compat::ambient;
+    pub use crate::compat::debugging::stopped_run_to_engine;
     pub use crate::exports::*;
     pub use crate::run::commands::image_configuration;
 }
 
+#[doc(hidden)]
+pub use compat::debugging;
 pub use compat::functions::{
     fault_free_period, fault_free_start_us, faults_begin, find_servers, generate_faults,
     generate_host_faults, generate_program_faults, recording_of_saved_run, unchecked_lock,

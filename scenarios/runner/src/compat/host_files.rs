@@ -1,11 +1,13 @@
 //! Saves the files and thread stacks of a failed run's hosts.
 
-pub use crate::internal::host_files::{DIRECTORY, Summary, copy_saved, dump_stacks};
+pub use crate::internal::host_files::{DIRECTORY, Summary, copy_saved};
 
 use super::run::Finished;
 use crate::internal::host_files as engine;
 use std::path::{Path, PathBuf};
-use zabsim_simulator::internal::debugging::{Debugger, HostState, StoppedRun};
+use zabsim_simulator::debugging as released;
+use zabsim_simulator::internal::debugger::{Debugger, HostState, StoppedRun};
+use zabsim_simulator::internal::stopped_run_to_engine;
 use zabsim_simulator::plan::limits::HostDirectories;
 use zabsim_types::Time;
 use zabsim_types::internal::released::Released;
@@ -31,6 +33,12 @@ pub fn default_stop(report: &RunReport) -> Time {
     engine::default_stop(&report.to_engine())
 }
 
+/// Returns the stacks of the host named `only`, or of all hosts for `None`. This kills their
+/// processes, so the caller must abandon the run.
+pub fn dump_stacks(run: &mut dyn released::StoppedRun, only: Option<&str>) -> String {
+    engine::dump_stacks(&mut stopped_run_to_engine(run), only)
+}
+
 /// Adds the stacks to the run that is saved in `dir`, if it had a violation and real processes.
 /// `run_again` must execute the same run as `finished`. Call [`save`] first.
 ///
@@ -51,7 +59,7 @@ pub fn save_stacks(
     let on_stop = move |run: &mut dyn StoppedRun| {
         let is_up = |state| !matches!(state, HostState::Down | HostState::Exiting);
         if run.hosts().into_iter().any(|(_, state)| is_up(state)) {
-            let _ = sender.send((run.inputs().to_vec(), dump_stacks(run, None)));
+            let _ = sender.send((run.inputs().to_vec(), engine::dump_stacks(run, None)));
         }
         None
     };

@@ -4,7 +4,7 @@ use super::Program;
 use crate::error::Error;
 use std::io::Write;
 use zabsim_shim::protocol::inspection::{Reply, Request};
-use zabsim_shim::protocol::{self, frame};
+use zabsim_shim::protocol::{frame, internal};
 
 impl Program {
     /// Sends `request` and waits for its reply. No step may be in progress.
@@ -12,7 +12,7 @@ impl Program {
         if self.ended {
             return Err(Error::Over);
         }
-        let message = protocol::Request::Inspect { request };
+        let message = internal::Request::Inspect { request };
         // If the program is gone, `receive` fails.
         let _ = self.link.write_all(&frame(&message));
         let reply = self.receive().or(Err(Error::Over));

@@ -1,7 +1,7 @@
 //! The released `during` methods, which set a part of the context for the runs that a closure
 //! starts on its thread. Each released function that starts a run passes [`context`] to the engine.
 
-use crate::debugging::Debugger;
+use crate::debugger::Debugger;
 use crate::environment::starting_tree::StartingTree;
 use crate::run::context::RunContext;
 use crate::simulator::Checkpoints;

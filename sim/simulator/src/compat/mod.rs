@@ -6,6 +6,7 @@
 
 mod action;
 pub mod ambient;
+pub mod debugging;
 mod ensemble;
 mod faults;
 mod fields;

@@ -1,6 +1,6 @@
 //! The resources of one execution of a run, which are not part of its plan.
 
-use crate::debugging::Debugger;
+use crate::debugger::Debugger;
 use crate::environment::starting_tree::StartingTree;
 use crate::simulator::Checkpoints;
 use crate::spec::limits::Capture;

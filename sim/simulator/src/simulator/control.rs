@@ -1,6 +1,6 @@
 //! The conditions that interrupt the event loop: the failures that halt a run, and a debugger.
 
-use crate::debugging::Debugger;
+use crate::debugger::Debugger;
 use crate::environment::event_queue::Event;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::{Time, diagnosis};

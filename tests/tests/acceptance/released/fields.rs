@@ -124,3 +124,52 @@ fn a_damaged_encoding_is_an_error_instead_of_a_default() {
     let error = zabsim::validate(&plan).expect_err("the line is truncated");
     assert!(error.starts_with("invalid line `branching=`"), "{error}");
 }
+
+#[test]
+fn the_released_shim_messages_have_the_current_encoding() {
+    use zabsim_shim::protocol::{Field, Request, Resume, frame, internal};
+    let resume = Resume {
+        now: 1,
+        until: 2,
+        round_trip: 3,
+        epoch: 4,
+        controls: Vec::new(),
+        inputs: Vec::new(),
+    };
+    let bytes = frame(&Request::Step { resume });
+    let Some(internal::Request::Step { resume }) = Field::take(&mut &bytes[4..]) else {
+        panic!("not a step");
+    };
+    assert_eq!((resume.until, resume.epoch.wall_ns), (2, 4));
+    let released = Request::take(&mut &bytes[4..]).expect("a request");
+    assert_eq!(frame(&released), bytes);
+}
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+#[test]
+fn a_stopped_run_has_released_inputs() {
+    use zabsim::{ExternalInput, types::Time};
+    use zabsim_simulator::debugging::{Debugger, StoppedRun};
+    let has_printed = |run: &dyn StoppedRun| {
+        let mut inputs = run.inputs().iter();
+        inputs.any(|it| matches!(it.1, ExternalInput::Program(_, ProgramEvent::Prints(_))))
+    };
+    let (sender, receiver) = std::sync::mpsc::channel();
+    let on_stop = move |run: &mut dyn StoppedRun| {
+        let before = has_printed(run);
+        run.advance(Time::from_ms(8_000));
+        let after = has_printed(run);
+        let stacks = zabsim_runner::host_files::dump_stacks(run, None);
+        sender.send((before, after, stacks)).expect("a receiver");
+        None
+    };
+    let scenario = parse(
+        "name = 'stop'\nduration = '10s'\n[[program]]\nname = 'app'\n\
+         run = ['sh', '-c', 'sleep 4; echo awake; sleep 60']",
+    );
+    Debugger::new(Time::from_ms(2_000), Box::new(on_stop))
+        .during(|| run_scenario(&scenario, "test", 1, false));
+    let (before, after, stacks) = receiver.try_recv().expect("a stop");
+    assert_eq!((before, after), (false, true));
+    assert!(stacks.contains("app"), "{stacks}");
+}

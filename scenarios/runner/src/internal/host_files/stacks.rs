@@ -3,7 +3,7 @@
 use super::index::{Index, KeptFile};
 use super::{DIRECTORY, create_private_directory};
 use std::path::{Path, PathBuf};
-use zabsim_simulator::internal::debugging::{HostState, StoppedRun};
+use zabsim_simulator::internal::debugger::{HostState, StoppedRun};
 use zabsim_simulator::internal::spec::limits::HostDirectories;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::Time;
@@ -54,7 +54,7 @@ fn section(name: &str, at: Time, state: HostState, stacks: Option<String>) -> St
 /// Returns the stacks of one host, or `None` if it has no processes.
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 fn host_stacks(run: &mut dyn StoppedRun, name: &str) -> Option<String> {
-    zabsim_simulator::internal::debugging::programs::stacks(run.program(name)?).ok()
+    zabsim_simulator::internal::debugger::programs::stacks(run.program(name)?).ok()
 }
 
 /// Returns `None`, because this platform cannot run hosts.

@@ -26,7 +26,7 @@ use tool::{Next, Tool};
 use zabsim_runner::internal::host_files::dump_stacks;
 use zabsim_runner::internal::run::{commands, shell_word};
 use zabsim_simulator::internal::RunContext;
-use zabsim_simulator::internal::debugging::{Debugger, HostState, HostVariable, StoppedRun};
+use zabsim_simulator::internal::debugger::{Debugger, HostState, HostVariable, StoppedRun};
 use zabsim_types::Time;
 use zabsim_types::internal::run::Verdict;
 

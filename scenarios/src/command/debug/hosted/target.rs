@@ -3,8 +3,8 @@
 use super::tool::failed;
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::debugging::programs::{Inspector, Process};
-use zabsim_simulator::internal::debugging::{HostState, StoppedRun};
+use zabsim_simulator::internal::debugger::programs::{Inspector, Process};
+use zabsim_simulator::internal::debugger::{HostState, StoppedRun};
 use zabsim_types::Time;
 
 /// The timeout of [`Target::wait_for`], in microseconds of virtual time.

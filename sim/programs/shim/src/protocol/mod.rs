@@ -7,6 +7,8 @@
 
 mod checkpoint;
 mod codec;
+#[cfg(not(preloaded))]
+mod compat;
 mod container;
 pub mod dns;
 mod files;
@@ -20,9 +22,11 @@ mod relocation;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
+#[cfg(not(preloaded))]
+pub use compat::{Report, Request, Resume, Setup};
 pub use container::{END_OF_PROBE, Probe, Root, STUB_PREFIX};
 pub use files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
-pub use frames::{DiskSetup, Mount, Report, Request, Resume, Setup};
+pub use frames::{DiskSetup, Mount};
 pub use host::{Boot, Epoch, IpFamily, ipv6_address};
 pub use messages::{Control, Event, Input, Output, RECEIVE_WINDOW, TIME_WAIT_NS};
 pub use preemption::{
@@ -31,6 +35,11 @@ pub use preemption::{
 };
 pub use ranges::Ranges;
 pub use relocation::Relocation;
+
+/// The current top-level messages. Any release can change them.
+pub mod internal {
+    pub use super::frames::{Report, Request, Resume, Setup};
+}
 
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;

@@ -4,7 +4,7 @@
 use super::Hosts;
 use super::directory::RunDirectory;
 use super::network::HostId;
-use crate::debugging::HostState;
+use crate::debugger::HostState;
 use crate::spec::limits::host_directories::{HostStacks, Remains};
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_programs::Program;

@@ -9,7 +9,8 @@ use crate::preload::calls::net::as_ipv6;
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::sys::kill_program;
-use crate::protocol::{Control, Field, FileEvent, Input, Query, Report, Request, frame};
+use crate::protocol::internal::{Report, Request};
+use crate::protocol::{Control, Field, FileEvent, Input, Query, frame};
 use std::collections::BTreeSet;
 use std::mem::take;
 

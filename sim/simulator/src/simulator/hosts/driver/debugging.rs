@@ -1,7 +1,7 @@
-//! Stops the event loop for a [`Debugger`](crate::debugging::Debugger), and implements the
+//! Stops the event loop for a [`Debugger`](crate::debugger::Debugger), and implements the
 //! debugger's view of the run.
 
-use crate::debugging::{HostState, StoppedRun};
+use crate::debugger::{HostState, StoppedRun};
 use crate::environment::external::ExternalInput;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::launch::set;

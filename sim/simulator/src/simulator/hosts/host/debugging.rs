@@ -1,7 +1,7 @@
 //! A debugger's access to a host's processes.
 
 use super::{Effect, Host};
-use crate::debugging::HostState;
+use crate::debugger::HostState;
 use zabsim_programs::Program;
 
 impl Host {

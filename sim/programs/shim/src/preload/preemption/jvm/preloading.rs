@@ -9,7 +9,7 @@ use super::super::agent::{call, op};
 use super::jni::{self, Env, Object, Tools};
 use crate::preload::calls::fs::path::{Area, Node, Path, file_name};
 use crate::preload::prelude::*;
-use crate::protocol::Setup;
+use crate::protocol::internal::Setup;
 use std::ffi::CStr;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
