@@ -4,6 +4,10 @@
 //! shim responds with an error number, which is 0 if the command can be executed, and a description
 //! that may be empty. After that, each step is one [`Request`] followed by one or more [`Report`]s.
 //! `checkpoint.rs` describes the messages of checkpoints.
+//!
+//! [`Setup`]: internal::Setup
+//! [`Request`]: internal::Request
+//! [`Report`]: internal::Report
 
 mod checkpoint;
 mod codec;
