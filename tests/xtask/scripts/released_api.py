@@ -107,7 +107,8 @@ class Describer:
         return " ".join(f"{key}({text})" for key, text in parts if text)
 
     def render_path(self, crate: Json, path: Json, owner: str) -> str:
-        name = crate["paths"].get(str(path["id"]), {}).get("path", [path["path"]])[-1]
+        parts = crate["paths"].get(str(path["id"]), {}).get("path", [path["path"]])
+        name = parts[-1] if parts[0] in self.api.crates else "::".join(parts)
         if found := self.api.find(crate, path["id"]):
             alias = found[1]["inner"].get("type_alias")
             if alias and not path["args"]:
@@ -120,24 +121,39 @@ class Describer:
         [(kind, inner)] = item["inner"].items()
         signature = inner if kind == "struct_field" else None
         if kind != "struct_field" and isinstance(inner, dict):
-            signature = [inner.get(key) for key in ("generics", "sig", "type")]
+            signature = [inner.get(key) for key in ("generics", "bounds", "sig", "type")]
+        if kind == "function":
+            yield f"qualifiers of {path}", str({**inner["header"], "is_const": None})
+            if inner["header"]["is_const"]:
+                yield f"const fn {path}", ""
         yield f"{kind} {path}", self.render(crate, signature, owner)
         if kind not in ("struct", "enum", "variant", "trait"):
             return
         ids, has_private_members = member_ids(inner)
         members = [crate["index"][str(it)] for it in ids]
-        if kind != "trait" and not has_private_members and "non_exhaustive" not in item["attrs"]:
+        if kind == "trait":
+            required = (it for it in members if not it["inner"].get("function", {}).get("has_body"))
+            yield f"required members of {path}", ", ".join(sorted(it["name"] for it in required))
+        elif not has_private_members and "non_exhaustive" not in item["attrs"]:
             yield f"all members of {path}", ", ".join(sorted(it["name"] for it in members))
         for impl_id in inner.get("impls", []):
             impl = crate["index"][str(impl_id)]["inner"]["impl"]
             if impl["trait"] is None:
                 members += [crate["index"][str(it)] for it in impl["items"]]
             elif not impl["blanket_impl"] and not impl["is_negative"]:
-                trait = self.render(crate, impl["trait"], owner)
-                if trait not in UNSTABLE_TRAITS:
-                    yield f"impl {trait} for {self.render(crate, impl['for'], owner)}", ""
+                yield from self.describe_impl(crate, impl, owner)
         for member in members:
             yield from self.describe(f"{path}::{member['name']}", crate, member, owner)
+
+    def describe_impl(self, crate: Json, impl: Json, owner: str) -> Iterator[Fact]:
+        trait = self.render(crate, impl["trait"], owner)
+        if trait.rpartition("::")[2] in UNSTABLE_TRAITS:
+            return
+        name = f"<{self.render(crate, impl['for'], owner)} as {trait}>"
+        yield f"impl {name}", ""
+        for item in (crate["index"][str(it)] for it in impl["items"]):
+            if "assoc_type" in item["inner"]:
+                yield from self.describe(f"{name}::{item['name']}", crate, item, owner)
 
     def facts(self) -> Iterator[Fact]:
         for path, found in self.items:
