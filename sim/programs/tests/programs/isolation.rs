@@ -76,8 +76,8 @@ fn the_program_sees_the_same_host_on_every_machine() {
         ),
         ("touch c a d b; ls -U", "a b c d"),
         (
-            "echo x >/tmp/f; ln -s /tmp/f link; readlink link; cat link",
-            "/tmp/f x",
+            "echo x >/tmp/zabsim-f; ln -s /tmp/zabsim-f link; readlink link; cat link",
+            "/tmp/zabsim-f x",
         ),
         ("cp /bin/date .; chmod ug+s date; ./date +%F", "2026-01-01"),
         (

@@ -251,8 +251,9 @@ print(*[result(*it) for it in [(fsync, f), (fsync, g), (m.flush,)] * 2])";
 
 #[test]
 fn a_mapped_file_can_move_from_tmp_to_the_disk() {
-    let setup = "t = open('/tmp/t', O_CREAT | O_RDWR); ftruncate(t, 2); m = mmap.mmap(t, 0)";
-    let (store, rename) = ("m[0] = 97; m.flush()", "rename('/tmp/t', 'f')");
+    let setup = "t = open('/tmp/zabsim-mapped', O_CREAT | O_RDWR)
+ftruncate(t, 2); m = mmap.mmap(t, 0)";
+    let (store, rename) = ("m[0] = 97; m.flush()", "rename('/tmp/zabsim-mapped', 'f')");
     for (steps, expected) in [
         (format!("{store}; {rename}"), r"b'a\x00'"),
         (format!("{rename}; {store}; m[1] = 98"), r"b'a\x00'"),
@@ -264,7 +265,7 @@ fn a_mapped_file_can_move_from_tmp_to_the_disk() {
 
 #[test]
 fn a_kill_leaves_temporary_files_and_volumes_no_further_than_the_disk() {
-    for (keys, counter) in [("", "/tmp/count"), ("volumes = ['v']", "v/count")] {
+    for (keys, counter) in [("", "/tmp/zabsim-count"), ("volumes = ['v']", "v/count")] {
         let steps = format!(
             "c = open('{counter}', O_CREAT | O_WRONLY); time.sleep(0.99)
 for _ in range(9999): write(f, b'x'); write(c, b'x')"

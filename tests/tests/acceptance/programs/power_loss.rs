@@ -8,11 +8,11 @@ const POWER_LOSS: &str = "crash = 'store', unsynced = 'lost'";
 #[test]
 fn a_file_from_another_file_system_is_not_durable_without_fsync() {
     for create_file in [
-        "echo new >/tmp/f; mv /tmp/f f",
-        "echo new >/dev/shm/f; ln /dev/shm/f f || cp /dev/shm/f f",
+        "echo new >/tmp/zabsim-f; mv /tmp/zabsim-f f",
+        "echo new >/dev/shm/zabsim-f; ln /dev/shm/zabsim-f f || cp /dev/shm/zabsim-f f",
         "echo new >shared/f; mv shared/f f",
-        "echo new >/tmp/f; ln -s /tmp link; mv link/f f",
-        "mkdir /tmp/d; echo new >/tmp/d/f; mv /tmp/d d/; ln -s d/f f; sync .",
+        "echo new >/tmp/zabsim-f; ln -s /tmp link; mv link/zabsim-f f",
+        "t=/tmp/zabsim-d; mkdir $t; echo new >$t/f; mv $t d/; ln -s d/f f; sync .",
     ] {
         for (sync, after_restart) in [("", ""), ("sync f;", "new")] {
             let script = format!("echo \"[$(cat f)]\"; {create_file}; {sync} sleep 99");

@@ -59,8 +59,8 @@ fn programs_start_in_order_and_faults_wait_for_them() {
 
 #[test]
 fn a_host_has_its_own_user_memory_and_directories() {
-    let script = "echo {name} >>/dev/shm/names; sleep 1
-echo $(id -u) $PWD $(cat /dev/shm/names) $(grep MemTotal /proc/meminfo)";
+    let script = "echo {name} >>/dev/shm/zabsim-names; sleep 1
+echo $(id -u) $PWD $(cat /dev/shm/zabsim-names) $(grep MemTotal /proc/meminfo)";
     let outcome = Outcome::passing(
         &(shell("plain", "", script) + &shell("small", "user = 0\nmemory_mib = 512", script)),
     );
