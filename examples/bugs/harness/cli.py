@@ -37,6 +37,7 @@ def parse_arguments() -> argparse.Namespace:
     )
     add = parser.add_argument
     add("names", nargs="*", metavar="NAME", help="select only these bugs or projects")
+    add("--skip", nargs="+", default=[], metavar="NAME", help="leave out these bugs or projects")
     add("--part", choices=[*PARTS, "all"], default="tuning",
         help="select this part of the benchmark (default: tuning)")
     add("--side", choices=SIDES, help="run only this version of each bug (default: both)")
@@ -51,13 +52,17 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
-def select(names: list[str], part: str) -> list[Bug]:
+def select(names: list[str], skipped: list[str], part: str) -> list[Bug]:
     bugs = [bug for bug in load_bugs().values() if part == "all" or bug.held_out == PARTS[part]]
-    for name in names:
+    for name in names + skipped:
         if not any(name in (bug.name, bug.project) for bug in bugs):
             raise CheckError(f"no bug or project named {name!r} in --part {part}\n"
                              "hint: `--part all --list` prints every bug")
-    return [bug for bug in bugs if not names or bug.name in names or bug.project in names]
+    bugs = [bug for bug in bugs if bug.name not in skipped and bug.project not in skipped]
+    bugs = [bug for bug in bugs if not names or bug.name in names or bug.project in names]
+    if not bugs:
+        raise CheckError("--skip leaves no bug\nhint: skip fewer names, or select more")
+    return bugs
 
 
 def find_zabsim() -> Path:
@@ -111,7 +116,7 @@ def run_benchmark(releases: dict[Release, list[Trial]], out: Path) -> bool:
 
 def run_command() -> int:
     arguments = parse_arguments()
-    bugs = select(arguments.names, arguments.part)
+    bugs = select(arguments.names, arguments.skip, arguments.part)
     releases = plan(bugs, (arguments.side,) if arguments.side else SIDES, arguments.scale)
     if arguments.list:
         for bug in bugs:
