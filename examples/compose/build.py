@@ -2,8 +2,8 @@
 """Build the images of the Compose examples into the OCI layout target/images.
 
 Every image needs umoci. `lock` also needs Go and busybox-static, but no privileges. The others
-need root on Debian, mmdebstrap, and either Maven with a JDK or pip. An image is rebuilt only if
-its source files changed, so delete target/images to pick up newer Debian packages.
+need root on Debian, mmdebstrap, and either Maven with a JDK or python3-pip. An image is rebuilt
+only if its source files changed, so delete target/images to pick up newer Debian packages.
 """
 
 import argparse
@@ -187,7 +187,7 @@ def build_patroni(image: Image) -> None:
     image.add_debian("postgresql", "python3", "gosu")
     with image.layer("Install Patroni, and remove Debian's default cluster") as root:
         # The machine's system Python has the same path and version as the image's.
-        run(sys.executable, "-m", "pip", "--python", "/usr/bin/python3", "install", "--root", root,
+        run("/usr/bin/python3", "-m", "pip", "install", "--root", root,
             "--ignore-installed", "--no-deps", "--no-compile", "--disable-pip-version-check",
             "-r", "examples/patroni/requirements.txt")
         image.shell("python3 -m compileall -q /usr/local/lib\n"
