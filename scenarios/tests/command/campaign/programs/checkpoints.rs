@@ -407,6 +407,37 @@ fn a_killed_campaign_or_worker_leaves_no_frozen_process_or_file() {
     wait_until(|| is_clean(&test_dir));
 }
 
+/// A library that writes to the supervisor just before a worker's `exec`, as its run might.
+const LATE_OUTPUT: &str = r#"
+#define _GNU_SOURCE
+#include <string.h>
+#include <unistd.h>
+int execvp(const char *file, char *const arguments[]) {
+    if (!strcmp(file, "/proc/self/exe")) {
+        write(1, "\n", 1);
+        write(2, "\n", 1);
+    }
+    return execvpe(file, arguments, environ);
+}
+"#;
+
+#[test]
+fn a_run_that_ends_while_its_worker_abandons_it_leaves_no_file() {
+    let (test_dir, mut command) = store_campaign("--for 10m --jobs 1");
+    let (source, library) = (test_dir.path("late.c"), test_dir.path("late.so"));
+    fs::write(&source, LATE_OUTPUT).expect("the file is writable");
+    let mut cc = Command::new("cc");
+    cc.args(["-shared", "-fPIC", "-o"])
+        .args([&library, &source]);
+    assert!(cc.status().expect("cc starts").success());
+    command.env("LD_PRELOAD", library);
+    let mut campaign = command.spawn().expect("the program starts");
+    wait_until(|| lines(&test_dir.path("out/campaign.jsonl")) > 3);
+    campaign.kill().expect("the campaign is running");
+    campaign.wait().expect("the campaign ends");
+    wait_until(|| is_clean(&test_dir));
+}
+
 #[test]
 fn a_worker_removes_the_files_of_an_abandoned_run_before_it_exits() {
     let test_dir = TestDir::new();
