@@ -98,7 +98,9 @@ run_steps() {
         fi
     done
     cargo build --quiet --package xtask --example xtask
-    install -D "$target/debug/examples/xtask" "$logs/xtask"
+    # Another invocation may be running its steps, so replace the copy atomically.
+    install -D "$target/debug/examples/xtask" "$logs/xtask.$$"
+    mv "$logs/xtask.$$" "$logs/xtask"
 
     local stage selected results=() failed=0 blocked=0
     for stage in "${STAGES[@]}"; do
