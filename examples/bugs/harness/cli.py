@@ -52,14 +52,18 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
+def is_named(bug: Bug, names: list[str]) -> bool:
+    return bug.name in names or bug.project in names
+
+
 def select(names: list[str], skipped: list[str], part: str) -> list[Bug]:
     bugs = [bug for bug in load_bugs().values() if part == "all" or bug.held_out == PARTS[part]]
     for name in names + skipped:
-        if not any(name in (bug.name, bug.project) for bug in bugs):
+        if not any(is_named(bug, [name]) for bug in bugs):
             raise CheckError(f"no bug or project named {name!r} in --part {part}\n"
                              "hint: `--part all --list` prints every bug")
-    bugs = [bug for bug in bugs if bug.name not in skipped and bug.project not in skipped]
-    bugs = [bug for bug in bugs if not names or bug.name in names or bug.project in names]
+    bugs = [bug for bug in bugs if not is_named(bug, skipped)]
+    bugs = [bug for bug in bugs if not names or is_named(bug, names)]
     if not bugs:
         raise CheckError("--skip leaves no bug\nhint: skip fewer names, or select more")
     return bugs
