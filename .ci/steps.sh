@@ -38,15 +38,6 @@ use_current_go() {
     export GOROOT=$target/$release PATH=$target/$release/bin:$PATH
 }
 
-install_postgresql() {
-    compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || apt_install postgresql
-}
-
-install_patroni() {
-    install_postgresql
-    xtask install-example patroni
-}
-
 # Runs a step, and writes its row of the summary to NAME.result in $logs.
 run_step() {
     local name=$1 TIMEFORMAT='%0R %0U %0S' code wall user system result=ok

@@ -47,6 +47,7 @@ jobs:
           server-username: CENTRAL_USERNAME
           server-password: CENTRAL_PASSWORD
       - run: tests/clients/maven/run --zabsim sim/integrations/java/binaries/linux-x86_64/zabsim
+      - run: tests/clients/maven/run --slow --zabsim sim/integrations/java/binaries/linux-x86_64/zabsim
       - run: mvn -B -f sim/integrations/java package
       - uses: actions/upload-artifact@v4
         with:

@@ -33,6 +33,7 @@ def copy_image(tag, layout):
         shutil.copyfile(source / name, layout / name)
 
 
+@pytest.mark.slow
 def test_the_lock_needs_no_privileges():
     build("lock")
     with tempfile.TemporaryDirectory() as directory:

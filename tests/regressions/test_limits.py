@@ -3,7 +3,10 @@
 import os
 import subprocess
 
+import pytest
 
+
+@pytest.mark.slow
 def test_the_report_of_a_one_hour_run_stays_under_2_gb(tmp_path):
     zabsim = os.environ["ZABSIM"]
     (tmp_path / "hour.toml").write_text('name="w"\nduration="60m"\n[[workload]]\nkind="lock"\n')

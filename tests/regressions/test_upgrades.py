@@ -91,6 +91,7 @@ def test_zookeeper_is_upgraded_and_rolled_back_under_faults():
         assert done.stdout.count("is upgraded\n") == done.stdout.count("is rolled back\n") == 3
 
 
+@pytest.mark.slow
 def test_zookeeper_3056():
     done = run_on_releases("finds/zookeeper-3056", "3.4.14", "3.5.5")
     assert done.returncode == 3
