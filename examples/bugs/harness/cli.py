@@ -16,6 +16,7 @@ import signal
 import subprocess
 import sys
 import time
+import uuid
 from contextlib import closing
 from dataclasses import asdict
 from pathlib import Path
@@ -131,7 +132,9 @@ def run_command() -> int:
         for release in releases:
             print(install(release), flush=True)
         return 0
-    out = arguments.out or INSTALLED / "results" / time.strftime("%Y%m%d-%H%M%S")
+    # The suffix separates invocations that start in the same second.
+    name = f"{time.strftime('%Y%m%d-%H%M%S')}-{uuid.uuid4().hex[:8]}"
+    out = arguments.out or INSTALLED / "results" / name
     return 0 if run_benchmark(releases, out.resolve()) else 1
 
 
