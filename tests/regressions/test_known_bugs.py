@@ -1,6 +1,8 @@
-"""The benchmark of known bugs selects the requested bugs and keeps each invocation's results."""
+"""The benchmark of known bugs selects bugs, separates invocations and counts only valid runs."""
 
+import fcntl
 import importlib
+import json
 import subprocess
 import sys
 from pathlib import Path
@@ -22,7 +24,8 @@ def selected(*arguments):
 
 
 def test_skip_leaves_out_projects_and_single_bugs():
-    assert selected() ^ selected("--skip", "helix", "kazoo-374") == {"helix-970", "kazoo-374"}
+    skipped = selected("helix") | {"kazoo-374"}
+    assert selected() ^ selected("--skip", "helix", "kazoo-374") == skipped
     assert selected("kazoo") ^ selected("kazoo", "--skip", "kazoo-374") == {"kazoo-374"}
 
 
@@ -42,6 +45,7 @@ def cli(monkeypatch, tmp_path):
     monkeypatch.syspath_prepend(BENCHMARK)
     module = importlib.import_module("harness.cli")
     monkeypatch.setattr(module, "INSTALLED", tmp_path)
+    monkeypatch.setattr(module, "find_zabsim", lambda: None)
     monkeypatch.setattr(module, "plan", lambda *_: {})
     monkeypatch.setattr(module.time, "strftime", lambda *_: "20270101-000000")
     monkeypatch.setattr(sys, "argv", ["check"])
@@ -58,3 +62,43 @@ def test_out_must_be_a_new_directory(cli, tmp_path):
     assert cli.run_command() == 0
     with pytest.raises(cli.CheckError, match="already exists"):
         cli.run_command()
+
+
+def measure(cli, monkeypatch, directory, verdicts, on_poll=lambda: None):
+    """Returns the trial of a fixed version, given the verdicts of its campaign."""
+    failure = {"fingerprint": "0", "check": "program", "message": "a cannot be started"}
+    runs = [{"seed": "1", "verdict": it, "failure": it != "pass" and failure} for it in verdicts]
+    zabsim = directory / "zabsim"
+    zabsim.write_text('#!/bin/sh\n[ "$2" = --resume ] || exec sleep 600\n')
+    zabsim.chmod(0o755)
+    release = cli.Release("kazoo", "1")
+    journal = directory / str(release) / "campaign.jsonl"
+    journal.parent.mkdir()
+    journal.write_text("".join(json.dumps({"run": run}) + "\n" for run in runs))
+    monkeypatch.setattr("harness.install.INSTALLED", directory)
+    monkeypatch.setattr("harness.install.INSTALLERS", {"requirements.txt": lambda *_: None})
+    monkeypatch.setattr("harness.campaign.SHUTDOWN_TIMEOUT_S", 0)
+    monkeypatch.setattr("harness.campaign.tree_cpu_s", lambda _: on_poll() or 1)
+    trial = cli.Trial(cli.load_bugs()["kazoo-374"], "fixed", budget_s=1)
+    cli.measure(zabsim, release, [trial], directory)
+    return trial
+
+
+@pytest.mark.parametrize(("verdicts", "outcome"), [
+    ("", "untested"),
+    ("crashed crashed pass", "untested"),
+    ("crashed fail pass", "absent"),
+])
+def test_crashed_runs_do_not_confirm_a_fix(cli, monkeypatch, tmp_path, verdicts, outcome):
+    trial = measure(cli, monkeypatch, tmp_path, verdicts.split())
+    assert (trial.outcome, cli.summarize([trial])) == (outcome, outcome == "absent")
+
+
+def test_a_release_is_locked_during_its_campaign(cli, monkeypatch, tmp_path):
+    def lock():
+        with (tmp_path / "kazoo-1.lock").open("w") as file:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    with pytest.raises(BlockingIOError):
+        measure(cli, monkeypatch, tmp_path, ["pass"], on_poll=lock)
+    lock()

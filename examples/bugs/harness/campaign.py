@@ -47,6 +47,7 @@ class Campaign:
 
     def __init__(self, zabsim: Path, scenario: Path, executables: Path, out: Path) -> None:
         self.runs = 0
+        self.crashed_runs = 0
         self.cpu_s = 0.0
         self._journal = out / "campaign.jsonl"
         self._journal_offset = 0
@@ -64,7 +65,7 @@ class Campaign:
                 process_group=0)
 
     def poll(self) -> list[Failure]:
-        """Updates `runs` and `cpu_s`, and returns the failures since the previous call."""
+        """Updates the counters, and returns the failures since the previous call."""
         if (code := self._process.poll()) is not None:
             output = self._log.read_text(errors="replace").strip()
             raise CheckError(f"the campaign ended early with exit code {code}:\n{output}")
@@ -72,6 +73,7 @@ class Campaign:
         for line in self._new_lines():
             if run := json.loads(line).get("run"):
                 self.runs += 1
+                self.crashed_runs += run["verdict"] == "crashed"
                 if failure := run.get("failure"):
                     failures.append(Failure(self.runs, int(run["seed"], 16), failure["fingerprint"],
                                             f"{failure['check']}: {failure['message']}"))

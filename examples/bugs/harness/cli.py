@@ -82,7 +82,8 @@ def find_zabsim() -> Path:
 def measure(zabsim: Path, release: Release, trials: list[Trial], out: Path) -> None:
     print(release, flush=True)
     scenario = release.sources / "scenario.toml"
-    with closing(Campaign(zabsim, scenario, install(release), out / str(release))) as campaign:
+    with (install(release) as executables,
+          closing(Campaign(zabsim, scenario, executables, out / str(release))) as campaign):
         others = follow(campaign, trials)
     for failures in others:
         print(f"  other failure in {len(failures)} of {campaign.runs} runs, first with seed "
@@ -94,7 +95,7 @@ def measure(zabsim: Path, release: Release, trials: list[Trial], out: Path) -> N
 
 def summarize(trials: list[Trial]) -> bool:
     """Prints the totals of each part and side, and returns whether all meet their targets."""
-    passed = all(trial.finished and trial.runs > 0 for trial in trials)
+    passed = all(trial.finished and trial.outcome != "untested" for trial in trials)
     for part, held_out in PARTS.items():
         for side, goal, percent in ("affected", "found", TARGET_PERCENT), ("fixed", "absent", 100):
             group = [each for each in trials if (each.bug.held_out, each.side) == (held_out, side)]
@@ -130,7 +131,8 @@ def run_command() -> int:
         return 0
     if arguments.install:
         for release in releases:
-            print(install(release), flush=True)
+            with install(release) as executables:
+                print(executables, flush=True)
         return 0
     # The suffix separates invocations that start in the same second.
     name = f"{time.strftime('%Y%m%d-%H%M%S')}-{uuid.uuid4().hex[:8]}"

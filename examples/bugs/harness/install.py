@@ -1,11 +1,14 @@
 """Installs a release and builds its workload. The project's manifest selects the installer."""
 
+import fcntl
 import os
 import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from .catalog import ROOT, CheckError, Release
@@ -102,13 +105,20 @@ INSTALLERS = {
 }
 
 
-def install(release: Release) -> Path:
-    """Returns the directory that selects this release if it comes first in PATH."""
+@contextmanager
+def install(release: Release) -> Iterator[Path]:
+    """Yields the directory that selects this release if it comes first in PATH.
+
+    Other invocations wait until the caller is done, because they would replace the files.
+    """
     directory = INSTALLED / str(release)
     manifest = next((name for name in INSTALLERS if (release.sources / name).exists()), None)
     if manifest is None:
         raise CheckError(f"{release.sources} has none of: {', '.join(INSTALLERS)}")
-    INSTALLERS[manifest](release, directory)
-    if release.project == "patroni":
-        link_postgresql(directory)
-    return directory / "bin"
+    INSTALLED.mkdir(parents=True, exist_ok=True)
+    with open(f"{directory}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        INSTALLERS[manifest](release, directory)
+        if release.project == "patroni":
+            link_postgresql(directory)
+        yield directory / "bin"

@@ -25,6 +25,7 @@ class Trial:
     side: Side
     budget_s: float
     runs: int = 0
+    crashed_runs: int = 0
     cpu_s: float = 0.0
     detection: Failure | None = None
 
@@ -34,7 +35,8 @@ class Trial:
 
     @property
     def outcome(self) -> str:
-        if self.runs == 0:
+        # A workload that mostly crashes, or cannot start, has little chance to show the symptom.
+        if not self.detection and 2 * self.crashed_runs >= self.runs:
             return "untested"
         if self.side == "affected":
             return "found" if self.detection else "missed"
@@ -69,6 +71,7 @@ def follow(campaign: Campaign, trials: list[Trial]) -> list[list[Failure]]:
         for trial in pending:
             trial.detection = next(filter(trial.matches, failures), None)
             trial.runs = trial.detection.run if trial.detection else campaign.runs
+            trial.crashed_runs = campaign.crashed_runs
             trial.cpu_s = campaign.cpu_s
             if trial.finished:
                 print(f"  {trial}", flush=True)
