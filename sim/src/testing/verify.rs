@@ -245,6 +245,17 @@ mod tests {
     }
 
     #[test]
+    fn a_failure_that_a_release_saved_is_read() {
+        let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../tests/data/released-4fdc47ab/cargo-test");
+        let saved = super::SavedFailure::read(&directory, 1).expect("the sample is valid");
+        let text = std::fs::read_to_string(directory.join(super::TEST_FILE)).expect("a sample");
+        let stored: serde_json::Value = text.parse().expect("valid JSON");
+        assert_eq!(serde_json::json!(saved.aims), stored["aims"]);
+        assert_eq!((saved.call, saved.aims.len(), saved.branch), (0, 1, None));
+    }
+
+    #[test]
     fn removing_the_faults_is_no_fix() {
         let run = |seeds, profile: &'static str| {
             execute(move || {
