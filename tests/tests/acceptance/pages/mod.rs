@@ -5,6 +5,7 @@
 
 mod links;
 mod phrases;
+mod readme_lock;
 mod texts;
 
 use std::collections::BTreeSet;
@@ -23,6 +24,14 @@ fn the_readme_is_short() {
         bytes <= README_BYTES_MAX,
         "README.md has {bytes} bytes, more than {README_BYTES_MAX}: move something to docs/"
     );
+}
+
+#[test]
+fn the_readme_shows_the_test_that_runs_here() {
+    let source = include_str!("readme_lock.rs");
+    let (_, test) = source.split_once("\n\n").expect("the file has a header");
+    let block = format!("```rust\n{test}```");
+    assert!(Text::file("README.md").content.contains(&block));
 }
 
 #[test]
