@@ -4,6 +4,7 @@
 //! If two journals disagree about a run, the worse result wins. Merging is commutative and
 //! associative, so neither the order of the inputs nor merging in stages changes the result.
 
+mod shards;
 pub(super) mod upgrade;
 
 use super::extras::{DERIVED, Extras};
@@ -18,6 +19,7 @@ use super::totals::Totals;
 use super::warnings::Warnings;
 use super::worker::failure_of;
 use super::{DISCOVERIES, corpus_snapshot};
+use shards::Shards;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
@@ -65,7 +67,7 @@ pub fn merge_with_insights(
     }
     let Some(out) = out else {
         let merger = Merger::read(&journals, &resolved, None)?;
-        let summary = merger.totals.summary(merger.wall_ms, Path::new(""));
+        let summary = merger.summary(Path::new(""));
         let dirs = journals.iter().filter_map(|journal| journal.parent());
         let insights = merger.totals.insights(dirs.clone())?;
         remarks.extend(Warnings::combine(merger.totals.warnings(), dirs)?.messages());
@@ -123,7 +125,7 @@ fn write_campaign(
     {
         Corpus::read(&campaign_dir)?.copy_entries(&dir.path.join(DISCOVERIES), &found)?;
     }
-    let summary = merger.totals.summary(merger.wall_ms, &dir.path);
+    let summary = merger.summary(&dir.path);
     let warnings = Warnings::combine(merger.totals.warnings(), campaign_dirs())?;
     remarks.extend(warnings.messages());
     warnings.write(&dir.path)?;
@@ -380,6 +382,7 @@ struct Merger<'a> {
     saved_runs: SavedRuns,
     /// The seeds merged so far, by [`CampaignSpec::identity`].
     seen: BTreeMap<u64, Intervals>,
+    shards: Shards,
     /// The total duration of the sections merged so far.
     wall_ms: u64,
     /// The merged journal. `None` until its first run is written.
@@ -419,6 +422,7 @@ impl<'a> Merger<'a> {
             resolved,
             saved_runs: SavedRuns::of(journals.iter().filter_map(|journal| journal.parent())),
             seen: BTreeMap::new(),
+            shards: Shards::default(),
             wall_ms: 0,
             output: None,
             path,
@@ -436,8 +440,17 @@ impl<'a> Merger<'a> {
                 merger.add_line(line, extras, &mut section)
             })?;
             merger.end_section(section);
+            merger.shards.end_journal(journal);
         }
         Ok(merger)
+    }
+
+    /// Builds the summary for a merged campaign in `dir`.
+    fn summary(&self, dir: &Path) -> Summary {
+        Summary {
+            cut_short: self.shards.describe_gaps(&self.seen),
+            ..self.totals.summary(self.wall_ms, dir)
+        }
     }
 
     /// Handles one journal line. A header ends the current `section` and starts the next one.
@@ -449,6 +462,7 @@ impl<'a> Merger<'a> {
     ) -> Result<(), String> {
         match line {
             Line::Charter(spec) => {
+                self.shards.add_header(&spec);
                 let next = Section {
                     header_index: self.totals.begin(&spec),
                     spec,
@@ -475,6 +489,7 @@ impl<'a> Merger<'a> {
         section: &mut Section,
     ) -> Result<(), String> {
         let key @ RunKey { identity, seed } = RunKey::of(Some(&section.spec), &run, extras)?;
+        self.shards.add_run(run.at_ms);
         if !self.seen.entry(identity).or_default().insert(seed) {
             return Ok(());
         }

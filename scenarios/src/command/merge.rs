@@ -4,9 +4,9 @@ use super::Output;
 use super::campaign::exit_code;
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_campaign::Merged;
 use zabsim_campaign::internal::{merge_with_insights, render_summary};
 use zabsim_campaign::known::Known;
+use zabsim_campaign::{Merged, journal_in};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -23,6 +23,9 @@ pub(super) struct Arguments {
     /// Exit with 0 if every failure also occurred in a campaign named by --after
     #[arg(long, requires = "after")]
     allow_known: bool,
+    /// Exit with 2 after writing the results if a shard is missing or unfinished
+    #[arg(long)]
+    require_complete: bool,
     /// Print the summary as a single JSON object
     #[arg(long)]
     json: bool,
@@ -31,13 +34,18 @@ pub(super) struct Arguments {
 pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let known = Known::read(&arguments.after)?;
     let out = arguments.out.as_deref();
+    // A shard that never started has no journal. That must not cost the results of the others.
+    let has_journal = |it: &PathBuf| it.is_file() || journal_in(it).exists();
+    let may_skip = arguments.require_complete && arguments.dirs.iter().any(has_journal);
+    let (inputs, skipped): (Vec<_>, Vec<_>) =
+        (arguments.dirs.iter().cloned()).partition(|it| !may_skip || has_journal(it));
     let (
         Merged {
             mut summary,
             remarks,
         },
         insights,
-    ) = merge_with_insights(&arguments.dirs, out)?;
+    ) = merge_with_insights(&inputs, out)?;
     if let Some(known) = &known {
         known.mark_with(&mut summary, &insights, out)?;
     }
@@ -56,6 +64,20 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         if let Some(dir) = &arguments.out {
             output.print(&format!("\nWritten to {}\n", dir.display()));
         }
+    }
+    let skipped = skipped
+        .iter()
+        .map(|it| format!("{} has no campaign", it.display()));
+    let gaps = Vec::from_iter(summary.cut_short.iter().cloned().chain(skipped)).join("; ");
+    if !gaps.is_empty() {
+        let problem = format!(
+            "the results are incomplete: {gaps}\n\
+             hint: pass every shard, and finish a stopped one with `zabsim campaign --resume`"
+        );
+        if arguments.require_complete {
+            return Err(problem);
+        }
+        output.warning(&problem);
     }
     Ok(exit_code(&summary, arguments.allow_known))
 }
