@@ -5,6 +5,8 @@ on:
   schedule:
     - cron: "17 1 * * *"
   workflow_dispatch:
+permissions:
+  contents: read
 env:
   ZABSIM: https://example.org/zabsim.git
   FOR: 5h
@@ -19,16 +21,23 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: cargo install --locked --profile night --git "$ZABSIM" zabsim-scenarios
-      # Each campaign uses a new range of seeds.
+      # Each campaign uses a new range of seeds. The listed exit codes are verdicts, which the merge
+      # job reports. Any other code means that zabsim did not finish.
       - run: |
           code=0
           zabsim campaign coordination/*.toml --seeds "${GITHUB_RUN_NUMBER}000000000.." --for "$FOR" \
             --shard ${{ matrix.shard }}/4 --no-shrink --out shard || code=$?
-          test "$code" -ne 2
+          case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
+          test -s shard/summary.json
+      # The hosts' files can contain secrets, and names that an artifact cannot have.
       - uses: actions/upload-artifact@v4
+        if: always()
         with:
           name: shard-${{ matrix.shard }}
-          path: shard
+          path: |
+            shard
+            !shard/**/hosts/**
+          overwrite: true
   merge:
     runs-on: ubuntu-latest
     needs: shard
@@ -44,21 +53,26 @@ jobs:
           path: last
           key: night-${{ github.run_id }}
           restore-keys: night-
+      # A missing or unfinished shard fails this step, so the previous baseline stays.
       - run: |
           code=0
-          zabsim merge shards/* $(test -d last && echo --after last --allow-known) --out night || code=$?
-          test "$code" -ne 2
-          echo "$code" > exit-code
+          if test -d last; then set -- --after last --allow-known; fi
+          zabsim merge shards/* --require-complete "$@" --out night || code=$?
           # Indented, so that the output of programs is not rendered as Markdown.
           sed 's/^/    /' night/summary.txt >> "$GITHUB_STEP_SUMMARY"
-          mkdir -p last && cp night/summary.json last/
+          case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
+          echo "$code" > exit-code
+          mkdir -p last
+          cp night/summary.json last/
       - uses: actions/cache/save@v4
         with:
           path: last
           key: night-${{ github.run_id }}
       - uses: actions/upload-artifact@v4
+        if: always()
         with:
           name: night
           path: night
+          overwrite: true
       # Fail only on a failure that the previous campaign did not have.
       - run: test "$(cat exit-code)" -eq 0

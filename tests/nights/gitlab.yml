@@ -14,28 +14,37 @@ shard:
   timeout: 3h
   script:
     - cargo install --locked --profile night --git "$ZABSIM" zabsim-scenarios
-    # Each campaign uses a new range of seeds.
+    # Each campaign uses a new range of seeds. The listed exit codes are verdicts, which the merge
+    # job reports. Any other code means that zabsim did not finish.
     - |
       code=0
       zabsim campaign coordination/*.toml --seeds "${CI_PIPELINE_IID}000000000.." --for "$FOR" \
         --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --no-shrink --out "shards/$CI_NODE_INDEX" || code=$?
-      test "$code" -ne 2
+      case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
+      test -s "shards/$CI_NODE_INDEX/summary.json"
   artifacts:
     when: always
     paths: [shards]
+    # The hosts' files can contain secrets.
+    exclude: ["shards/**/hosts/**"]
 
 merge:
   image: rust
   stage: deploy
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
+      when: always
   script:
     - cargo install --locked --git "$ZABSIM" zabsim-scenarios
-    # Fail only on a failure that the previous campaign did not have.
+    # Fails on a failure that the previous campaign did not have. Also fails if a shard is missing
+    # or unfinished, and then keeps the previous baseline.
     - |
       code=0
-      zabsim merge shards/* $(test -d last && echo --after last --allow-known) --out night || code=$?
-      mkdir -p last && cp night/summary.json last/
+      if test -d last; then set -- --after last --allow-known; else set --; fi
+      zabsim merge shards/* --require-complete "$@" --out night || code=$?
+      case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
+      mkdir -p last
+      cp night/summary.json last/
       exit "$code"
   cache:
     key: zabsim-night

@@ -1,8 +1,11 @@
 # Runs a nightly campaign as an indexed job with 16 pods. Build the image with `cargo xtask dist`.
 # `nights` is a volume claim that all pods can write to. Substitute DATE to get new seeds:
 #   sed "s/DATE/$(date +%Y%m%d)/g" kubernetes.yaml | kubectl create -f -
-# Afterwards: zabsim merge /nights/DATE/part-* --out /nights/DATE/all
-# Add `--after /nights/LAST/all --allow-known` to exit with 0 if no failure is new.
+# Afterward, this command gives the result. It exits with 2 if a shard is missing or unfinished:
+#   zabsim merge /nights/DATE/part-* --require-complete --out /nights/DATE/all
+# Add `--after /nights/LAST/all --allow-known` to exit with 0 if no failure is new. LAST is the
+# latest complete campaign. The hosts' files can contain secrets, so share only this archive:
+#   tar -czf /nights/DATE/night.tar.gz -C /nights/DATE/all --exclude=hosts .
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -80,12 +80,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             task(
                 "semver",
                 "tests/xtask/scripts/semver",
-                "Compare the Rust API with the releases",
-            ),
-            task(
-                "templates",
-                "tests/nights/try",
-                "Test the GitHub, GitLab and Kubernetes templates",
+                "Compare the public APIs with the releases",
             ),
             task(
                 "slurm",
