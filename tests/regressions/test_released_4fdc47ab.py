@@ -19,6 +19,7 @@ EXPLANATIONS = {
     PROGRAM_FAILURE: "FileExistsError",
     "compose": LITERALS,
     "real-servers": "linearizable-writes",
+    "cargo-test": "app failed with exit code 1",
 }
 
 

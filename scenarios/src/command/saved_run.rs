@@ -162,6 +162,8 @@ impl SavedRun {
         }
         let seed = parse_seed(&report.seed).map_err(|reason| format!("{name}: {reason}"))?;
         let inputs = match report.inputs {
+            // A test saves no inputs, because only that test can execute the run again.
+            Some(_) if report.scenario_toml == TEST_SCENARIO => None,
             Some(count) => Some(inputs::read(&file.with_file_name(inputs::FILE), count)?),
             None => None,
         };
