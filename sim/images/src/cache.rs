@@ -8,7 +8,8 @@
 //! | `work` | That process's temporary files |
 //!
 //! An image appears and disappears by a rename, so a killed process leaves only `work` behind.
-//! Opening a cached image does not wait for `lock`. Files are not synced to disk.
+//! Opening a cached image does not wait for `lock`. Files are not synced to disk, but a damaged
+//! image is unpacked again.
 
 use std::cmp::Reverse;
 use std::fs::{self, File, Permissions};
@@ -95,11 +96,9 @@ impl Writer<'_> {
 
     fn publish(&self, unpacked: &Path, id: &Digest) -> io::Result<Image> {
         let path = self.cache.image_path(id);
-        if path.exists() && !self.remove_if_unused(&path)? {
-            return Err(io::Error::other(format!(
-                "{} is damaged, but still in use",
-                path.display()
-            )));
+        // A process that still uses the damaged image detects that with `Image::is_intact`.
+        if path.exists() {
+            fs::rename(&path, self.work.join("damaged"))?;
         }
         fs::rename(unpacked, &path)?;
         let image = image::load(&path, id)?;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Timespec, Timestamps, UTIME_NOW, futimens};
 
+use crate::checksum::Contents;
 use crate::config::{Config, ConfigFile};
 use crate::digest::Digest;
 use crate::error::{Error, Result};
@@ -41,7 +42,23 @@ pub struct Image {
     pub owners: Vec<(Vec<u8>, (u32, u32))>,
     /// The defaults for running a container.
     pub config: Config,
+    stamp: String,
     _lock: File,
+}
+
+impl Image {
+    /// Whether no file of the image has changed since it was opened. Visits every inode.
+    pub fn is_intact(&self) -> bool {
+        let stamp = self.root.parent().and_then(|it| contents(it).stamp().ok());
+        stamp.as_ref() == Some(&self.stamp)
+    }
+}
+
+fn contents(directory: &Path) -> Contents<'_> {
+    Contents {
+        directory,
+        names: &[OWNERS, ROOT],
+    }
 }
 
 /// Unpacks an image into the new directory `directory`.
@@ -64,6 +81,7 @@ pub(crate) fn unpack(
         .and_then(|()| fs::write(directory.join(OWNERS), encode_owners(&owners)))
         .and_then(|()| fs::write(directory.join(CONFIG), &manifest.config_json))
         .and_then(|()| fs::write(directory.join(USAGE), bytes.to_string()))
+        .and_then(|()| contents(directory).seal())
         .map_err(Error::cache)
 }
 
@@ -92,6 +110,7 @@ pub(crate) fn load(directory: &Path, id: &Digest) -> io::Result<Image> {
     );
     Ok(Image {
         id: id.to_string(),
+        stamp: contents(directory).verify()?,
         root,
         owners: decode_owners(&fs::read(directory.join(OWNERS))?)
             .ok_or(io::ErrorKind::InvalidData)?,

@@ -6,6 +6,7 @@
 
 mod archive;
 mod cache;
+mod checksum;
 mod compression;
 mod config;
 mod digest;
