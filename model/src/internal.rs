@@ -1,6 +1,6 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
-pub use crate::checks::{diagnose_run, first_overlap};
+pub use crate::checks::{all_overlaps, diagnose_run, first_overlap};
 pub use crate::conformance::configuration::recorded_configuration;
 pub use crate::reference::start::Start;
 pub use crate::znode::conflict::{Reference, SentenceParts};

@@ -1,5 +1,6 @@
 //! The result of checking one property.
 
+use std::collections::BTreeSet;
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::run::Verdict;
@@ -7,6 +8,9 @@ use zabsim_types::text::{quoted, short};
 
 /// Maximum number of characters of a program's text in a message.
 pub(crate) const EXCERPT_CHARS_MAX: usize = 200;
+
+/// The maximum number of distinct failures that one property finds in the output.
+pub const DISTINCT_MAX: usize = 100;
 
 /// The result of checking one property: how much evidence the check examined, and which failures it
 /// found.
@@ -53,6 +57,19 @@ impl Evaluation {
         };
         self.failures.extend(found.into_iter().map(failure));
         self
+    }
+
+    /// Adds the first violation with each cause. If there are too many, the last entry reports that.
+    pub(crate) fn failing_once_each(self, found: impl Iterator<Item = (Time, Diagnosis)>) -> Self {
+        let mut shapes = BTreeSet::new();
+        let mut distinct = found.filter(|(_, it)| shapes.insert(it.cause.shape()));
+        let listed = self.failing(distinct.by_ref().take(DISTINCT_MAX));
+        let message = format!("there are more than {DISTINCT_MAX} distinct failures");
+        listed.failing(
+            distinct
+                .next()
+                .map(|(at, _)| (at, Diagnosis::new("too-many-failures", message))),
+        )
     }
 
     /// Adds a reason why the property can be neither confirmed nor refuted.

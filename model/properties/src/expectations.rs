@@ -85,8 +85,8 @@ pub fn check(
 
 fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Evaluation {
     let quoted_pattern = excerpt(pattern.as_str());
-    let first = run.output_of(program).find(|line| line.matches(pattern));
-    let failure = first.map(|line| {
+    let lines = run.output_of(program).filter(|line| line.matches(pattern));
+    let failures = lines.map(|line| {
         let (who, text) = (&run.author(line).name, excerpt(&line.text));
         let found = diagnosis!(
             "forbidden-line",
@@ -101,7 +101,7 @@ fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Ev
         run.output_of(program).count(),
         format!("lines compared with {quoted_pattern}"),
     )
-    .failing(failure)
+    .failing_once_each(failures)
 }
 
 /// A program, or one of its copies, that must print a matching line.

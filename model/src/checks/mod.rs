@@ -38,7 +38,7 @@ mod testing;
 pub use pieces::Pieces;
 pub use recipes::one_holder::excused_overlaps;
 #[doc(hidden)]
-pub use recipes::one_holder::first_overlap;
+pub use recipes::one_holder::{all_overlaps, first_overlap};
 
 use crate::committed_log::{CommittedLog, TxnKind};
 use crate::reference::start::Start;

@@ -26,8 +26,7 @@ pub(super) const FIRST_FAILURES_KEPT: u64 = 50;
 /// The number of hexadecimal digits of a campaign's identity in the directory name of a saved run.
 pub(crate) const IDENTITY_DIGITS: usize = 8;
 
-/// The maximum number of other failures in a journal line, and the length of their messages.
-const OTHERS_MAX: usize = 32;
+/// The maximum length of the message of another failure in a journal line.
 const OTHER_CHARS_MAX: usize = 300;
 
 /// The failed runs of a campaign.
@@ -85,11 +84,9 @@ pub(super) fn other_failures(report: &RunReport) -> BTreeMap<String, String> {
     });
     let first = failures.next().map(|(symptom, _)| symptom);
     for (symptom, message) in failures.filter(|(it, _)| Some(it) != first.as_ref()) {
-        if others.len() < OTHERS_MAX {
-            others
-                .entry(symptom)
-                .or_insert_with(|| message.chars().take(OTHER_CHARS_MAX).collect());
-        }
+        others
+            .entry(symptom)
+            .or_insert_with(|| message.chars().take(OTHER_CHARS_MAX).collect());
     }
     others
 }

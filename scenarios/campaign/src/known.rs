@@ -25,6 +25,10 @@ use zabsim_types::visible::shown;
 /// The maximum size of a summary, which needs a few kilobytes per failure.
 const BYTES_MAX: u64 = 64 << 20;
 
+/// The codes with which a check reports that it skipped the rest of its input. Such a failure is
+/// never known, because the rest may have new ones.
+const TRUNCATIONS: [&str; 3] = ["too-many-assertions", "too-many-failures", "unreadable"];
+
 /// The failures that earlier campaigns had.
 pub struct Known {
     /// The fingerprints that cover several failures, which their campaign did not list.
@@ -73,6 +77,7 @@ impl Known {
                 known.add(failure, others.map_or(&[], Vec::as_slice), &saved);
             }
         }
+        known.symptoms.retain(|it| !is_truncation(it));
         Ok((!campaigns.is_empty()).then_some(known))
     }
 
@@ -175,6 +180,15 @@ impl Known {
         });
         shown(&String::from_iter(notes))
     }
+}
+
+/// Whether the code in `symptom` is one of [`TRUNCATIONS`]. It follows the check and the phase.
+fn is_truncation(symptom: &str) -> bool {
+    let phase = format!(" {} ", EnsemblePhase::Unknown.word());
+    let cause = symptom
+        .split_once(&phase)
+        .and_then(|(_, shape)| Cause::parse(shape));
+    cause.is_some_and(|it| TRUNCATIONS.contains(&&*it.code))
 }
 
 /// Whether only a digest describes the other failures in a group's runs.

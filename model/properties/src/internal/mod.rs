@@ -2,4 +2,5 @@
 
 pub mod sanitizers;
 
+pub use crate::evaluation::DISTINCT_MAX;
 pub use crate::spec::VIEW;

@@ -8,6 +8,8 @@ use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation};
 use crate::observed::{Line, Observed};
 use regex::Regex;
 use std::sync::LazyLock;
+use zabsim_types::Time;
+use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::text::short;
 
@@ -105,10 +107,18 @@ fn function_of(line: &str) -> Option<&str> {
     Some(function).filter(|it| !it.starts_with("runtime.") && !it.starts_with("__interceptor"))
 }
 
-/// Fails at the first report in the programs' output. Returns `None` if there is no report.
+/// Fails at each report in the programs' output. Returns `None` if there is no report.
 pub fn check(run: &Observed<'_>) -> Option<Evaluation> {
-    let mut lines = run.output.iter();
-    let (first, header) = lines.find_map(|line| Some((line, parse_header(&line.text)?)))?;
+    let reports = (0..run.output.len()).filter_map(|index| report_at(run, index));
+    Some(Evaluation::new(1, "reports").failing_once_each(reports))
+        .filter(|it| !it.failures.is_empty())
+}
+
+/// Describes the report that starts at this index of the output, if one does.
+fn report_at(run: &Observed<'_>, index: usize) -> Option<(Time, Diagnosis)> {
+    let mut lines = run.output[index..].iter();
+    let first = lines.next()?;
+    let header = parse_header(&first.text)?;
     let is_same_process = |it: &&Line| (it.instance, it.start) == (first.instance, first.start);
     let mut report = lines.filter(is_same_process).take(REPORT_LINES_MAX);
     let place = (header.place).or_else(|| report.find_map(|line| function_of(&line.text)));
@@ -129,14 +139,13 @@ pub fn check(run: &Observed<'_>) -> Option<Evaluation> {
     let found = (found.about_host(&author.name))
         .with("program", &author.program)
         .with_error(format!("{kind} {}", shown(function)));
-    Some(Evaluation::new(1, "reports").failing([(first.at, found)]))
+    Some((first.at, found))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::Instance;
-    use zabsim_types::Time;
 
     /// The message for a program that prints `output`, or `None` if that has no report.
     fn message(output: &str) -> Option<String> {

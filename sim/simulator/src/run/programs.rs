@@ -383,13 +383,23 @@ pub fn check_required_holders(
     let vacancies = all_held(programs, held).filter_map(|held| {
         holders::vacancy(&outcome.history, &held.what, held.within_us, &[fault_free])
     });
+    let vacancies = Vec::from_iter(vacancies);
     // Of simultaneous vacancies, the one with the fewest contenders best locates the bug.
     let contenders = |what: &str| programs.iter().filter(|it| it.may_claim(what)).count();
-    if let Some(first) = vacancies.min_by_key(|it| (it.due, contenders(&it.what))) {
+    if let Some(first) = vacancies
+        .iter()
+        .min_by_key(|it| (it.due, contenders(&it.what)))
+    {
         let mut found = first.diagnosis();
         if inputs.is_some_and(|inputs| inputs.end < first.due) {
             found.message += "; every program had exited";
         }
         report.record_violation_with("no-holder", first.due.min(end), found, Verdict::Fail);
+        report.set_failures(
+            vacancies
+                .iter()
+                .map(|it| ("no-holder".into(), it.diagnosis()))
+                .collect(),
+        );
     }
 }

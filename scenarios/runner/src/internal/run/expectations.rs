@@ -229,13 +229,22 @@ impl Run<'_> {
         let (found, unchecked) = claim_checks::check_claims(generated, history, timing);
         findings.unexercised.extend(unchecked);
         if report.verdict == Verdict::Pass {
-            if let Some(first) = found.into_iter().min_by_key(|violation| violation.at) {
-                let check = match first.verdict {
-                    Verdict::Stuck => "liveness",
-                    _ => "one-holder",
-                };
+            let check = |verdict| match verdict {
+                Verdict::Stuck => "liveness",
+                _ => "one-holder",
+            };
+            if let Some(first) = found.iter().min_by_key(|violation| violation.at) {
                 let at = first.at.min(Time::from_ms(report.virtual_ms));
-                report.record_violation_with(check, at, first.diagnosis, first.verdict);
+                report.record_violation_with(
+                    check(first.verdict),
+                    at,
+                    first.diagnosis.clone(),
+                    first.verdict,
+                );
+                let all = found
+                    .into_iter()
+                    .map(|it| (check(it.verdict).into(), it.diagnosis));
+                report.set_failures(all.collect());
             }
             return;
         }

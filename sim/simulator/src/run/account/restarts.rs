@@ -11,7 +11,7 @@ use crate::run::RunOutcome;
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Action, HostTarget, Plan, ProgramFault, ProgramKind, Target};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::cause::LastOutput;
+use zabsim_types::cause::{Diagnosis, LastOutput};
 use zabsim_types::internal::run::{TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Time, diagnosis};
@@ -36,6 +36,25 @@ struct Failure<'a> {
     reason: Option<String>,
     /// Whether the program is a service that a fault may have disconnected.
     may_be_intended: bool,
+}
+
+impl Failure<'_> {
+    fn diagnosis(&self) -> Diagnosis {
+        let Failure {
+            name, how, reason, ..
+        } = self;
+        let mut found = diagnosis!("restarted", "{name} failed with {how} and was restarted")
+            .with("program", self.program)
+            .with("end", how)
+            .with("error", &self.error);
+        let context = &mut found.cause.context;
+        context.insert("process".into(), name.clone());
+        context.insert("reason".into(), reason.clone().unwrap_or_default());
+        found
+            .message
+            .extend(reason.iter().map(|it| format!(": {it}")));
+        found
+    }
 }
 
 /// The state of a copy since its latest start.
@@ -63,21 +82,12 @@ pub fn check_restarts(
     }
     let events = RunEvents::of(programs, plan, report, inputs);
     let failures = hidden_failures(&events);
-    if let Some(first) = failures.iter().find(|it| is_strict && !it.may_be_intended) {
-        let Failure { name, how, .. } = first;
-        let mut found = diagnosis!("restarted", "{name} failed with {how} and was restarted")
-            .with("program", first.program)
-            .with("end", how)
-            .with("error", &first.error);
-        found.cause.context.insert("process".into(), name.clone());
-        found
-            .cause
-            .context
-            .insert("reason".into(), first.reason.clone().unwrap_or_default());
-        found
-            .message
-            .extend(first.reason.iter().map(|reason| format!(": {reason}")));
-        report.record_violation_with("program", first.at, found, Verdict::Crashed);
+    let mut fatal = failures
+        .iter()
+        .filter(|it| is_strict && !it.may_be_intended);
+    if let Some(first) = fatal.next() {
+        report.record_violation_with("program", first.at, first.diagnosis(), Verdict::Crashed);
+        report.set_failures(fatal.map(|it| ("program".into(), it.diagnosis())).collect());
         report.as_expected = false;
         return;
     }

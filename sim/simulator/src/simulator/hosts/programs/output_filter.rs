@@ -9,9 +9,11 @@ use crate::spec::Expectation;
 use crate::spec::programs::{ProgramSpec, plain_line, regex, without_escapes};
 use regex::Regex;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::mem::take;
-use zabsim_properties::internal::{VIEW, sanitizers};
+use zabsim_properties::internal::{DISTINCT_MAX, VIEW, sanitizers};
 use zabsim_types::Time;
+use zabsim_types::internal::normalized;
 
 /// The amount of one copy's output that is recorded in full.
 const BEGINNING: Amount = Amount {
@@ -56,6 +58,8 @@ impl Amount {
 enum Needed {
     /// Only the first one.
     First,
+    /// The first of each form, as far as the check lists them. This holds the forms so far.
+    Distinct(BTreeSet<String>),
     /// One in each period of `period_us` microseconds. `next` is the earliest time of the next one.
     Samples { period_us: u64, next: Time },
     /// Each one whose view differs from the previous view, which this holds.
@@ -224,7 +228,8 @@ impl OutputFilter {
 /// program declares the expectation.
 fn needs(expectation: &Expectation, is_own: bool, program: &str) -> Vec<(Regex, Needed)> {
     let needed = || match expectation {
-        Expectation::NeverPrints(_) | Expectation::Prints { every_us: None, .. } => Needed::First,
+        Expectation::NeverPrints(_) => Needed::Distinct(BTreeSet::new()),
+        Expectation::Prints { every_us: None, .. } => Needed::First,
         Expectation::Prints {
             every_us: Some(every_us),
             ..
@@ -256,6 +261,9 @@ impl Needed {
     fn takes(&mut self, now: Time, pattern: &Regex, line: &str) -> bool {
         match self {
             Needed::First | Needed::All => true,
+            Needed::Distinct(forms) => {
+                forms.len() <= DISTINCT_MAX && forms.insert(normalized(line))
+            }
             Needed::Samples { next, .. } if now < *next => false,
             Needed::Samples { period_us, next } => {
                 *next = now.plus(*period_us);
