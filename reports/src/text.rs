@@ -387,6 +387,13 @@ fn describe_verdict(report: &RunReport) -> String {
             "undecided: the recorded part passed, and the rest was not checked"
         }
         Verdict::Undecided
+            if report
+                .cause()
+                .is_some_and(|it| it.code == "machine-problem") =>
+        {
+            "undecided: a problem of this machine stopped the run"
+        }
+        Verdict::Undecided
             if (report.violation.as_ref()).is_some_and(|violation| {
                 violation.check == zabsim_types::internal::run::LIMITATION
             }) =>

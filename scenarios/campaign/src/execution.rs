@@ -4,8 +4,10 @@ use super::extras::{DERIVED, Derived};
 use super::guide::Guide;
 use super::insights::{add_coverage, read_insights};
 use super::pool::{self, Job};
+use super::program_versions::ProgramVersions;
 use super::progress::{Goal, Progress, ResumePoint};
 use super::seeds::{Intervals, Item, Items};
+use super::warnings::Warnings;
 use super::worker::RunResult;
 use super::worker_process::WorkerConfig;
 use super::{Campaign, CampaignOptions, Line, Stop};
@@ -55,27 +57,27 @@ impl Campaign {
             number: 0,
         };
         let (started, recheck) = (self.started, self.spec.recheck_per_mille);
-        // The first run starts even if the time limit has passed. Otherwise a campaign could pass
-        // without testing anything.
-        let mut has_begun = self.totals.runs() > 0;
+        // Each scenario's first run starts even if the time limit has passed. Otherwise a campaign
+        // could pass without testing it.
+        let scenarios = self.spec.scenarios.len() as u64;
+        let mut coverage = read_insights(dir)?.coverage;
         let guide = Mutex::new(match self.is_guided {
             true => Guide::new(
                 &self.spec,
                 self.corpus.clone(),
                 self.totals.runs(),
-                &read_insights(dir)?.coverage,
+                &coverage,
             ),
             false => Guide::default(),
         });
         let guide = || guide.lock().unwrap_or_else(PoisonError::into_inner);
         let next = || {
-            let is_past_limit =
-                has_begun && time_left.is_some_and(|time_left| started.elapsed() >= time_left);
-            has_begun = true;
+            let item = pending.next()?;
+            let is_past_limit = pending.number > scenarios
+                && time_left.is_some_and(|time_left| started.elapsed() >= time_left);
             if is_past_limit || fail_fast_stop.is_set() {
                 return None;
             }
-            let item = pending.next()?;
             Some(guide().plan(Job {
                 item,
                 recheck: is_rechecked(item, recheck),
@@ -91,12 +93,19 @@ impl Campaign {
         };
         let mut reported = ReportedWarnings::default();
         let mut unsaved = FaultCoverage::default();
+        let mut versions = ProgramVersions::read(dir)?;
+        let earlier = Warnings::read(dir)?.messages();
+        let is_stored = |message: &str| earlier.iter().any(|it| it.contains(message));
         let result = pool::run_all(config, stop, next, observe, |run| {
             if let Some(mut run) = run {
                 unsaved.merge(std::mem::take(&mut run.coverage));
                 let (line, warnings) = (&run.line, &run.warnings);
                 let (name, seed) = (&self.spec.scenarios[line.scenario].name, line.seed);
-                let new = Vec::from_iter(warnings.iter().filter(|it| reported.insert(it)));
+                let new = Vec::from_iter(
+                    warnings
+                        .iter()
+                        .filter(|it| reported.insert(it) && !is_stored(&it.message)),
+                );
                 let file = match run.extras.derived.filter(|_| !new.is_empty()) {
                     Some(it) => format!(
                         " (in the run of {})",
@@ -104,16 +113,26 @@ impl Campaign {
                     ),
                     None => String::new(),
                 };
-                for warning in new {
+                for warning in &new {
                     self.warnings
                         .push(format!("{name}, seed {seed}: {}{file}", warning.message));
                 }
+                // A journaled run is never repeated, so store its other results first.
+                if !new.is_empty() {
+                    let mut stored = Warnings::read(dir)?;
+                    stored.add_runs(self.warnings.iter().cloned());
+                    stored.write(dir)?;
+                }
+                if unsaved.has_programs() {
+                    add_coverage(dir, &mut coverage, std::mem::take(&mut unsaved))?;
+                }
+                versions.add(&run.uses, &self.spec, dir)?;
                 self.record_run(dir, run)?;
             }
             let now_ms = self.elapsed_ms();
             if now_ms >= synced_ms + SYNC_EVERY_MS {
                 self.journal.sync()?;
-                add_coverage(dir, std::mem::take(&mut unsaved))?;
+                add_coverage(dir, &mut coverage, std::mem::take(&mut unsaved))?;
                 synced_ms = now_ms;
             }
             progress.report(&self.totals, now_ms);
@@ -122,7 +141,7 @@ impl Campaign {
         progress.finish();
         self.sites = guide().sites();
         result.and_then(|()| self.journal.sync())?;
-        add_coverage(dir, unsaved)
+        add_coverage(dir, &mut coverage, unsaved)
     }
 
     /// Sets the run's finish time, appends the run to the journal and adds it to the totals.

@@ -10,9 +10,9 @@ use zabsim_simulator::internal::seed_text;
 /// The key of the [`Extras`] in a line.
 pub(super) const KEY: &str = "extras";
 
-/// The first schema of journals with [`Extras`]. Other journals keep `CAMPAIGN_SCHEMA`, so that
-/// earlier releases can read them.
-pub(super) const EXTRAS_SCHEMA: u32 = 4;
+/// The schema of new journals with [`Extras`], which began with schema 4. Other journals keep
+/// `CAMPAIGN_SCHEMA`, so that earlier releases can read them.
+pub(super) const EXTRAS_SCHEMA: u32 = 5;
 
 /// The subdirectory with the scenarios of derived runs that failed or had a new warning.
 pub(super) const DERIVED: &str = "derived";
@@ -37,6 +37,9 @@ pub struct Extras {
     /// The property that the run's failed program checks, if it is a check command.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) failed_property: Option<String>,
+    /// Whether the run failed before a program got past its startup. Since schema 5.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) failed_at_startup: bool,
     /// The messages of the run's other failures, by symptom.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) other_failures: BTreeMap<String, String>,

@@ -26,13 +26,14 @@ const LOCK: &str = "campaign.lock";
 pub const WHY: &str = "why.txt";
 
 /// The files of a campaign that has no failures and no corpus.
-pub(super) const PASSED_CAMPAIGN_FILES: [&str; 8] = [
+pub(super) const PASSED_CAMPAIGN_FILES: [&str; 9] = [
     SUMMARY,
     SUMMARY_TEXT,
     JUNIT,
     COVERAGE,
     INSIGHTS,
     super::warnings::FILE,
+    super::program_versions::FILE,
     LOCK,
     JOURNAL,
 ];

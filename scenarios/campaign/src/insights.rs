@@ -85,7 +85,7 @@ pub(super) fn program_key(program: &str, scenario: &str) -> String {
 }
 
 /// Reads a file of the campaign in `dir`. A missing file has the default value.
-fn read<T: DeserializeOwned + Default>(dir: &Path, name: &str) -> Result<T, String> {
+pub(super) fn read<T: DeserializeOwned + Default>(dir: &Path, name: &str) -> Result<T, String> {
     let file = dir.join(name);
     if !file.exists() {
         return Ok(T::default());
@@ -97,7 +97,7 @@ fn read<T: DeserializeOwned + Default>(dir: &Path, name: &str) -> Result<T, Stri
 }
 
 /// Writes a file of the campaign in `dir`, unless it would have the default value.
-fn write<T: Serialize + Default + PartialEq>(
+pub(super) fn write<T: Serialize + Default + PartialEq>(
     dir: &Path,
     name: &str,
     value: &T,
@@ -123,12 +123,18 @@ pub(super) fn write_insights(dir: &Path, insights: &Insights) -> Result<(), Stri
     write(dir, INSIGHTS, insights)
 }
 
-/// Adds `more` to the stored coverage of the campaign in `dir`.
-pub(super) fn add_coverage(dir: &Path, mut more: FaultCoverage) -> Result<(), String> {
-    if !more.0.is_empty() {
-        more.merge(read(dir, COVERAGE)?);
+/// Adds `more` to `stored`, which is the coverage of the campaign in `dir`, and stores any change.
+pub(super) fn add_coverage(
+    dir: &Path,
+    stored: &mut FaultCoverage,
+    mut more: FaultCoverage,
+) -> Result<(), String> {
+    more.merge(stored.clone());
+    if more != *stored {
+        write(dir, COVERAGE, &more)?;
+        *stored = more;
     }
-    write(dir, COVERAGE, &more)
+    Ok(())
 }
 
 /// Returns the summary to show. A campaign that aims at programs keeps only their own marks,

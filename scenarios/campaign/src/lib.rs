@@ -18,7 +18,7 @@
 //! | `spec`, `seeds` | define the campaign and enumerate its runs |
 //! | `execution`, `pool`, `worker_process`, `worker` | execute runs in supervised processes |
 //! | `journal`, `run_metrics` | record each run |
-//! | `resume` | rebuild a campaign from its journal |
+//! | `resume`, `program_versions` | rebuild a campaign from its journal |
 //! | `header_index`, `totals`, `insights`, `merge` | aggregate journal lines |
 //! | `failures`, `shrink_runs` | save and shrink the smallest run of each distinct failure |
 //! | `guide` | derive runs from earlier runs |
@@ -46,6 +46,7 @@ pub mod known;
 mod landmark_filter;
 mod merge;
 mod pool;
+mod program_versions;
 mod progress;
 mod resume;
 mod run_metrics;
@@ -90,6 +91,7 @@ use extras::{EXTRAS_SCHEMA, Extras};
 use files::{Directory, write_summary};
 use insights::write_insights;
 use journal::Journal;
+use program_versions::ProgramVersions;
 use seeds::{Intervals, Items};
 use spec::parse_scenario;
 use std::io::Write;
@@ -247,17 +249,26 @@ fn run_with(
     let finished_remark = campaign.already_finished_remark(options);
     if options.resume && finished_remark.is_none() {
         campaign.spec.check_programs()?;
+        if let Some(changes) = ProgramVersions::read(&dir.path)?.changes(&campaign.spec) {
+            return Err(format!(
+                "cannot resume: {changes}\n\
+                 hint: start a new campaign with another --out, or delete {} to mix both versions",
+                dir.path.join(program_versions::FILE).display()
+            ));
+        }
         campaign.remove_corpus_additions(&dir)?;
     }
     let broken = campaign
         .execute_runs(&dir.path, options, &config, &stop, log)
         .err();
+    let versions = ProgramVersions::read(&dir.path).unwrap_or_default();
+    campaign.warnings.extend(versions.changes(&campaign.spec));
     let cut_short = campaign.early_end_reason(options, &stop, broken.as_deref());
     // Write the summary even after an error, so that the results so far are not lost.
     let mut ended = campaign.write_results(&dir, &config, &stop, cut_short);
     ended.broken = broken.or(ended.broken);
     ended.remarks.append(&mut campaign.warnings);
-    ended.remarks.extend(campaign.totals.warnings());
+    ended.remarks.extend(campaign.totals.warnings().0);
     ended.remarks.extend(finished_remark);
     if ended.summary.cut_short.is_none() && ended.broken.is_none() {
         ended.remarks.extend(campaign.add_to_corpus(&dir).err());

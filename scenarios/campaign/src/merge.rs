@@ -47,14 +47,14 @@ pub struct Merged {
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
 pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
-    merge_with_insights(inputs, out).map(|(merged, _)| merged)
+    merge_with_insights(inputs, out).map(|(merged, ..)| merged)
 }
 
 /// Like [`merge`], and also returns the results that the summary lacks.
 pub fn merge_with_insights(
     inputs: &[PathBuf],
     out: Option<&Path>,
-) -> Result<(Merged, Insights), String> {
+) -> Result<(Merged, Insights, Warnings), String> {
     let journals = in_canonical_order(inputs)?;
     let (resolved, mut remarks) = ResolvedConflicts::of(&journals)?;
     if let Some(out) = out
@@ -70,12 +70,13 @@ pub fn merge_with_insights(
         let summary = merger.summary(Path::new(""));
         let dirs = journals.iter().filter_map(|journal| journal.parent());
         let insights = merger.totals.insights(dirs.clone())?;
-        remarks.extend(Warnings::combine(merger.totals.warnings(), dirs)?.messages());
-        return Ok((Merged { summary, remarks }, insights));
+        let warnings = Warnings::combine(merger.totals.warnings(), dirs)?;
+        remarks.extend(warnings.messages());
+        return Ok((Merged { summary, remarks }, insights, warnings));
     };
     let dir = Directory::open(out)?;
     match write_campaign(&journals, &resolved, &dir, &mut remarks) {
-        Ok((summary, insights)) => Ok((Merged { summary, remarks }, insights)),
+        Ok((summary, insights, warnings)) => Ok((Merged { summary, remarks }, insights, warnings)),
         Err(reason) => {
             let _ = fs::remove_file(temporary_journal(&dir));
             dir.remove_if_new();
@@ -91,7 +92,7 @@ fn write_campaign(
     resolved: &ResolvedConflicts,
     dir: &Directory,
     remarks: &mut Vec<String>,
-) -> Result<(Summary, Insights), String> {
+) -> Result<(Summary, Insights, Warnings), String> {
     let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
     for ToSave { dir: saved, .. } in merger.totals.to_save() {
         let campaign_dirs = journals.iter().filter_map(|journal| journal.parent());
@@ -137,7 +138,7 @@ fn write_campaign(
         journal.sync()?;
         journal.rename(&dir.journal())?;
     }
-    Ok((summary, insights))
+    Ok((summary, insights, warnings))
 }
 
 /// Returns the temporary path of the merged journal.

@@ -2,7 +2,8 @@
 //!
 //! Each worker has a supervisor thread. A run that exceeds its wall-clock limit is `hung`, and a
 //! run whose worker exits is `crashed`. Both are recorded like any other result, and a new worker
-//! takes over. A worker has a memory limit on Linux, and exits when its supervisor does.
+//! takes over. A worker has a memory limit on Linux, and exits when its supervisor does. A run that
+//! the machine disturbs is repeated instead, and never recorded.
 
 use super::files::is_saved;
 use super::journal::RunLine;
@@ -42,7 +43,7 @@ pub(super) struct Job {
 enum SupervisorEvent {
     /// A run has finished.
     Run(Box<RunResult>),
-    /// No worker could be started, or a worker violated the protocol.
+    /// No worker could execute a run, or a worker violated the protocol.
     Fatal(String),
 }
 
@@ -116,13 +117,6 @@ fn supervise(
         .map(|it| parse_scenario(it).is_ok_and(has_branching));
     let may_be_repeated: Vec<bool> = may_be_repeated.collect();
     while let Some(job) = next() {
-        let mut active = match worker.take() {
-            Some(worker) => worker,
-            None => match Worker::spawn_with_retry(config, stop) {
-                Err(_) if stop.is_set() => return Ok(()),
-                active => active?,
-            },
-        };
         let started = clock::now();
         let (scenario, seed) = (job.item.scenario, job.item.seed);
         let is_repeated = job.recheck || may_be_repeated[scenario];
@@ -134,31 +128,21 @@ fn supervise(
             guidance: job.guidance,
         };
         let limit = config.watchdog * if is_repeated { 2 } else { 1 };
-        let result = match active.call(&request, limit, Some(stop)) {
-            Outcome::Response(Response::Run(result)) => {
-                worker = Some(active);
-                *result
-            }
+        let call = |it: &mut Worker| it.call(&request, limit, Some(stop));
+        let outcome = Worker::call_until_undisturbed(&mut worker, config, stop, call);
+        let name = &config.scenarios[scenario].name;
+        let result = match outcome.map_err(|it| format!("{name}, seed {seed}: {it}"))? {
+            Outcome::Response(Response::Run(result)) => *result,
             Outcome::Response(other) => {
                 return Err(format!("unexpected response from a worker: {other:?}"));
             }
             Outcome::TimedOut => {
-                active.kill();
                 let failure = timeout_failure(config.watchdog);
                 line_without_report(job.item, started, HUNG, failure).into()
             }
-            Outcome::Exited => {
-                let exit = active.diagnose_exit();
-                if active.exited_on_shutdown(stop) {
-                    return Ok(());
-                }
-                line_without_report(job.item, started, CRASHED, exit).into()
-            }
+            Outcome::Exited(exit) => line_without_report(job.item, started, CRASHED, exit).into(),
             // The run is not journaled, so a resumed campaign executes it again.
-            Outcome::Stopped => {
-                active.kill();
-                return Ok(());
-            }
+            Outcome::Stopped => return Ok(()),
         };
         if !report(result) {
             return Ok(());
@@ -183,18 +167,17 @@ pub(super) fn save(
             "the shutdown time limit passed\nhint: save it with --resume".into(),
         ));
     }
-    let mut worker = Worker::spawn(config)?;
     let request = Request::Save {
         scenario: 0,
         seed,
         dir: dir.into(),
     };
-    match worker.call(&request, limit, None) {
+    let call = |it: &mut Worker| it.call(&request, limit, None);
+    match Worker::call_until_undisturbed(&mut None, config, &Stop::default(), call)? {
         Outcome::Response(Response::Saved(error)) => Ok(error),
         Outcome::Response(other) => Err(format!("unexpected response from a worker: {other:?}")),
-        Outcome::Exited => Ok(Some(worker.diagnose_exit().message)),
+        Outcome::Exited(exit) => Ok(Some(exit.message)),
         Outcome::TimedOut | Outcome::Stopped => {
-            worker.kill();
             // The run's files are written before its stacks are collected.
             let reason = if is_saved(dir) {
                 "only its stacks are missing"

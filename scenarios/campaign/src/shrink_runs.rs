@@ -32,15 +32,9 @@ pub struct ShrinkRuns<'a> {
     deadline: Option<Instant>,
     /// One slot per parallel run. A slot is `None` until its worker starts, and after the worker
     /// fails.
-    workers: Vec<Mutex<Option<Slot>>>,
-    /// The error from starting a worker, if that failed.
-    spawn_error: OnceLock<String>,
-}
-
-/// A worker and the TOML of the candidate that it last received.
-struct Slot {
-    worker: Worker,
-    candidate: String,
+    workers: Vec<Mutex<Option<Worker>>>,
+    /// The reason why no worker could execute a run, if there is one.
+    worker_error: OnceLock<String>,
 }
 
 impl<'a> ShrinkRuns<'a> {
@@ -61,7 +55,7 @@ impl<'a> ShrinkRuns<'a> {
             config,
             stop,
             deadline,
-            spawn_error: OnceLock::new(),
+            worker_error: OnceLock::new(),
         }
     }
 
@@ -93,9 +87,9 @@ impl<'a> ShrinkRuns<'a> {
         self
     }
 
-    /// Returns the error if a worker could not be started.
+    /// Returns the error if no worker could execute a run.
     pub fn broken(&self) -> Option<&str> {
-        self.spawn_error.get().map(String::as_str)
+        self.worker_error.get().map(String::as_str)
     }
 
     /// Runs `candidate` with `seed` in the slot with the index `worker`. `target` is the
@@ -108,25 +102,7 @@ impl<'a> ShrinkRuns<'a> {
         target: Option<&Fingerprint>,
         may_use_checkpoint: bool,
     ) -> Attempt {
-        let mut slot = self.lock_slot(worker);
-        let mut active = match slot.take() {
-            Some(active) => active,
-            None => match Worker::spawn(&self.config) {
-                Ok(worker) => Slot {
-                    worker,
-                    candidate: String::new(),
-                },
-                Err(reason) => {
-                    let _ = self.spawn_error.set(reason);
-                    return Attempt::NoRun;
-                }
-            },
-        };
         let text = candidate.to_toml();
-        if active.candidate != text {
-            active.worker.send(&Request::Candidate(text.clone()));
-            active.candidate = text;
-        }
         let limit = time_limit(candidate, target, self.config.watchdog);
         let request = Request::Try {
             seed,
@@ -137,32 +113,31 @@ impl<'a> ShrinkRuns<'a> {
             deadline.saturating_duration_since(clock::now())
         });
         let allowed = limit.min(time_left);
-        match active.worker.call(&request, allowed, Some(self.stop)) {
-            Outcome::Response(Response::Tried(tried)) => {
-                *slot = Some(active);
-                tried
+        let call = |worker: &mut Worker| {
+            if worker.candidate != text {
+                worker.send(&Request::Candidate(text.clone()));
+                worker.candidate.clone_from(&text);
             }
-            Outcome::TimedOut if allowed == limit => {
-                active.worker.kill();
+            worker.call(&request, allowed, Some(self.stop))
+        };
+        let slot = &mut self.lock_slot(worker);
+        match Worker::call_until_undisturbed(slot, &self.config, self.stop, call) {
+            Ok(Outcome::Response(Response::Tried(tried))) => tried,
+            Ok(Outcome::TimedOut) if allowed == limit => {
                 to_attempt(candidate, timeout_failure(limit), target)
             }
-            Outcome::Exited => {
-                let exit = active.worker.diagnose_exit();
-                match active.worker.exited_on_shutdown(self.stop) {
-                    true => Attempt::NoRun,
-                    false => to_attempt(candidate, exit, target),
-                }
-            }
+            Ok(Outcome::Exited(exit)) => to_attempt(candidate, exit, target),
             // The shrinker's deadline, a stop request or an unexpected response gives no result for
             // the candidate.
-            Outcome::TimedOut | Outcome::Response(_) | Outcome::Stopped => {
-                active.worker.kill();
+            Ok(_) => Attempt::NoRun,
+            Err(reason) => {
+                let _ = self.worker_error.set(reason);
                 Attempt::NoRun
             }
         }
     }
 
-    fn lock_slot(&self, worker: usize) -> MutexGuard<'_, Option<Slot>> {
+    fn lock_slot(&self, worker: usize) -> MutexGuard<'_, Option<Worker>> {
         let slot = &self.workers[worker % self.workers.len()];
         slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -200,7 +175,7 @@ impl Runner for ShrinkRuns<'_> {
         let is_late = self
             .deadline
             .is_some_and(|deadline| clock::now() >= deadline);
-        is_late || self.stop.is_set() || self.spawn_error.get().is_some()
+        is_late || self.stop.is_set() || self.worker_error.get().is_some()
     }
 }
 

@@ -86,9 +86,3 @@ pub(super) fn ignore_shutdown_signals() -> Result<(), String> {
     }
     Ok(())
 }
-
-/// Whether `signal` requests a shutdown, as opposed to indicating a crash.
-#[cfg(unix)]
-pub(super) fn is_shutdown_signal(signal: i32) -> bool {
-    SIGNALS.contains(&signal)
-}

@@ -117,6 +117,9 @@ impl Totals {
     pub fn begin(&mut self, spec: &CampaignSpec) -> HeaderIndex {
         self.commits.insert(spec.commit.clone());
         let header_index = HeaderIndex::of(spec);
+        for (identity, name) in header_index.identities.iter().zip(&header_index.scenarios) {
+            self.unexercised.begin(identity, name);
+        }
         for mark in header_index
             .marks
             .iter()
@@ -164,7 +167,7 @@ impl Totals {
         let identity = &header_index.identities[line.scenario];
         let describe = || is_plain.then(|| header_index.describe(line, extras, &self.campaign_dir));
         self.unexercised
-            .add(&header_index.subjects, identity, line, describe);
+            .add(&header_index.subjects, identity, line, extras, describe);
         if let Some(failure) = &line.failure {
             let run = header_index.describe(line, extras, &self.campaign_dir);
             self.groups.add(run, failure, &line.verdict, extras);
@@ -229,9 +232,10 @@ impl Totals {
         }
     }
 
-    /// Returns the warnings about what all runs of a scenario left untested.
-    pub(super) fn warnings(&self) -> Vec<String> {
-        self.unexercised.warnings()
+    /// Returns the warnings about what all runs of a scenario left untested, and those about the
+    /// scenarios that tested nothing.
+    pub(super) fn warnings(&self) -> (Vec<String>, Vec<String>) {
+        (self.unexercised.warnings(), self.unexercised.untested())
     }
 
     /// Counts a run's marks and their pairs, and considers a plain run for the corpus.

@@ -5,7 +5,11 @@
 //! where N is the index in the checklist. Because the journal stores this information, it
 //! survives `--resume` and `merge`. Journals of earlier releases have no such marks and yield no
 //! such failures.
+//!
+//! A scenario whose runs fail can be *untested* too. Its failures must then fail the campaign even
+//! if they are known.
 
+use super::extras::Extras;
 use super::journal::RunLine;
 use super::spec::{CampaignScenario, CampaignSpec};
 use super::subject_marks::is_subject_mark;
@@ -23,11 +27,20 @@ use zabsim_types::internal::run::Verdict;
 /// Maximum number of failures reported for one scenario.
 const FAILURES_MAX: usize = 20;
 
+/// A scenario is untested if this percentage of its runs tested nothing. It is below 100, because a
+/// fault can kill a program just before it would have failed.
+const WASTED_PERCENT: u64 = 90;
+
+/// The codes of the gaps of claims and other properties.
+const PROPERTY_GAPS: [&str; 2] = ["pattern-never-matched", "nothing-examined"];
+
 /// The subjects of one scenario.
 #[derive(Debug, Default)]
 struct Subjects {
     gaps: Vec<Gap>,
     is_strict: bool,
+    has_programs: bool,
+    has_real_servers: bool,
 }
 
 /// Returns the subjects of `scenario`, or none if it does not parse.
@@ -35,6 +48,8 @@ fn subjects(scenario: &CampaignScenario) -> Subjects {
     let subjects = parse_scenario(scenario).map(|scenario| Subjects {
         gaps: Checklist::of(&scenario).gaps().to_vec(),
         is_strict: scenario.strict,
+        has_programs: !scenario.programs.is_empty(),
+        has_real_servers: scenario.plan.ensemble.real_servers.is_some(),
     });
     subjects.unwrap_or_default()
 }
@@ -57,9 +72,22 @@ impl HeaderSubjects {
     }
 }
 
-/// The subjects that no run has exercised so far, keyed by [`CampaignSpec::identity`].
+/// The subjects that no run has exercised so far.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Unexercised(BTreeMap<String, Tally>);
+pub(super) struct Unexercised {
+    /// Keyed by [`CampaignSpec::identity`].
+    tallies: BTreeMap<String, Tally>,
+    /// Keyed like `tallies`, but it also has the scenarios without any report.
+    efforts: BTreeMap<String, Effort>,
+}
+
+/// The number of runs of a scenario, and of those that tested nothing.
+#[derive(Clone, Debug, Default)]
+struct Effort {
+    scenario: String,
+    runs: u64,
+    wasted: u64,
+}
 
 /// The missed subjects of one scenario.
 #[derive(Clone, Debug)]
@@ -74,6 +102,11 @@ struct Tally {
 }
 
 impl Unexercised {
+    /// Registers a scenario, which may never get a run.
+    pub(super) fn begin(&mut self, identity: &str, scenario: &str) {
+        self.efforts.entry(identity.into()).or_default().scenario = scenario.into();
+    }
+
     /// Adds a run. `identity` is the hash of its scenario and build, and `describe` names the run
     /// if it can serve as an example.
     pub(super) fn add(
@@ -81,9 +114,18 @@ impl Unexercised {
         header: &HeaderSubjects,
         identity: &str,
         line: &RunLine,
+        extras: &Extras,
         describe: impl FnOnce() -> Option<FailedRun>,
     ) {
         let subjects = header.by_scenario.get(line.scenario);
+        let lacks_service = subjects.is_some_and(|it| it.has_real_servers && !it.has_programs)
+            && line.measures.ops == 0;
+        let is_undecided = line.hash.is_empty() || line.verdict == Verdict::Undecided.word();
+        let effort = self.efforts.entry(identity.into()).or_default();
+        effort.runs += 1;
+        effort.wasted += u64::from(line.failure.as_ref().is_some_and(|it| {
+            extras.failed_at_startup || lacks_service || is_undecided || it.check == NOT_EXERCISED
+        }));
         let (Some(first), Some(subjects)) = (header.first_mark, subjects) else {
             return;
         };
@@ -96,12 +138,15 @@ impl Unexercised {
         let missed: BTreeSet<usize> = marks
             .filter_map(|(mark, _)| usize::from(*mark).checked_sub(first))
             .collect();
-        let tally = self.0.entry(identity.to_string()).or_insert_with(|| Tally {
-            subjects: subjects.clone(),
-            missed: missed.clone(),
-            runs: 0,
-            example: None,
-        });
+        let tally = self
+            .tallies
+            .entry(identity.to_string())
+            .or_insert_with(|| Tally {
+                subjects: subjects.clone(),
+                missed: missed.clone(),
+                runs: 0,
+                example: None,
+            });
         tally.missed.retain(|index| missed.contains(index));
         tally.runs += 1;
         if !tally.missed.is_empty() && line.failure.is_none() {
@@ -134,6 +179,26 @@ impl Unexercised {
         failures.into_values().collect()
     }
 
+    /// Describes each untested scenario that [`Unexercised::failures`] may not report.
+    pub(super) fn untested(&self) -> Vec<String> {
+        let untested = self.efforts.iter().filter_map(|(identity, effort)| {
+            let Effort {
+                scenario,
+                runs,
+                wasted,
+            } = effort;
+            let reason = match runs {
+                0 => "it has no runs".to_string(),
+                _ if wasted * 100 >= runs * WASTED_PERCENT => {
+                    format!("{wasted} of {runs} runs failed before they could be checked")
+                }
+                _ => self.tallies.get(identity)?.unexamined()?.problem.clone(),
+            };
+            Some(format!("{scenario} was not tested: {reason}"))
+        });
+        Vec::from_iter(BTreeSet::from_iter(untested))
+    }
+
     /// Returns a warning for each missed subject that is not an error.
     pub(super) fn warnings(&self) -> Vec<String> {
         let missed = self.missed(false);
@@ -146,7 +211,7 @@ impl Unexercised {
     /// with the number of runs and an example. Skips a scenario whose runs all failed, because the
     /// failures may have cut the runs short.
     fn missed(&self, is_error: bool) -> impl Iterator<Item = (u64, &FailedRun, &Gap)> {
-        let tallies = self.0.values();
+        let tallies = self.tallies.values();
         let tallies = tallies.filter_map(|tally| Some((tally, tally.example.as_ref()?)));
         tallies.flat_map(move |(tally, example)| {
             let rule = Rule {
@@ -159,6 +224,16 @@ impl Unexercised {
                 .take(FAILURES_MAX)
                 .map(move |gap| (tally.runs, example, gap))
         })
+    }
+}
+
+impl Tally {
+    /// Returns the gap of the first property, if all runs failed without examining any property.
+    fn unexamined(&self) -> Option<&Gap> {
+        let gaps = self.subjects.gaps.iter().enumerate();
+        let mut gaps = gaps.filter(|(_, gap)| PROPERTY_GAPS.contains(&&*gap.cause.code));
+        let (_, first) = gaps.clone().next()?;
+        (self.example.is_none() && gaps.all(|(at, _)| self.missed.contains(&at))).then_some(first)
     }
 }
 

@@ -23,6 +23,9 @@ const RUNS_MAX: usize = 100;
 pub struct Warnings {
     /// The warnings about what all runs of a scenario left untested.
     untested: Vec<String>,
+    /// The scenarios that tested nothing, each with the reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub untested_scenarios: Vec<String>,
     /// The hints and host warnings, each with the scenario and seed of a run that had it.
     runs: BTreeSet<String>,
 }
@@ -40,13 +43,14 @@ impl Warnings {
         parsed.map_err(|reason| format!("{}: {reason}\nhint: delete this file", file.display()))
     }
 
-    /// Returns the `untested` warnings, with those about single runs of the campaigns in `dirs`.
+    /// Returns the given warnings, with those about single runs of the campaigns in `dirs`.
     pub(super) fn combine<'a>(
-        untested: Vec<String>,
+        (untested, untested_scenarios): (Vec<String>, Vec<String>),
         dirs: impl IntoIterator<Item = &'a Path>,
     ) -> Result<Warnings, String> {
         let mut warnings = Warnings {
             untested,
+            untested_scenarios,
             runs: BTreeSet::new(),
         };
         for dir in dirs {
@@ -75,6 +79,11 @@ impl Warnings {
 
     /// Returns all warnings. Each may have several lines.
     pub fn messages(&self) -> Vec<String> {
-        self.untested.iter().chain(&self.runs).cloned().collect()
+        self.untested_scenarios
+            .iter()
+            .chain(&self.untested)
+            .chain(&self.runs)
+            .cloned()
+            .collect()
     }
 }

@@ -3,7 +3,7 @@
 
 use super::cpu_wait::CpuWait;
 use super::spec::CampaignScenario;
-use super::stop::{self, Stop};
+use super::stop::Stop;
 use super::test_failure::TestFailure;
 use super::worker::{Request, Response, executable};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -35,9 +35,12 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// SIGTERM usually follows up with SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// How long the supervisor waits for its own shutdown signal after a shutdown signal has killed a
-/// worker. If the supervisor receives no signal, the worker's exit counts as a crash.
-const SIGNAL_WAIT: Duration = Duration::from_secs(1);
+/// The number of times that a request is tried if the machine keeps disturbing it.
+const ATTEMPTS: u32 = 5;
+
+/// The most time that one poll counts toward a run's limit. A longer poll means that the campaign
+/// was suspended.
+const POLL_TIME_MAX: Duration = Duration::from_millis(300);
 
 /// The number of trailing bytes kept of a worker's stderr.
 const STDERR_TAIL_BYTES: usize = 4_096;
@@ -88,8 +91,8 @@ pub(super) enum Outcome {
     Response(Response),
     /// The time limit passed.
     TimedOut,
-    /// The worker closed its stdout, which means that it exited.
-    Exited,
+    /// The worker crashed or exited.
+    Exited(WorkerFailure),
     /// A stop was requested, and the worker did not finish within the grace period.
     Stopped,
 }
@@ -97,6 +100,8 @@ pub(super) enum Outcome {
 /// The supervisor's handle to a worker process.
 pub(super) struct Worker {
     process: Child,
+    /// The TOML of the shrink candidate that the worker last received.
+    pub(super) candidate: String,
     /// The worker's stdin. `None` once it is closed, which makes the worker exit.
     requests: Option<ChildStdin>,
     /// The lines of the worker's stdout.
@@ -108,9 +113,48 @@ pub(super) struct Worker {
 }
 
 impl Worker {
+    /// Lets `call` make a request to the worker in `slot`, which is started if there is none. If
+    /// the machine disturbs the request, repeats it with a new worker, and eventually fails with
+    /// the cause. The slot keeps its worker only after a response.
+    pub(super) fn call_until_undisturbed(
+        slot: &mut Option<Worker>,
+        config: &WorkerConfig,
+        stop: &Stop,
+        call: impl Fn(&mut Worker) -> Outcome,
+    ) -> Result<Outcome, String> {
+        let mut problem = String::new();
+        for attempt in 0..ATTEMPTS {
+            thread::sleep(POLL_INTERVAL * attempt * attempt);
+            let mut worker = match slot
+                .take()
+                .map_or_else(|| Worker::spawn_with_retry(config, stop), Ok)
+            {
+                Err(_) if stop.is_set() => return Ok(Outcome::Stopped),
+                worker => worker?,
+            };
+            match call(&mut worker) {
+                Outcome::Response(Response::Disturbed(_)) | Outcome::Exited(_) if stop.is_set() => {
+                    return Ok(Outcome::Stopped);
+                }
+                Outcome::Response(Response::Disturbed(reason)) => problem = reason,
+                outcome @ Outcome::Response(_) => {
+                    *slot = Some(worker);
+                    return Ok(outcome);
+                }
+                outcome => {
+                    worker.kill();
+                    return Ok(outcome);
+                }
+            }
+        }
+        Err(format!(
+            "a problem of this machine stopped a run {ATTEMPTS} times: {problem}"
+        ))
+    }
+
     /// Starts a worker, retrying with exponential backoff so that a temporary shortage of processes
     /// or memory does not end the campaign.
-    pub(super) fn spawn_with_retry(config: &WorkerConfig, stop: &Stop) -> Result<Worker, String> {
+    fn spawn_with_retry(config: &WorkerConfig, stop: &Stop) -> Result<Worker, String> {
         let mut wait = POLL_INTERVAL;
         loop {
             match Worker::spawn(config) {
@@ -122,7 +166,7 @@ impl Worker {
     }
 
     /// Starts a worker, sends it the scenarios and the corpus, and waits until it is ready.
-    pub(super) fn spawn(config: &WorkerConfig) -> Result<Worker, String> {
+    fn spawn(config: &WorkerConfig) -> Result<Worker, String> {
         let describe_error = |error| format!("cannot start a worker: {error}");
         let mut command = Command::new(executable().map_err(describe_error)?);
         command.arg("worker");
@@ -168,6 +212,7 @@ impl Worker {
         });
         let mut worker = Worker {
             process,
+            candidate: String::new(),
             requests,
             responses,
             stderr_tail,
@@ -193,10 +238,10 @@ impl Worker {
                  expected {COMMIT}\n\
                  hint: restore the original build, then pass --resume"
             )),
-            Outcome::Exited => Err(format!(
-                "cannot start a worker: {}",
-                self.diagnose_exit().message
-            )),
+            Outcome::Exited(WorkerFailure { message, .. })
+            | Outcome::Response(Response::Disturbed(message)) => {
+                Err(format!("cannot start a worker: {message}"))
+            }
             _ => {
                 self.kill();
                 Err("cannot start a worker: it does not respond".to_string())
@@ -229,7 +274,7 @@ impl Worker {
     }
 
     fn receive(&mut self, limit: Duration, stop: Option<&Stop>) -> Outcome {
-        let started = clock::now();
+        let (mut polled_at, mut elapsed) = (clock::now(), Duration::ZERO);
         let mut cpu_wait = CpuWait::start(self.process.id());
         let mut stop_seen_at: Option<Instant> = None;
         loop {
@@ -240,11 +285,13 @@ impl Worker {
                         return Outcome::Response(response);
                     }
                 }
-                Err(RecvTimeoutError::Disconnected) => return Outcome::Exited,
+                Err(RecvTimeoutError::Disconnected) => return self.diagnose_exit(),
                 Err(RecvTimeoutError::Timeout) => cpu_wait.update(),
             }
+            elapsed += polled_at.elapsed().min(POLL_TIME_MAX);
+            polled_at = clock::now();
             // Time spent waiting for a CPU does not count toward the limit.
-            if started.elapsed().saturating_sub(cpu_wait.waited()) >= limit {
+            if elapsed.saturating_sub(cpu_wait.waited()) >= limit {
                 return Outcome::TimedOut;
             }
             if stop.is_some_and(Stop::is_set)
@@ -255,33 +302,15 @@ impl Worker {
         }
     }
 
-    /// Whether a worker exited because the campaign is being stopped. A signal that is sent to all
-    /// processes kills a worker that has not installed its handlers yet, and may reach the
-    /// supervisor only afterward. If a shutdown signal killed the worker, this function therefore
-    /// waits briefly for `stop` to be set.
-    pub(super) fn exited_on_shutdown(&mut self, stop: &Stop) -> bool {
-        #[cfg(unix)]
-        if let Ok(status) = self.process.wait()
-            && let Some(signal) = std::os::unix::process::ExitStatusExt::signal(&status)
-            && stop::is_shutdown_signal(signal)
-        {
-            let exited_at = clock::now();
-            while !stop.is_set() && exited_at.elapsed() < SIGNAL_WAIT {
-                thread::sleep(POLL_INTERVAL);
-            }
-        }
-        stop.is_set()
-    }
-
     /// Kills the process and waits for it.
-    pub(super) fn kill(&mut self) {
+    fn kill(&mut self) {
         self.requests = None;
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 
     /// Determines why the worker exited, from its exit status and stderr.
-    pub(super) fn diagnose_exit(&mut self) -> WorkerFailure {
+    fn diagnose_exit(&mut self) -> Outcome {
         self.requests = None;
         let status = self.process.wait();
         if let Some(stderr_reader) = self.stderr_reader.take() {
@@ -296,6 +325,11 @@ impl Worker {
             Ok(status) => describe_status(*status),
             Err(error) => format!("unknown status: {error}"),
         };
+        if status.as_ref().is_ok_and(|it| is_killed_from_outside(*it)) {
+            return Outcome::Response(Response::Disturbed(format!(
+                "{status_text} killed a worker; check the machine's free memory, or lower --jobs"
+            )));
+        }
         let cause = if text.contains("has overflowed its stack") {
             Cause::new("stack-overflow")
         } else if text.contains("memory allocation of") {
@@ -307,10 +341,10 @@ impl Worker {
             "" => format!("the worker crashed ({status_text}) without any output"),
             text => format!("the worker crashed ({status_text}); stderr: {text}"),
         };
-        WorkerFailure {
+        Outcome::Exited(WorkerFailure {
             fingerprint: Fingerprint::of_cause("process", &cause, EnsemblePhase::Unknown),
             message,
-        }
+        })
     }
 }
 
@@ -323,6 +357,19 @@ impl Drop for Worker {
             zabsim_simulator::internal::remove_abandoned_run_directories();
         }
     }
+}
+
+/// Whether a signal that no crash raises has ended the process, such as the OOM killer's SIGKILL.
+#[cfg(unix)]
+fn is_killed_from_outside(status: ExitStatus) -> bool {
+    use signal_hook::consts::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
+    let signal = std::os::unix::process::ExitStatusExt::signal(&status);
+    signal.is_some_and(|it| ![SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP].contains(&it))
+}
+
+#[cfg(not(unix))]
+fn is_killed_from_outside(_: ExitStatus) -> bool {
+    false
 }
 
 #[cfg(unix)]

@@ -7,7 +7,7 @@ use super::worker_options::WorkerArguments;
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_campaign::internal::{read_insights, render_summary};
+use zabsim_campaign::internal::{Warnings, read_insights, render_summary};
 use zabsim_campaign::known::Known;
 use zabsim_campaign::{
     self as campaign, CampaignOptions, CampaignScenario, Ended, Seeds, Shard, TestFailure,
@@ -15,8 +15,9 @@ use zabsim_campaign::{
 use zabsim_format::internal::library::GENERATOR;
 use zabsim_runner::internal::run::shell_word;
 use zabsim_simulator::internal::spec::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
-use zabsim_simulator::internal::{parse_seed, parse_seeds};
+use zabsim_simulator::internal::{NOT_EXERCISED, parse_seed, parse_seeds};
 use zabsim_types::campaign::{Failure, Summary};
+use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
@@ -75,7 +76,8 @@ pub(super) struct Arguments {
     /// Mark failures as new unless they occurred in this earlier campaign (repeatable)
     #[arg(long, value_name = "DIR")]
     after: Vec<PathBuf>,
-    /// Exit with 0 if every failure also occurred in a campaign named by --after
+    /// Exit with 0 if every failure also occurred in a campaign named by --after, unless a scenario
+    /// or a part of one went untested
     #[arg(long, requires = "after")]
     allow_known: bool,
     /// Print the summary as a single JSON object
@@ -105,7 +107,11 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
     for remark in &outcome.remarks {
         output.warning(remark);
     }
-    let code = exit_code(&outcome.summary, arguments.allow_known);
+    let warnings = arguments
+        .allow_known
+        .then(|| Warnings::read(&outcome.dir))
+        .transpose()?;
+    let code = exit_code(&outcome.summary, warnings.as_ref(), output);
     match outcome.broken {
         Some(reason) => Err(reason),
         // An interrupted campaign has not passed, because its remaining runs might have failed.
@@ -144,13 +150,41 @@ pub(super) fn print_summary(
     Ok(())
 }
 
-/// Returns the exit code of a campaign. With `allow_known`, only the failures that the summary
-/// marks as new count.
-pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
-    let new = summary.new_failures.as_ref().filter(|_| allow_known);
-    let is_counted = |failure: &&Failure| new.is_none_or(|new| new.contains(&failure.fingerprint));
-    let failures = summary.failures.iter().filter(is_counted);
-    exit_code_of_failures(&failures.map(|it| &*it.verdict).collect::<Vec<_>>())
+/// Returns the exit code of a campaign. With `--allow-known`, the caller passes the campaign's
+/// warnings. Only new failures then count, unless something went untested.
+pub(super) fn exit_code(
+    summary: &Summary,
+    allow_known: Option<&Warnings>,
+    output: &mut Output<'_>,
+) -> u8 {
+    let code_of = |is_counted: &dyn Fn(&&Failure) -> bool| {
+        let failures = summary.failures.iter().filter(is_counted);
+        exit_code_of_failures(&Vec::from_iter(failures.map(|it| &*it.verdict)))
+    };
+    let (Some(warnings), Some(new)) = (allow_known, &summary.new_failures) else {
+        return code_of(&|_| true);
+    };
+    // Only the failure of all runs names a scenario. Single runs may miss something by chance.
+    let is_of_all_runs = |it: Cause| it.fields.contains_key("scenario");
+    let unexercised = summary.failures.iter().filter(|it| {
+        it.check == NOT_EXERCISED && Cause::parse(&it.shape).is_some_and(is_of_all_runs)
+    });
+    let untested = Vec::from_iter(
+        warnings
+            .untested_scenarios
+            .iter()
+            .chain(unexercised.map(|it| &it.message)),
+    );
+    for problem in &untested {
+        output.error(&format!(
+            "{problem}\nhint: --allow-known applies only to tests that ran, so fix this first"
+        ));
+    }
+    let mut codes = vec![code_of(&|it| new.contains(&it.fingerprint))];
+    if !untested.is_empty() {
+        codes.extend([code_of(&|_| true), Verdict::Undecided.exit_code()]);
+    }
+    codes.into_iter().find(|it| *it != 0).unwrap_or(0)
 }
 
 /// Returns the exit code for the most severe of these verdicts of failed runs, or 0 if there are

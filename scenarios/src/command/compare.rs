@@ -68,6 +68,11 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     for seed in seeds.clone() {
         let on_simulated = run(&simulated, seed, &mut sides.simulated);
         let on_real = run(&real, seed, &mut sides.real);
+        if let Some(problem) = zabsim_simulator::internal::machine::take_problem() {
+            return Err(format!(
+                "a problem of this machine stopped the run: {problem}"
+            ));
+        }
         if !same_outcome(&on_simulated, &on_real) {
             first_difference.get_or_insert(seed);
         }

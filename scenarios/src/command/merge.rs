@@ -20,7 +20,8 @@ pub(super) struct Arguments {
     /// Mark failures as new unless they occurred in this earlier campaign (repeatable)
     #[arg(long, value_name = "DIR")]
     after: Vec<PathBuf>,
-    /// Exit with 0 if every failure also occurred in a campaign named by --after
+    /// Exit with 0 if every failure also occurred in a campaign named by --after, unless a scenario
+    /// or a part of one went untested
     #[arg(long, requires = "after")]
     allow_known: bool,
     /// Exit with 2 after writing the results if a shard is missing or unfinished
@@ -45,6 +46,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             remarks,
         },
         insights,
+        warnings,
     ) = merge_with_insights(&inputs, out)?;
     if let Some(known) = &known {
         known.mark_with(&mut summary, &insights, out)?;
@@ -65,6 +67,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             output.print(&format!("\nWritten to {}\n", dir.display()));
         }
     }
+    let code = exit_code(&summary, arguments.allow_known.then_some(&warnings), output);
     let skipped = skipped
         .iter()
         .map(|it| format!("{} has no campaign", it.display()));
@@ -79,5 +82,5 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         }
         output.warning(&problem);
     }
-    Ok(exit_code(&summary, arguments.allow_known))
+    Ok(code)
 }

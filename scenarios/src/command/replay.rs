@@ -49,6 +49,11 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         }
         Rerun::Diverged { finished, reason } => (finished, reason),
     };
+    if let Some(problem) = zabsim_simulator::internal::machine::take_problem() {
+        return Err(format!(
+            "a problem of this machine stopped the run: {problem}"
+        ));
+    }
     let captured = &finished.captured;
     output.print(&format!(
         "DIVERGED: saved trace hash {} ({} events), now {} ({} events)\n",

@@ -83,7 +83,7 @@ pub fn subdirectory(name: &str) -> io::Result<PathBuf> {
 }
 
 /// Returns the cache's directory. A user without a home directory gets a temporary one.
-fn directory() -> PathBuf {
+pub(crate) fn directory() -> PathBuf {
     let user = rustix::process::geteuid().as_raw();
     let home = || env::home_dir().filter(|it| it.metadata().is_ok_and(|it| it.uid() == user));
     let chosen = env::var_os("XDG_CACHE_HOME")

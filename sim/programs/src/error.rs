@@ -1,6 +1,6 @@
 //! Errors in starting or stepping a program.
 
-use rustix::io::Errno;
+use crate::internal::machine_problem;
 use std::path::Path;
 use std::{fmt, io};
 
@@ -23,10 +23,7 @@ impl Error {
     /// Attributes a failure to start `executable` to either the machine or the executable.
     pub(crate) fn from_spawn(executable: &Path, error: io::Error) -> Self {
         let name = executable.display().to_string();
-        let lacks_resource = matches!(
-            Errno::from_io_error(&error),
-            Some(Errno::AGAIN | Errno::MFILE | Errno::NFILE | Errno::NOMEM | Errno::NOSPC)
-        );
+        let lacks_resource = machine_problem::check_error(&error);
         if lacks_resource || error.kind() == io::ErrorKind::Unsupported {
             Self::Unfit(format!("this machine cannot start {name}: {error}"))
         } else {

@@ -5,12 +5,14 @@
 //! it. A thread that is blocked in Linux uses no CPU time, so the watchdog instead counts the
 //! consecutive checks that find the thread blocked.
 
+use crate::internal::machine_problem;
 use crate::step::End;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
 use zabsim_shim::protocol::HEAP_BYTES;
+use zabsim_shim::protocol::internal::{DISK_FULL, NO_PROCESSES, NOEXEC};
 use zabsim_shim::protocol::watch::{
     CALLS, FILE, HEAP_FULL, HEAP_UNMAPPED, HUNG, LOST, PROCESS, STALLED_AT, STALLED_MS, THREAD,
 };
@@ -62,7 +64,7 @@ impl Watchdog {
         }
     }
 
-    /// Opens the shared memory, which exists once the shim has responded to the setup.
+    /// Opens the shared memory, which exists once the shim has sent its first status.
     pub fn attach(&mut self) {
         let path = format!("/proc/{}/fd/{FILE}", self.first_pid);
         self.memory = File::options().read(true).write(true).open(path).ok();
@@ -97,18 +99,25 @@ impl Watchdog {
     }
 
     /// Explains why a native signal killed a process. The program's own signals and crashes are
-    /// emulated, so the cause is the shim or the machine.
+    /// emulated, so the cause is the shim or the machine. Reports a problem of the machine.
     pub fn explain_native_kill(&self, signal: i32) -> End {
+        let reported = |problem: String| {
+            machine_problem::report(&problem);
+            problem
+        };
         let heap = format!("the shim's {} MiB heap", HEAP_BYTES >> 20);
         End::Unknown(if self.read(HEAP_FULL) == Some(1) {
             format!("{heap}, which holds unread pipe and socket data, is full")
         } else if self.read(HEAP_UNMAPPED) == Some(1) {
             format!("a process cannot map {heap}; raise its `ulimit -v`")
+        } else if self.read(DISK_FULL) == Some(1) {
+            reported(machine_problem::full_disk())
+        } else if self.read(NOEXEC) == Some(1) {
+            reported(machine_problem::noexec())
+        } else if self.read(NO_PROCESSES) == Some(1) {
+            reported("the machine allows no more processes or threads; use fewer jobs".into())
         } else {
-            format!(
-                "signal {signal} killed a process outside the simulation; \
-                 check the machine's free memory and seccomp policy"
-            )
+            machine_problem::check_signal(signal)
         })
     }
 

@@ -58,8 +58,12 @@ pub mod verification;
 pub mod internal {
     pub use crate::compat::ambient;
     pub use crate::compat::debugging::stopped_run_to_engine;
+    pub use crate::divergence::files::{file_digest, files_below};
     pub use crate::exports::*;
+    pub use crate::origin::bytecode::source as bytecode_source;
+    pub use crate::run::account::startup::has_failed_at_startup;
     pub use crate::run::commands::image_configuration;
+    pub use crate::run::machine;
 }
 
 #[doc(hidden)]

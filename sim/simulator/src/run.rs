@@ -23,6 +23,7 @@ mod inspect;
 pub(crate) mod live;
 mod log_search;
 mod lost_ensembles;
+pub mod machine;
 pub(crate) mod programs;
 pub(crate) mod properties;
 mod report;
@@ -216,7 +217,7 @@ fn simulate_with(
     let branching = std::mem::take(&mut plan.branching).for_seed(seed);
     let mut branches = Branches::new(&branching, seed, has_programs);
     let has_processes = has_programs || plan.ensemble.real_servers.is_some();
-    if let Some(checkpoints) = checkpoints.filter(|_| has_processes) {
+    if let Some(checkpoints) = checkpoints.as_ref().filter(|_| has_processes) {
         let (execution, checkpoint_use) = checkpoints.begin(&plan, &branching, seed);
         branches.use_cache(execution, checkpoint_use);
     }
@@ -225,7 +226,7 @@ fn simulate_with(
         assert!(ensemble.real_servers.is_none(), "real servers start empty");
         ensemble.first_epoch = ensemble.first_epoch.max(start.tree().zxid().epoch() + 1);
     }
-    on_new_thread(move || {
+    let outcome = on_new_thread(move || {
         let started = real_time::now();
         let software = software(&plan.ensemble);
         let mut simulator = Simulator::new(
@@ -252,7 +253,13 @@ fn simulate_with(
         let mut outcome = conclude(simulator, ending, started);
         outcome.captured = capture.update(std::mem::take);
         outcome
-    })
+    });
+    if let Some(problem) = machine::problem_of(&outcome.report) {
+        machine::report_problem(problem);
+        // A checkpoint would repeat the problem's effects in later runs.
+        checkpoints.iter().for_each(|it| it.clear());
+    }
+    outcome
 }
 
 /// Returns the software to run on the ensemble's servers.

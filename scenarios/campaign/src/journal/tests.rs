@@ -209,7 +209,7 @@ fn a_missing_header_or_unknown_schema_is_reported_with_its_line() {
         (
             "\"schema\":3",
             "\"schema\":9",
-            ":1: written with schema 9; this build reads schemas 1 to 4",
+            ":1: written with schema 9; this build reads schemas 1 to 5",
         ),
         ("\"charter\"", "\"chapter\"", ":1: invalid journal line"),
     ] {

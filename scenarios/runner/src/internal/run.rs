@@ -37,7 +37,7 @@ use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
 use zabsim_simulator::internal::{
     ExternalSettings, Live, NOT_EXERCISED, Program, RecordedInputs, RunContext, RunOptions,
-    Runtime, Trace,
+    Runtime, Trace, machine,
 };
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::AboutParts;
@@ -232,7 +232,9 @@ pub fn run_as(
         }
     };
     check_restarts(&generated.programs, plan, scenario.strict, &mut outcome);
-    expectations::evaluate(scenario, &generated, &script, &mut outcome);
+    if machine::problem_of(&outcome.report).is_none() {
+        expectations::evaluate(scenario, &generated, &script, &mut outcome);
+    }
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();

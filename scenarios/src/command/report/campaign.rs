@@ -61,7 +61,7 @@ fn render_page(
         ),
         // The campaign is still running or was killed, so compute the summary from the journal.
         _ => {
-            let (merged, insights) = merge_with_insights(&[journal.to_path_buf()], None)?;
+            let (merged, insights, _) = merge_with_insights(&[journal.to_path_buf()], None)?;
             remarks.extend(merged.remarks.iter().cloned());
             (merged.summary, merged.remarks, insights)
         }

@@ -4,10 +4,12 @@
 //! Reads are exact and unbuffered, because Linux discards a descriptor if an ordinary read consumes
 //! the bytes that carry it.
 
+use crate::{platform, watchdog};
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
     SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
 };
+use rustix::process::{Pid, WaitId, WaitIdOptions, WaitOptions, waitid, waitpgid};
 use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Read, Write};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, OwnedFd};
@@ -15,19 +17,43 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 use zabsim_shim::protocol::{Field, frame};
 
-/// The timeout for each read and write. Without it, a read could block forever if a process is
-/// killed externally, because the program's other processes keep the socket open.
+/// The timeout for each read and write.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A socket to a shim.
-pub struct Channel<'a>(&'a UnixStream);
+/// A socket to a shim, and the process groups whose processes respond on it.
+pub struct Channel<'a>(&'a UnixStream, Vec<Pid>);
 
 impl<'a> Channel<'a> {
     /// Wraps `socket`, and sets its timeouts.
     pub fn new(socket: &'a UnixStream) -> io::Result<Self> {
         socket.set_read_timeout(Some(TIMEOUT))?;
         socket.set_write_timeout(Some(TIMEOUT))?;
-        Ok(Self(socket))
+        Ok(Self(socket, Vec::new()))
+    }
+
+    /// Makes reads fail once a process of `group` is killed. Other processes keep the socket open,
+    /// so a read would otherwise wait for its timeout, and the run could count as hung.
+    pub fn watch(&mut self, group: i32) {
+        self.1.extend(Pid::from_raw(group));
+    }
+
+    fn wait_for_data(&self) -> io::Result<()> {
+        let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        for _ in 0..TIMEOUT.as_millis() / watchdog::INTERVAL.as_millis() {
+            if platform::wait_for_data(self.0, watchdog::INTERVAL).is_ok() {
+                return Ok(());
+            }
+            for group in &self.1 {
+                while let Some(status) = waitid(WaitId::Pgid(Some(*group)), peek)? {
+                    if !status.exited() {
+                        return Err(io::Error::other("a process was killed"));
+                    }
+                    // A child that exited earlier would hide the others.
+                    waitpgid(*group, WaitOptions::NOHANG)?;
+                }
+            }
+        }
+        Err(ErrorKind::TimedOut.into())
     }
 
     /// Sends `message` as one frame.
@@ -37,6 +63,7 @@ impl<'a> Channel<'a> {
 
     /// Receives and decodes one frame.
     pub fn receive<T: Field>(&self) -> io::Result<T> {
+        self.wait_for_data()?;
         let (mut socket, mut length) = (self.0, [0; 4]);
         socket.read_exact(&mut length)?;
         let mut bytes = vec![0; u32::from_le_bytes(length) as usize];
@@ -66,6 +93,7 @@ impl<'a> Channel<'a> {
 
     /// Receives a tag and a file.
     pub fn receive_file(&self) -> io::Result<(u64, OwnedFd)> {
+        self.wait_for_data()?;
         let mut tag = [0; 8];
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut rights = RecvAncillaryBuffer::new(&mut space);

@@ -65,7 +65,8 @@ impl Program {
     /// example between `vfork` and `execve`. The message is a clause that names the obstacle. The
     /// program is killed after any error.
     pub fn into_checkpoint(self, files: &Snapshot) -> io::Result<Checkpoint> {
-        let link = Channel::new(self.link())?;
+        let mut link = Channel::new(self.link())?;
+        link.watch(self.group());
         link.send(&Request::Freeze {})?;
         let (listed, segments) = match link.receive()? {
             Freezing::Refused { reason } => return Err(unsupported(reason)),
@@ -123,7 +124,8 @@ impl Checkpoint {
         // in which the shim stores open files for all processes.
         let (shim_lifeline, lifeline) = io::pipe()?;
         let stash = UnixDatagram::pair()?;
-        let link = Channel::new(&socket)?;
+        let mut link = Channel::new(&socket)?;
+        link.watch(self.frozen.group());
         // The program is created as soon as its first process exists, so that dropping it after an
         // error kills and reaps the processes.
         let mut lifeline = Some(lifeline);
@@ -133,6 +135,7 @@ impl Checkpoint {
             Channel::new(&process.control)?.send_file(group as u64, &shim_socket)?;
             let forked = Pid::from_raw(link.receive_status()?).ok_or(io::ErrorKind::InvalidData)?;
             if let Some(lifeline) = lifeline.take() {
+                link.watch(forked.as_raw_nonzero().get());
                 branch = Some(
                     self.frozen
                         .continued_by(forked, socket.try_clone()?, lifeline),

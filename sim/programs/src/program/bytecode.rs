@@ -4,9 +4,11 @@
 //! function of the interpreter and the source, so caching it cannot change a run.
 
 use super::Program;
+use crate::internal::machine_problem;
 use crate::{End, Launch, Options, Output, Root, cache, platform, remove_directory};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, Stdio};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
@@ -36,9 +38,11 @@ pub(crate) fn compile(python: &str, path: &str, image: Option<&Root>) -> Vec<u8>
     let key = xxh3_128_with_seed(&source, xxh3_64(compiler.as_bytes()));
     let build = || match image {
         Some(image) => run_compiler_in(image, python, path),
-        None => run_compiler(python, &source),
+        // Python can turn a SIGINT during its startup into an ordinary failure.
+        None => run_compiler(python, &source).or_else(|_| run_compiler(python, &source)),
     };
     cache::get_or_build(key, build).unwrap_or_else(|error| {
+        machine_problem::check_error(&error);
         cache::report(format!(
             "{python} cannot compile modules outside the simulation ({error}), so programs start \
              more slowly; run `python -m compileall` on their code"
@@ -64,6 +68,9 @@ fn run_compiler(python: &str, source: &[u8]) -> io::Result<Vec<u8>> {
         .take()
         .map_or(Ok(()), |mut it| it.write_all(source));
     let output = child.wait_with_output()?;
+    if let Some(signal) = output.status.signal() {
+        return Err(io::Error::other(machine_problem::check_signal(signal)));
+    }
     if !output.status.success() {
         return Err(io::Error::other(output.status.to_string()));
     }

@@ -61,17 +61,30 @@ impl Version {
 /// Returns the current versions of `paths`. For a directory, returns the versions of all files
 /// below it.
 pub(crate) fn versions(paths: &BTreeSet<PathBuf>) -> Versions {
-    let mut pending: Vec<PathBuf> = paths.iter().cloned().collect();
-    let mut versions = Versions::new();
+    let files = paths.iter().flat_map(|it| files_below(it));
+    files
+        .filter_map(|it| Some((it.display().to_string(), Version::of(&it)?)))
+        .collect()
+}
+
+/// Returns a digest of the contents of `path`, or `None` unless it is a readable regular file.
+pub fn file_digest(path: &Path) -> Option<String> {
+    Version::of(path).map(|it| it.xxh3)
+}
+
+/// Returns the files below `path` if it is a directory, except for links, and otherwise `path`.
+pub fn files_below(path: &Path) -> Vec<PathBuf> {
+    let (mut pending, mut files) = (vec![path.to_owned()], Vec::new());
     while let Some(path) = pending.pop() {
-        if let Some(version) = Version::of(&path) {
-            versions.insert(path.display().to_string(), version);
-        } else if let Ok(entries) = fs::read_dir(path) {
-            let entries = entries.flatten().map(|entry| entry.path());
-            pending.extend(entries.filter(|entry| !entry.is_symlink()));
+        match fs::read_dir(&path) {
+            Ok(entries) => {
+                let entries = entries.flatten().map(|entry| entry.path());
+                pending.extend(entries.filter(|entry| !entry.is_symlink()));
+            }
+            Err(_) => files.push(path),
         }
     }
-    versions
+    files
 }
 
 /// Lists the files that differ between the saved run and the replay. Changed and missing files come

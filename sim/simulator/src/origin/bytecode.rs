@@ -12,7 +12,7 @@ pub(super) const FILE: &str = "bytecode.bin";
 pub(super) type Index = BTreeMap<PathBuf, (u64, u64)>;
 
 /// Returns the source file of a bytecode cache, or `None` if `path` is not such a cache.
-pub(super) fn source(path: &Path) -> Option<PathBuf> {
+pub fn source(path: &Path) -> Option<PathBuf> {
     let directory = path.parent().filter(|it| it.ends_with("__pycache__"))?;
     let name = path.file_name()?.to_str()?.strip_suffix(".pyc")?;
     Some(directory.with_file_name(format!("{}.py", name.split('.').next()?)))

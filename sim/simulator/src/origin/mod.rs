@@ -5,7 +5,7 @@
 //! programs as a [`Relocation`] describes. That also hides the old checkout, if it still exists.
 //! Runs that are not replays see the real paths.
 
-mod bytecode;
+pub(crate) mod bytecode;
 mod checkout;
 mod machine;
 

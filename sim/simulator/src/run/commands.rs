@@ -130,7 +130,7 @@ pub fn pin_commands(
 /// Returns the configuration of an image, or `None` if it cannot be opened on this machine.
 pub fn image_configuration(reference: &str) -> Option<zabsim_images::Config> {
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-    if let Ok(image) = crate::simulator::hosts::launch::image::open_image(reference) {
+    if let Ok(image) = crate::simulator::hosts::launch::image_cache::open_image(reference) {
         return Some(image.config.clone());
     }
     _ = reference;

@@ -2,7 +2,7 @@
 
 use super::history_checks::{check_history, check_options};
 use super::log_search::SearchOutcome;
-use super::{RunOutcome, Trace, log_search, lost_ensembles, violation_of};
+use super::{RunOutcome, Trace, log_search, lost_ensembles, machine, violation_of};
 use crate::environment::panics;
 use crate::environment::real_time;
 use crate::record::claims;
@@ -14,6 +14,7 @@ use crate::simulator::{Ending, Simulator};
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use zabsim_invariants::internal::check_reports;
+use zabsim_model::internal::all_overlaps;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::diagnosis;
@@ -100,10 +101,13 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         checks_started.elapsed() + Duration::from_nanos(simulator.checks.elapsed_ns());
     checks.push(liveness_report(&simulator, &ending));
     let at_ms = simulator.now.as_ms();
-    let limitation = simulator.control.limitation().cloned();
+    let problem = machine::diagnose();
+    let is_disturbed = problem.is_some();
+    let limitation = problem.or_else(|| simulator.control.limitation().cloned());
     let limitation = limitation
         .map(|diagnosis| violation_of(zabsim_types::internal::run::LIMITATION, at_ms, diagnosis));
     let (verdict, found) = match (violation, ending) {
+        _ if is_disturbed => (Verdict::Undecided, limitation),
         (_, Ending::Panicked(diagnosis)) => (
             Verdict::Crashed,
             Some(violation_of("panic", at_ms, diagnosis)),
@@ -124,7 +128,10 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         (None, Ending::Violated) => unreachable!("the run was stopped by a violation"),
     };
     let (violation, cause) = found.unzip();
-    let program_failures = simulator.program_failures();
+    let mut program_failures = simulator.program_failures();
+    if verdict == Verdict::Fail && simulator.clients.accept_external() {
+        program_failures.extend(all_overlaps(simulator.recorder.history(), &options.unaware));
+    }
     let untriggered = simulator.untriggered();
     let (events, virtual_ms) = (simulator.recorder.trace().events(), simulator.now.as_ms());
     let mut records = simulator.recorder.take_records();

@@ -92,6 +92,8 @@ fn no_run_parameter_is_a_thread_local() {
             "sim/bugs/src/",
             // Whether a panic is being caught.
             "sim/invariants/src/panics",
+            // The problem of the machine that has disturbed the current run.
+            "sim/programs/src/internal/machine_problem",
             // A cache of decoded transactions.
             "sim/server/src/encoding/txn/recent",
             // The released `during` methods.

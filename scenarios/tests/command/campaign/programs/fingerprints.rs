@@ -44,6 +44,9 @@ impl TestDir {
 
 /// A script that crashes with a Python-style error.
 const KEY_ERROR: &str = "echo 'KeyError: owner' >&2; exit 1";
+/// Like [`KEY_ERROR`], after the script has met the expectation `WORKS`.
+const LATE_KEY_ERROR: &str = "echo working; sleep 3; echo 'KeyError: owner' >&2; exit 1";
+const WORKS: &str = "expect = [{ prints = 'working' }]";
 /// TOML for two copies of a program, each of which claims NAME by printing `own NAME`.
 const CLAIMS: &str = r"copies = 2
 claims = { from = '^own (?<what>\w+)$', until = '^free$' }";
@@ -102,15 +105,24 @@ fn each_error_exit_status_and_claim_has_its_own_fingerprint() {
 #[test]
 fn only_new_failures_fail_a_campaign_that_allows_known_ones() {
     let test_dir = TestDir::new();
-    let code = |script, out, options| test_dir.campaign_of(script, "", out, options).status.code();
-    assert_eq!(code(KEY_ERROR, "first", ""), Some(5));
-    assert_eq!(code(KEY_ERROR, "marked", "--after first"), Some(5));
+    let code = |script, out, options| {
+        test_dir
+            .campaign_of(script, WORKS, out, options)
+            .status
+            .code()
+    };
+    assert_eq!(code(LATE_KEY_ERROR, "first", ""), Some(5));
+    assert_eq!(code(LATE_KEY_ERROR, "marked", "--after first"), Some(5));
     assert_eq!(
-        code(KEY_ERROR, "same", "--after first --allow-known"),
+        code(LATE_KEY_ERROR, "same", "--after first --allow-known"),
         Some(0)
     );
     assert_eq!(
-        code("exit 1", "other", "--after first --allow-known"),
+        code(
+            "echo working; sleep 3; exit 1",
+            "other",
+            "--after first --allow-known"
+        ),
         Some(5)
     );
     test_dir.assert_exit(0, "merge same --after first --allow-known");
@@ -176,8 +188,13 @@ fn failures_of_a_released_campaign_are_recognized() {
     test_dir.link_released();
     let after = "--after released/programs --allow-known";
     for (script, keys, out, code) in [
-        (KEY_ERROR, "", "crash", 0),
-        ("echo 'ValueError: x' >&2; exit 1", "", "other-crash", 5),
+        (LATE_KEY_ERROR, WORKS, "crash", 0),
+        (
+            &LATE_KEY_ERROR.replace("Key", "Value"),
+            WORKS,
+            "other-crash",
+            5,
+        ),
         ("echo own cache; sleep 1", CLAIMS, "claim", 0),
         ("echo own lease; sleep 1", CLAIMS, "other-claim", 1),
     ] {
@@ -209,7 +226,7 @@ fn failures_of_a_released_campaign_are_recognized() {
 fn a_coarse_match_is_labeled_and_stays_new() {
     let test_dir = TestDir::new();
     test_dir.copy_released("programs", &["summary.json", "campaign.jsonl"]);
-    let output = test_dir.campaign_of(KEY_ERROR, "", "night", "--after old --allow-known");
+    let output = test_dir.campaign_of(LATE_KEY_ERROR, WORKS, "night", "--after old --allow-known");
     assert_eq!(output.status.code(), Some(5), "{output:?}");
     let text = fs::read_to_string(test_dir.path("night/summary.txt")).expect("a summary");
     for text in [text, stdout(&output)] {

@@ -99,15 +99,13 @@ fn a_released_campaign_knows_only_the_go_test_that_failed_in_it() {
     );
     std::os::unix::fs::symlink(released, test_dir.path("old")).expect("the link is created");
     let known = std::fs::read_to_string(format!("{released}.toml")).expect("the sample exists");
-    for (text, code) in [
-        (known.clone(), 0),
-        (known.replace("duplicate item", "negative"), 5),
+    for (text, is_known) in [
+        (known.clone(), true),
+        (known.replace("duplicate item", "negative"), false),
     ] {
         test_dir.write_file("ids.toml", &text);
-        test_dir.assert_exit(
-            code,
-            "campaign ids.toml --seeds 1..1 --no-shrink --after old --allow-known",
-        );
+        let text = test_dir.printed(5, "campaign ids.toml --seeds 1..1 --no-shrink --after old");
+        assert_eq!(text.contains("None of them is new"), is_known, "{text}");
     }
 }
 
@@ -175,7 +173,11 @@ fn a_campaign_reports_a_check_command_as_a_failed_property() {
 fn no_kind_of_known_failure_hides_the_crash_of_another_program() {
     let claims = "copies = 2\nclaims = { what = 'lock', from = '^own' }";
     for (script, keys, code) in [
-        ("sleep 3; exit 1", "kind = 'service'\nrestart = '1s'", 5),
+        (
+            "echo up; sleep 3; exit 1",
+            "kind = 'service'\nrestart = '1s'\nexpect = [{ prints = 'up' }]",
+            5,
+        ),
         ("echo own; sleep 99", claims, 1),
         ("echo bad", "expect = [{ never_prints = 'bad' }]", 1),
     ] {

@@ -1,8 +1,9 @@
 //! The protocol between the simulator and the shim. Both sides are compiled from this module.
 //!
-//! Messages are length-prefixed frames on a Unix socket. The simulator sends a [`Setup`], and the
-//! shim responds with an error number, which is 0 if the command can be executed, and a description
-//! that may be empty. After that, each step is one [`Request`] followed by one or more [`Report`]s.
+//! Messages are length-prefixed frames on a Unix socket. The shim sends a status once its heap
+//! exists, and another in response to the simulator's [`Setup`]. A status is an error number, which
+//! is 0 on success, and a description that may be empty. After that, each step is one [`Request`]
+//! followed by one or more [`Report`]s.
 //! `checkpoint.rs` describes the messages of checkpoints.
 //!
 //! [`Setup`]: internal::Setup
@@ -43,6 +44,13 @@ pub use relocation::Relocation;
 /// The current top-level messages. Any release can change them.
 pub mod internal {
     pub use super::frames::{Report, Request, Resume, Setup};
+
+    /// A [`watch`](super::watch) word that the shim sets to 1 if a real disk is full.
+    pub const DISK_FULL: usize = 52;
+    /// Like [`DISK_FULL`], if a `noexec` mount keeps code from running.
+    pub const NOEXEC: usize = 56;
+    /// Like [`DISK_FULL`], if Linux refuses another process or thread.
+    pub const NO_PROCESSES: usize = 60;
 }
 
 /// Maximum number of bytes on a connection that are sent but not yet read.

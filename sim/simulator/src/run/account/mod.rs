@@ -12,6 +12,7 @@ mod events;
 mod gap;
 mod goals;
 mod restarts;
+pub(crate) mod startup;
 mod warnings;
 
 pub use activity::Activity;

@@ -8,7 +8,7 @@
 
 mod observe;
 
-use crate::run::RunOutcome;
+use crate::run::{RunOutcome, machine};
 use crate::spec::ProgramKind;
 use crate::spec::programs::{ProgramSpec, regex};
 use std::collections::BTreeMap;
@@ -248,7 +248,7 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
         // programs before they could meet their expectations. A sanitizer's report is a bug even
         // then.
         (Some(existing), _) if existing.check == zabsim_types::internal::run::LIMITATION => {
-            name == sanitizers::CHECK
+            name == sanitizers::CHECK && machine::problem_of(report).is_none()
         }
         // A program often exits because of the violation that it has just reported. A property
         // failure therefore replaces a program failure, unless the program failed first.
@@ -259,6 +259,12 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
     };
     if becomes_violation {
         let mut diagnosis = first.diagnosis.clone();
+        // Only the first forbidden line or sanitizer report enters the fingerprint.
+        let failures = results.iter().flat_map(|(name, result)| {
+            let is_output = name == sanitizers::CHECK || name.starts_with("never-prints:");
+            let count = if is_output { 1 } else { usize::MAX };
+            result.failures.iter().take(count).map(move |it| (name, it))
+        });
         let all_causes =
             failures.map(
                 |(check_name, failure)| match failure.diagnosis.cause.clone() {

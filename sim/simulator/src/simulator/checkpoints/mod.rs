@@ -86,6 +86,13 @@ impl Checkpoints {
         }
     }
 
+    /// Drops all checkpoints.
+    pub(crate) fn clear(&self) {
+        let cache = &mut *lock(&self.0);
+        cache.entries.clear();
+        cache.run.matched = Some(None);
+    }
+
     /// Returns the number of runs that have continued from an earlier run's checkpoint.
     pub fn hits(&self) -> u64 {
         lock(&self.0).hits

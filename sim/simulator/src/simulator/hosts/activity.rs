@@ -62,6 +62,9 @@ pub(super) fn record_step(
                         .files
                         .insert(PathBuf::from(OsStr::from_bytes(path)));
                 }
+                Event::WroteShared { path } | Event::WroteOutside { path } => {
+                    activity.written.insert(OsStr::from_bytes(path).into());
+                }
                 Event::Listed { path, digest } => {
                     let path = String::from_utf8_lossy(path).into_owned();
                     activity.listings.entry(path).or_insert(*digest);

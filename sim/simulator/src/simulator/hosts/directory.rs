@@ -10,6 +10,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{empty_directory, remove_directory};
 
 /// Maximum number of concurrent runs.
@@ -46,10 +47,12 @@ impl RunDirectory {
         let user = rustix::process::geteuid().as_raw();
         let home = home(user);
         let creation_error = |error: io::Error| {
-            format!(
-                "cannot be started: cannot create a directory in {}: {error}; check TMPDIR",
+            let problem = format!(
+                "cannot create a directory in {}: {error}; check TMPDIR",
                 home.display()
-            )
+            );
+            machine_problem::report(&problem);
+            format!("cannot be started: {problem}")
         };
         for number in 0..RUNS_MAX {
             let path = home.join(format!("{number:03}"));
@@ -110,7 +113,9 @@ impl RunDirectory {
     /// Empties the directory for the next run that continues from its checkpoint.
     pub(super) fn reuse(self: &Arc<Self>) -> Result<Arc<Self>, String> {
         let emptied = empty_directory(&self.path);
-        emptied.map_err(|error| format!("cannot empty {}: {error}", self.path.display()))?;
+        emptied
+            .map_err(|error| format!("cannot empty {}: {error}", self.path.display()))
+            .inspect_err(|it| machine_problem::report(it))?;
         Ok(Arc::clone(self))
     }
 
@@ -177,6 +182,8 @@ fn create_private(path: &Path) -> io::Result<()> {
 
 impl Drop for RunDirectory {
     fn drop(&mut self) {
+        // A run whose hosts could not be set up has not checked the disk yet.
+        machine_problem::check_space(&self.path, machine_problem::FREE_BYTES_MIN);
         // If the removal fails, the next run cleans up.
         let _ = remove_directory(&self.path);
         let mut owned = OWNED.lock().unwrap_or_else(PoisonError::into_inner);

@@ -31,6 +31,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use zabsim_collections::CompactSort;
 use zabsim_programs::files::FileEvent;
+use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{Control, End, Error, Event, Input, Launch, Options, Output, WINDOW};
 use zabsim_types::Time;
 
@@ -197,7 +198,8 @@ impl Host {
         if let Some((id, file)) = &self.image {
             capture.update_activity(|it| {
                 it.images.insert((launch.host.clone(), id.clone()));
-                it.files.extend(file.clone());
+                it.files
+                    .extend(file.clone().filter(|_| capture.keeps_host_activity));
             });
         }
         self.identity.power_on(self.clock.read(at) * 1_000);
@@ -577,6 +579,8 @@ impl Host {
                 }
             }
         };
+        // A full disk can also cause a short write or SIGBUS, which the shim passes on.
+        machine_problem::check_space(&self.launch.folder, machine_problem::FREE_BYTES_MIN);
         self.effects
             .push_back((at, end.map_or_else(Effect::Limitation, Effect::Exit)));
         self.processes = None;

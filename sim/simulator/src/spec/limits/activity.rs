@@ -15,6 +15,8 @@ pub struct HostActivity {
     /// The files on the real machine that hosts read or executed, and the files or directories that
     /// were copied to hosts.
     pub files: BTreeSet<PathBuf>,
+    /// The paths on the real machine that hosts changed.
+    pub written: BTreeSet<PathBuf>,
     /// For each directory on the real machine that a host listed, a digest of the names in the
     /// first listing.
     pub listings: BTreeMap<String, u64>,

@@ -28,6 +28,7 @@ pub struct Capture {
     /// The number of events after which no more trace lines are kept.
     pub(crate) trace_end: u64,
     pub(crate) keeps_host_activity: bool,
+    pub(crate) keeps_host_reads: bool,
     pub(crate) keeps_host_directories: bool,
     /// The time from which landmarks are collected, or `None` if they are not.
     pub(crate) landmarks_from_us: Option<u64>,
@@ -89,6 +90,7 @@ impl Default for Capture {
             trace_lines_max: usize::MAX,
             trace_end: u64::MAX,
             keeps_host_activity: false,
+            keeps_host_reads: false,
             keeps_host_directories: false,
             landmarks_from_us: None,
             captured: Arc::default(),
@@ -115,6 +117,12 @@ impl Capture {
         self
     }
 
+    /// Like [`Capture::host_activity`], but without the actions, which are costly to collect.
+    pub fn host_reads(mut self) -> Capture {
+        self.keeps_host_reads = true;
+        self
+    }
+
     /// Also returns [`Captured::host_directories`], instead of deleting them when the run ends.
     pub fn host_directories(mut self) -> Capture {
         self.keeps_host_directories = true;
@@ -136,7 +144,7 @@ impl Capture {
 
     /// Calls `change` if the activity of hosts is being collected.
     pub(crate) fn update_activity(&self, change: impl FnOnce(&mut HostActivity)) {
-        if self.keeps_host_activity {
+        if self.keeps_host_activity || self.keeps_host_reads {
             self.update(|captured| change(&mut captured.host_activity));
         }
     }

@@ -120,6 +120,9 @@ impl Task {
         let start = self
             .map_memory([at, length, protection, flags, fd, offset])
             .inspect_err(|error| {
+                if *error == EPERM && protection & PROT_EXEC != 0 {
+                    crate::preload::sys::fs::abort_if_noexec(fd as i32);
+                }
                 if *error == ENOMEM && protection & PROT_WRITE != 0 {
                     self.report_memory_limit();
                 }

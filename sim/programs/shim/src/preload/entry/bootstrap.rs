@@ -20,6 +20,7 @@ pub fn run() -> ! {
         let _ = native!(write, 1, frame.as_ptr(), size_of_val(&frame));
         exit();
     }
+    link::send(&(0i32, String::new()));
     let mut task = Task::boot(link::receive());
     let undescribed = |error| (error, String::new());
     let prepared = create_first_process(task)

@@ -7,7 +7,7 @@
 
 use super::{bootstrap, loader, probes, traps, vdso};
 use crate::preload::prelude::*;
-use crate::preload::sys::{arch, cpuid, fs, heap, imports};
+use crate::preload::sys::{abort_with_flag, arch, cpuid, fs, heap, imports};
 
 /// Makes the dynamic linker call `constructor` when it preloads the shim.
 #[cfg(preloaded)]
@@ -84,7 +84,7 @@ extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize)
 /// Returns the kernel handle and the number of the program's arguments.
 fn attach(stack: usize) -> (Task, usize) {
     if heap::map().is_err() {
-        heap::abort_with_flag(crate::protocol::watch::HEAP_UNMAPPED);
+        abort_with_flag(crate::protocol::watch::HEAP_UNMAPPED);
     }
     let mut task = Task;
     if !task.link.started {

@@ -2,8 +2,8 @@
 //! access that recovers from faults.
 #![allow(unsafe_code, reason = "inline assembly")]
 
-use super::{Errno, PAGE, SysResult, cpuid};
-use crate::abi::*;
+use super::{Errno, PAGE, SysResult, abort_with_flag, cpuid};
+use crate::abi::{errno::*, *};
 use std::arch::{asm, global_asm};
 
 /// The pseudo system call with which a new thread first enters the shim.
@@ -210,7 +210,26 @@ pub fn syscall(number: usize, a: [usize; 6]) -> SysResult {
             in("rdi") a[0], in("rsi") a[1], in("rdx") a[2], in("r10") a[3], in("r8") a[4],
             in("r9") a[5], lateout("rcx") _, lateout("r11") _);
     }
-    decode(result)
+    let result = decode(result);
+    if let Err(ENOSPC | EDQUOT) = result {
+        abort_if_disk_is_full(number, a[0]);
+    }
+    result
+}
+
+/// Ends the program after the call `number` found no space, because a simulated disk is full only
+/// during a fault. `/dev/full` and oversized extended attributes give that error on any machine.
+#[cold]
+fn abort_if_disk_is_full(number: usize, first_argument: usize) {
+    const MODE: usize = 6;
+    let mut stat = [0u32; 36];
+    let _ = syscall(
+        nr::fstat,
+        [first_argument, stat.as_mut_ptr() as usize, 0, 0, 0, 0],
+    );
+    if stat[MODE] & S_IFMT != S_IFCHR && !(nr::setxattr..=nr::fsetxattr).contains(&number) {
+        abort_with_flag(crate::protocol::internal::DISK_FULL);
+    }
 }
 
 /// Makes a system call that is intercepted like the program's own.

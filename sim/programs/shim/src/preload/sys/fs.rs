@@ -76,6 +76,26 @@ pub fn fstat(fd: i32) -> SysResult<Stat> {
     Ok(stat)
 }
 
+/// Ends the program if `fd` is on a `noexec` mount. Call it after Linux has refused to execute that
+/// file, because the program must not take the blame.
+pub fn abort_if_noexec(fd: i32) {
+    const FLAGS: usize = 10;
+    const ST_NOEXEC: u64 = 8;
+    let mut statfs = [0u64; 15];
+    if native!(fstatfs, fd, statfs.as_mut_ptr()).is_ok() && statfs[FLAGS] & ST_NOEXEC != 0 {
+        super::abort_with_flag(crate::protocol::internal::NOEXEC);
+    }
+}
+
+/// Like [`abort_if_noexec`], but only if the mode of `file` lets it be executed.
+pub fn abort_if_executable_is_noexec(file: SysResult<OwnedFd>) {
+    if let Ok(file) = file
+        && fstat(file.0).is_ok_and(|it| it.is(S_IFREG) && it.mode & 0o111 != 0)
+    {
+        abort_if_noexec(file.0);
+    }
+}
+
 pub fn stat_at(directory: i32, path: &[u8], flags: usize) -> SysResult<Stat> {
     let (path, mut stat) = (nul_terminated(path), Stat::default());
     native!(newfstatat, directory, path.as_ptr(), &raw mut stat, flags)?;

@@ -5,7 +5,7 @@
 //! call.
 #![allow(unsafe_code, reason = "an allocator at a fixed address")]
 
-use super::{PAGE, SysResult, fs, native, reserved};
+use super::{PAGE, SysResult, abort_with_flag, fs, native, reserved};
 use crate::abi::*;
 use std::alloc::{GlobalAlloc, Layout};
 use std::sync::atomic::AtomicI32;
@@ -91,14 +91,6 @@ pub fn map() -> SysResult {
         flags,
         reserved::HEAP
     )
-}
-
-/// Sets the word at `offset`, a constant from [`crate::protocol::watch`], to 1 and kills the
-/// program. This reports a failure to the simulator even if the heap is full or not mapped.
-pub fn abort_with_flag(offset: usize) -> ! {
-    let flag = 1i32;
-    let _ = native!(pwrite64, reserved::HEAP, &raw const flag, 4, offset);
-    super::kill_program()
 }
 
 /// Returns a word that is shared with the simulator's watchdog. `offset` is a constant from

@@ -46,6 +46,14 @@ pub fn kill_program() -> ! {
     }
 }
 
+/// Sets the word at `offset`, a constant from [`crate::protocol::watch`], to 1 and kills the
+/// program. This reports a failure to the simulator even if the heap is full or not mapped.
+pub fn abort_with_flag(offset: usize) -> ! {
+    let flag = 1i32;
+    let _ = native!(pwrite64, reserved::HEAP, &raw const flag, 4, offset);
+    kill_program()
+}
+
 /// The descriptors that the shim keeps open in every process.
 pub mod reserved {
     /// The lowest reserved descriptor. The program may use all lower numbers.

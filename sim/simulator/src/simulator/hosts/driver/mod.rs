@@ -40,13 +40,14 @@ use crate::environment::event_queue::Event;
 use crate::environment::host_event::{HostEvent, HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::launch::min_latency_us;
+use crate::simulator::hosts::launch::{image_cache, min_latency_us};
 use crate::simulator::hosts::name_server;
 use crate::simulator::hosts::network::{Delivery, HostId, Network, Timeouts};
 use crate::simulator::hosts::programs::Unit;
 use crate::simulator::hosts::{Effect, Host, Loss};
 use crate::spec::{STOP_TIMEOUT_US, Unsynced};
 use std::io;
+use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{Control, Error, Event as GuestEvent, Output};
 use zabsim_types::Time;
 use zabsim_types::internal::run::Topic;
@@ -87,12 +88,14 @@ impl Simulator {
         host < self.servers.len()
     }
 
-    /// Warns about caches that could not be used. Passes the hosts' directories and processes to
-    /// the caller of the run, if its capture requests them.
+    /// Checks the machine, and warns about caches that could not be used. Passes the hosts'
+    /// directories and processes to the caller of the run, if its capture requests them.
     pub(crate) fn finish_hosts(&mut self) {
         let Some(hosts) = &mut self.hosts else {
             return;
         };
+        machine_problem::check_space(hosts.directory.path(), machine_problem::FREE_BYTES_MIN);
+        image_cache::check_images_if_due();
         let capture = &self.recorder.trace().capture;
         if capture.keeps_host_directories {
             (0..hosts.machines.len()).for_each(|host| hosts.keep_survivor(host, self.now));
@@ -366,6 +369,7 @@ impl Simulator {
     /// Halts the run if an operation on the host's real files failed.
     fn check_disk_io<T>(&mut self, host: HostId, result: io::Result<T>) -> Option<T> {
         if let Err(error) = &result {
+            machine_problem::check_error(error);
             self.report_limitation(host, format!("its disk cannot be updated: {error}"));
         }
         result.ok()

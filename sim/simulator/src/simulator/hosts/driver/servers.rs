@@ -24,6 +24,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use zab::FileName;
 use zabsim_collections::CompactCollect;
 use zabsim_programs::files::FileEvent;
+use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{Event as GuestEvent, Input, Output};
 use zabsim_properties::internal::sanitizers;
 use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
@@ -114,6 +115,7 @@ impl Simulator {
         let machine = self.host(server);
         let was_upgraded = machine.is_upgraded;
         let prepared = configure_server(machine, server, &versions, &relocation)
+            .inspect_err(|it| _ = machine_problem::check_error(it))
             .map_err(|error| error.to_string());
         if machine.is_upgraded != was_upgraded {
             log_host_event(self, server, HostEvent::Upgraded(!was_upgraded));

@@ -14,6 +14,7 @@ use crate::simulator::hosts::programs::{
     update_address,
 };
 use crate::spec::{ProgramKind, Readiness, Unsynced};
+use zabsim_programs::internal::machine_problem;
 use zabsim_types::Time;
 
 const SIGKILL: i32 = 9;
@@ -155,6 +156,7 @@ impl Simulator {
         self.apply_bit_rot(host);
         let prepared = self
             .prepare_command(host)
+            .inspect_err(|it| _ = machine_problem::check_error(it))
             .map_err(|error| format!("cannot place its files: {error}"));
         let started = prepared.and_then(|()| {
             self.start_host(host, delay_us)

@@ -2,6 +2,7 @@
 //! image in `root`, the private volumes in `volumes`, and the scenario's inline files in `files`.
 
 use super::files::{template, volume_directory, write_text};
+use super::image_cache::open_image;
 use super::{HOST_DIRECTORY, set};
 use crate::environment::setup_error::SetupError;
 use crate::simulator::hosts::directory::create_for_host;
@@ -10,35 +11,15 @@ use crate::spec::process::{Volume, signal_number};
 use crate::spec::{FileSource, ProcessSettings};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::{fs, io};
 use zabsim_images::Image;
-use zabsim_programs::{Root, cache, remove_directory};
+use zabsim_programs::internal::machine_problem;
+use zabsim_programs::{Root, remove_directory};
 use zabsim_types::text::quoted;
 
 /// Docker's default `PATH`.
 const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-
-/// Opens an image, and unpacks it if it is not cached. A reference keeps its image until this
-/// process exits, so rebuilding the image does not affect the runs in progress.
-pub fn open_image(reference: &str) -> Result<Arc<Image>, SetupError> {
-    static OPENED: Mutex<BTreeMap<String, Arc<Image>>> = Mutex::new(BTreeMap::new());
-    let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(image) = opened.get(reference) {
-        return Ok(Arc::clone(image));
-    }
-    let cache = cache::subdirectory("images").map_err(|error| {
-        SetupError::new(
-            format!("cannot unpack images in {error}"),
-            "set XDG_CACHE_HOME to another directory",
-        )
-    })?;
-    let image = zabsim_images::open(reference, &cache)
-        .map_err(|it| SetupError::new(it.problem, it.hint))?;
-    Ok(Arc::clone(
-        opened.entry(reference.into()).or_insert(image.into()),
-    ))
-}
 
 /// Opens the image of `settings`, and returns it with the complete command. `expand` replaces
 /// placeholders, which the image's own texts cannot have.
@@ -90,7 +71,10 @@ pub(crate) fn configure(
     settings: &ProcessSettings,
     expand: &dyn Fn(&str) -> String,
 ) -> io::Result<()> {
-    let (image, command) = resolve(settings, expand).map_err(|it| io::Error::other(it.problem))?;
+    // The image could be opened when the scenario was loaded.
+    let (image, command) = resolve(settings, expand)
+        .inspect_err(|it| machine_problem::report(&format!("{}; {}", it.problem, it.hint)))
+        .map_err(|it| io::Error::other(it.problem))?;
     let (config, launch, options) = (&image.config, &mut host.launch, &mut host.options);
     launch.command = command;
     launch

@@ -4,6 +4,7 @@
 pub(crate) mod environment;
 pub(crate) mod files;
 pub(crate) mod image;
+pub(crate) mod image_cache;
 mod placeholders;
 mod resolve;
 

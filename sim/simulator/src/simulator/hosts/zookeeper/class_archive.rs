@@ -2,8 +2,9 @@
 //!
 //! The first run with a given release and JVM creates the archive. If the JVM can build an archive,
 //! every run must use it, because loading classes from JARs makes different system calls and would
-//! change the run.
+//! change the run. The JVM does not verify an archive, so a checksum is stored alongside it.
 
+use crate::divergence::files::file_digest;
 use crate::environment::program::Program;
 use crate::spec::{Plan, RealServerSettings, Relocation, ServerProgram};
 use std::collections::BTreeSet;
@@ -11,11 +12,14 @@ use std::fmt::Write;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::{Client, ClientError, Multi, MultiRead};
+use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{End, Launch, Options, cache};
 use zabsim_types::{AddWatchMode, CreateMode};
 
@@ -25,6 +29,8 @@ const TRAINING_US: u64 = 2_000_000;
 const TRAINING_VERSION: u32 = 3;
 /// The total size of the archives that are kept when another is created.
 const ARCHIVES_BYTES_MAX: u64 = 512 << 20;
+/// With less free space than this, a failure to create an archive is blamed on the disk.
+const ARCHIVE_BYTES: u64 = 64 << 20;
 
 /// A function that runs a plan with one client program. Callers pass it in because this module
 /// cannot depend on the `simulator` module.
@@ -57,10 +63,30 @@ pub(super) fn archive(
             archive.with_extension("new"),
             archive.with_extension("failed"),
         );
-        if !archive.exists() && !failure.exists() {
+        if is_intact(&archive) {
+            return Ok(());
+        }
+        if !failure.exists() {
             cache::trim(home, "jsa", ARCHIVES_BYTES_MAX);
-            match create_archive(command, &visible, relocation, &new_archive, run) {
-                Ok(()) => fs::rename(&new_archive, &archive)?,
+            let created = create_archive(command, &visible, relocation, &new_archive, run);
+            if let Err(error) = &created
+                && !machine_problem::check_error(error)
+            {
+                machine_problem::check_space(home, ARCHIVE_BYTES);
+            }
+            match created {
+                // Neither the archive nor the failure would be the same on another attempt.
+                _ if machine_problem::is_reported() => {
+                    let _ = fs::remove_file(&new_archive);
+                    return Err(io::ErrorKind::Interrupted.into());
+                }
+                Ok(()) => {
+                    fs::write(
+                        archive.with_extension("checksum"),
+                        file_digest(&new_archive).unwrap_or_default(),
+                    )?;
+                    fs::rename(&new_archive, &archive)?
+                }
                 Err(error) => fs::write(
                     &failure,
                     format!("{error}; remove {} to retry", failure.display()),
@@ -70,11 +96,31 @@ pub(super) fn archive(
         fs::read_to_string(failure).map_or(Ok(()), |reason| Err(io::Error::other(reason)))
     };
     let report = |error| {
+        machine_problem::check_error(&error);
         cache::report(format!(
             "the servers start slowly, without a class archive: {error}"
         ))
     };
     create().map_err(report).ok().and(Some(archive))
+}
+
+/// Whether `archive` exists and matches its checksum. A process reads each version only once.
+fn is_intact(archive: &Path) -> bool {
+    static VERIFIED: Mutex<Vec<(u64, i64, i64)>> = Mutex::new(Vec::new());
+    let mut verified = VERIFIED.lock().unwrap_or_else(PoisonError::into_inner);
+    let Ok(version) = archive
+        .metadata()
+        .map(|it| (it.ino(), it.ctime(), it.ctime_nsec()))
+    else {
+        return false;
+    };
+    if !verified.contains(&version)
+        && fs::read_to_string(archive.with_extension("checksum"))
+            .is_ok_and(|it| Some(it) == file_digest(archive))
+    {
+        verified.push(version);
+    }
+    verified.contains(&version)
 }
 
 /// Returns a cache key that changes whenever the JVM would reject the archive: a different JVM,
@@ -140,8 +186,12 @@ fn run_natively(command: &[&str]) -> io::Result<bool> {
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
-        .status();
-    Ok(status?.success())
+        .status()?;
+    // A JVM that handles a signal exits with 128 plus its number.
+    if let Some(signal @ 1..=64) = status.signal().or(status.code().map(|it| it - 128)) {
+        machine_problem::check_signal(signal);
+    }
+    Ok(status.success())
 }
 
 /// Runs a JVM in `directory` with a replay's view of the files, and returns whether it succeeded.

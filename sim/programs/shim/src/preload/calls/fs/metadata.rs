@@ -228,7 +228,15 @@ impl Task {
         if matches!(path.node, None | Some(Node::Link(_)))
             && (flags & AT_SYMLINK_NOFOLLOW == 0 || !path.stat(flags)?.is(S_IFLNK))
         {
-            native!(faccessat, path.directory, path.pointer(), mode & !W_OK)?;
+            let access = native!(faccessat, path.directory, path.pointer(), mode & !W_OK);
+            if access == Err(EACCES)
+                && mode & X_OK != 0
+                && (self.image().is_some()
+                    || !matches!(self.area_of(&path.visible), Area::Shared | Area::Machine))
+            {
+                fs::abort_if_executable_is_noexec(path.open(O_PATH, 0));
+            }
+            access?;
             if mode & W_OK == 0 {
                 return Ok(0);
             }

@@ -212,7 +212,7 @@ impl Task {
             self.set_running(record.parent.0);
             self.thread().wake(Woken::Event);
             if result == Err(EAGAIN) {
-                self.report_fixed_limit("the machine's limit on processes and threads");
+                crate::preload::sys::abort_with_flag(crate::protocol::internal::NO_PROCESSES);
             }
             self.threads.remove(&child);
             self.timers.retain(|(pid, _), _| *pid != child);

@@ -192,7 +192,8 @@ impl Task {
             if !path.stat(0)?.is(S_IFREG) {
                 return Err(EACCES);
             }
-            native!(faccessat, path.directory, path.pointer(), X_OK)?;
+            native!(faccessat, path.directory, path.pointer(), X_OK)
+                .inspect_err(|_| fs::abort_if_executable_is_noexec(path.open(O_PATH, 0)))?;
             let file = path.open(O_RDONLY, 0)?;
             self.report_read(&path.visible);
             let head = fs::read_at(file.0, 0, 256)?;

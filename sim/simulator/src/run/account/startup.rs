@@ -1,0 +1,64 @@
+//! Recognizes a failed run that tested nothing, because a program did not get past its startup.
+
+use super::activity::Activity;
+use super::events::RunEvents;
+use crate::environment::external::{ProgramEnd, ProgramEvent, RecordedInputs};
+use crate::environment::host_event::HostEvent;
+use crate::spec::programs::ProgramSpec;
+use crate::spec::{Plan, ProgramKind};
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::HistoryEvent;
+use zabsim_types::internal::run::{RunReport, Verdict};
+
+/// The time that a program may need to load, in microseconds.
+const STARTUP_US: u64 = 2_000_000;
+
+const SIGKILL: i32 = 9;
+
+/// Whether a program never became ready, got stuck before anything happened, or failed in its first
+/// start. The last does not count if two of these hold: the program outlasted `STARTUP_US`, it
+/// connected, and a property examined something. One alone could come from a delay in a script, a
+/// rejected login or another program.
+pub fn has_failed_at_startup(
+    programs: &[ProgramSpec],
+    plan: &Plan,
+    run @ (report, _): (&RunReport, &[HistoryEvent]),
+    inputs: &RecordedInputs,
+) -> bool {
+    let activity = Activity::of((programs, plan), |_| true, run, inputs);
+    // A program's error message gives `never_prints` something to examine.
+    let mut examined = activity.examined.iter();
+    let has_examined = report.verdict == Verdict::Fail
+        || examined.any(|(name, count)| *count > 0 && !name.starts_with("never-prints:"));
+    if report.verdict == Verdict::Stuck && !has_examined && activity.connected.is_empty() {
+        return true;
+    }
+    let events = RunEvents::of(programs, plan, report, inputs);
+    let (mut started, mut stopped) = (BTreeMap::new(), BTreeSet::new());
+    let mut tested = events
+        .of_copies()
+        .filter(|it| it.program.host.kind != Some(ProgramKind::Check));
+    tested.any(|copy| match copy.event {
+        Some(ProgramEvent::Host(HostEvent::NeverReady)) => true,
+        Some(ProgramEvent::Starts(_)) => {
+            started.entry(copy.index).or_insert(copy.at);
+            false
+        }
+        Some(ProgramEvent::Host(HostEvent::Terminating | HostEvent::Stopping(_))) => {
+            stopped.insert(copy.index);
+            false
+        }
+        Some(ProgramEvent::Stops(end) | ProgramEvent::Ends(end)) if stopped.insert(copy.index) => {
+            let signs = [
+                started
+                    .get(&copy.index)
+                    .is_some_and(|at| copy.at.since(*at) >= STARTUP_US),
+                activity.connected.contains(copy.name),
+                has_examined,
+            ];
+            !matches!(end, ProgramEnd::Exited(0) | ProgramEnd::Killed(SIGKILL))
+                && signs.iter().filter(|it| **it).count() < 2
+        }
+        _ => false,
+    })
+}
