@@ -106,6 +106,7 @@ class Project:
     def __init__(self, directory):
         self.directory = directory
         self.command = [os.environ["ZABSIM"]]
+        self.timeout = 120
         self.image()
 
     def write(self, name, text):
@@ -140,7 +141,7 @@ class Project:
         variables = {"PATH": "/nonexistent", "XDG_CACHE_HOME": str(self.directory / "cache")}
         done = subprocess.run(
             [*self.command, *arguments], cwd=self.directory, env=variables, text=True,
-            capture_output=True, stdin=subprocess.DEVNULL, timeout=120, **options,
+            capture_output=True, stdin=subprocess.DEVNULL, timeout=self.timeout, **options,
         )
         assert done.returncode == code, done.stderr + done.stdout
         return done.stdout + (done.stderr if code else "")

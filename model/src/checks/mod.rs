@@ -97,6 +97,14 @@ pub struct Staleness {
     pub unrest: Vec<(Time, Time)>,
 }
 
+impl Options {
+    /// Whether a server may run ZooKeeper 3.4. Built-in servers do not, and neither do servers
+    /// whose watch events all carry zxids.
+    pub(crate) fn allows_release_3_4(&self) -> bool {
+        !self.own_writes_first && !self.events_name_changes
+    }
+}
+
 impl Default for Options {
     fn default() -> Options {
         Options {
@@ -423,10 +431,12 @@ impl<'a> Evidence<'a> {
             None => !options.settings.local_sessions,
         });
         history.access = tree.as_ref().map(|tree| tree.access).unwrap_or_default();
+        history.may_lack_config = options.allows_release_3_4();
         let initial_zxid = tree.as_ref().map_or(Zxid::ZERO, Model::initial_zxid);
         let initial_sessions = tree.as_ref().map_or(Vec::new(), Model::initial_sessions);
         let replay = witness.map(|witness| {
             let mut tree = tree.unwrap_or_else(|| Replay::tree_with(&options.settings, &[]));
+            history.adapt_system_nodes(&mut tree);
             tree.acls_may_lag = !options.own_writes_first;
             Replay::new(&history, witness, tree, since)
         });

@@ -36,6 +36,7 @@ pub(crate) mod permissions;
 pub(crate) mod prefetch;
 mod providers;
 pub(crate) mod starting_nodes;
+mod system_nodes;
 mod writes;
 
 use crate::committed_log::{CommittedLog, CommittedTxn, position_near};
@@ -119,6 +120,8 @@ pub(crate) struct PathTriggers {
     pub child: Vec<(Zxid, WatchKind, u32)>,
     /// The triggers in the path's whole subtree. Filled only if it has a recursive watch.
     pub within: Vec<(Zxid, WatchKind, u32)>,
+    /// The node's `mzxid` and `pzxid` before the log, or `None` if it did not exist then.
+    pub initial_zxids: Option<(Zxid, Zxid)>,
 }
 
 impl PathTriggers {
@@ -275,7 +278,11 @@ impl<'a> Replay<'a> {
         let next = self.triggers.len() as u32;
         let path_index = *self.watched.entry(path).or_insert(next);
         if path_index == next {
-            self.triggers.push((path, PathTriggers::default()));
+            let triggers = PathTriggers {
+                initial_zxids: self.tree.node(path).ok().map(|it| (it.mzxid, it.pzxid)),
+                ..PathTriggers::default()
+            };
+            self.triggers.push((path, triggers));
         }
         path_index
     }

@@ -316,7 +316,7 @@ impl Model {
         stamp: Stamp,
         rights: AccessContext<'_>,
     ) -> OpResult {
-        let parent_path = parent_of_deletable(path)?;
+        let parent_path = parent_of_deletable(self, path)?;
         let parent = self.node(parent_path)?;
         self.check_permission(parent, Perms::DELETE, rights)?;
         let node = self.nodes.get(path).ok_or(ErrorCode::NoNode)?;
@@ -336,7 +336,7 @@ impl Model {
         stamp: Stamp,
         rights: AccessContext<'_>,
     ) -> OpResult {
-        let parent_path = parent_of_deletable(path)?;
+        let parent_path = parent_of_deletable(self, path)?;
         let node = self.nodes.get(path).ok_or(ErrorCode::NoNode)?;
         if node.has_children_at(rights.as_of) {
             return Err(ErrorCode::NotEmpty);
@@ -525,9 +525,10 @@ fn prefix_before_last_slash(path: &str) -> Result<&str, ErrorCode> {
 
 /// Like `prefix_before_last_slash`, but rejects the root and ZooKeeper's own nodes, which cannot be
 /// deleted.
-fn parent_of_deletable(path: &str) -> Result<&str, ErrorCode> {
+fn parent_of_deletable<'p>(model: &Model, path: &'p str) -> Result<&'p str, ErrorCode> {
     let parent = prefix_before_last_slash(path)?;
-    let is_initial = matches!(path, "/" | "/zookeeper" | "/zookeeper/quota" | CONFIG_NODE);
+    let is_initial = matches!(path, "/" | "/zookeeper" | "/zookeeper/quota")
+        || path == CONFIG_NODE && model.has_config_node();
     if is_initial {
         return Err(ErrorCode::BadArguments);
     }

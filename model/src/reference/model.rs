@@ -200,6 +200,23 @@ impl Model {
         }
     }
 
+    /// Whether the tree has the servers' own configuration node. In ZooKeeper 3.4, a client can
+    /// create an ordinary node with that path.
+    pub(crate) fn has_config_node(&self) -> bool {
+        self.node(CONFIG_NODE)
+            .is_ok_and(|node| node.czxid == Zxid::ZERO)
+    }
+
+    /// Removes the servers' own configuration node, which ZooKeeper 3.4 lacks.
+    pub(crate) fn remove_config_node(&mut self) {
+        if self.has_config_node()
+            && let Some(parent) = self.nodes.get_mut("/zookeeper")
+        {
+            parent.children.remove("config");
+            self.nodes.remove(CONFIG_NODE);
+        }
+    }
+
     /// Starts journaling, so that transactions can be rolled back.
     pub(crate) fn keep_journal(&mut self) {
         self.journal.get_or_insert_default();
@@ -555,7 +572,7 @@ impl Model {
     }
 
     /// Looks up a node. The empty path also denotes the root.
-    pub(super) fn node(&self, path: &str) -> Result<&Node, ErrorCode> {
+    pub(crate) fn node(&self, path: &str) -> Result<&Node, ErrorCode> {
         let path = if path.is_empty() { "/" } else { path };
         self.nodes.get(path).ok_or(ErrorCode::NoNode)
     }

@@ -257,6 +257,7 @@ pub fn check_with_summary(
         .map_err(|(_, what)| InputError::new(0, what.message))?;
     history.initial = recording.initial_tree();
     history.access = recording.options.access;
+    history.may_lack_config = options.allows_release_3_4();
     if options.settings.local_sessions {
         constraints::local_sessions::mark_closes(&mut history);
     }

@@ -764,6 +764,7 @@ impl<'h, 'a> Search<'h, 'a> {
 /// The model before the first transaction, including the sessions that have no creation in the log.
 fn initial_model(history: &History<'_>, constraints: &Constraints, settings: &Settings) -> Model {
     let mut model = history.start().model(settings);
+    history.adapt_system_nodes(&mut model);
     if constraints.is_subtree {
         for session in sessions(history, constraints) {
             model.create_session(Stamp {

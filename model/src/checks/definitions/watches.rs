@@ -9,7 +9,7 @@ use super::Input;
 use super::responses::parent_or_root;
 use crate::committed_log::TxnKind;
 use crate::reference::{grants, watch_of};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::{
     AddWatchMode, ErrorCode, HistoryKind, Op, Perms, ProcessId, Reply, SessionChange, SessionId,
     WatchEvent, WatchKind, WatcherType, ZPath, Zxid,
@@ -195,8 +195,8 @@ struct Client {
     watches: Vec<Watch>,
     /// The catch-up events received on this connection, with the watches that they consumed.
     catch_up_events: Vec<(Watch, WatchKind)>,
-    /// A path whose deletion may be reported a second time.
-    repeatable_delete: Option<ZPath>,
+    /// The paths whose deletion may be reported a second time.
+    repeatable_deletes: BTreeSet<ZPath>,
 }
 
 /// Whether every ACL in the history lets anyone read. Servers withhold events about a node from
@@ -278,7 +278,7 @@ impl Client {
     fn detach(&mut self) {
         self.detached = true;
         self.catch_up_events.clear();
-        self.repeatable_delete = None;
+        self.repeatable_deletes.clear();
     }
 
     /// Handles a new connection. The watches remain only if `survive` is set and the session is the
@@ -419,13 +419,11 @@ impl Client {
         self.watches = left;
         // A server may report a delete twice: for the data watch and for the child watch.
         if consumed.is_empty() {
-            return self
-                .repeatable_delete
-                .take_if(|path| *path == event.path)
-                .is_some();
+            return event.kind == WatchKind::NodeDeleted
+                && self.repeatable_deletes.remove(&event.path);
         }
         if event.kind == WatchKind::NodeDeleted && consumed.len() == 2 {
-            self.repeatable_delete = Some(event.path.clone());
+            self.repeatable_deletes.insert(event.path.clone());
         }
         let consumed = consumed.into_iter().map(|watch| (watch, event.kind));
         self.catch_up_events.extend(consumed);
@@ -441,7 +439,7 @@ impl Client {
             }
         }
         self.detached = false;
-        self.repeatable_delete = None;
+        self.repeatable_deletes.clear();
         for watch in &mut self.watches {
             // Events up to the client's last seen zxid must already have been delivered.
             let lost = watch.due(fired).iter().any(|at| fired[*at].zxid <= seen);

@@ -131,35 +131,103 @@ fn only_a_server_before_3_9_may_deny_a_watch() {
     }
 }
 
-/// An external client may ask to restore a watch on any path.
 #[test]
-fn a_catch_up_delete_for_an_unchanged_path_needs_the_node_to_be_absent() {
-    for (path, is_legal) in [("/absent", true), ("/zookeeper", false)] {
+fn the_catch_up_deletes_of_several_nodes_may_interleave() {
+    let mut ensemble = TestEnsemble::new(2, 1);
+    for path in ["/a", "/b"] {
+        for op in [create(path), watch(path), watch_children(path)] {
+            ensemble.execute(1, op);
+        }
+    }
+    ensemble.disconnect(1);
+    ensemble.execute(2, delete("/a"));
+    ensemble.execute(2, delete("/b"));
+    ensemble.reconnect(1, 0);
+    let mut run = ensemble.finish();
+    let end = last_position(&run, is_watch_event) + 1;
+    for is_legal in [true, false] {
+        let events = run.history[end - 2..end].to_vec();
+        run.history.splice(end..end, events);
+        assert_verdict(&run, "watches", is_legal);
+    }
+}
+
+/// An external client may list any path, in any number of lists.
+#[test]
+fn each_listed_watch_gets_exactly_its_catch_up_event() {
+    use WatchKind::{NodeCreated as Created, NodeDataChanged as Changed, NodeDeleted as Deleted};
+    // The numbers of data, exists and child watches follow the path.
+    let cases: [(&str, [usize; 3], &[WatchKind], bool); 15] = [
+        ("/absent", [1, 0, 0], &[Deleted], true),
+        ("/zookeeper", [1, 0, 0], &[Deleted], false),
+        ("/zookeeper/config", [1, 0, 0], &[Deleted], false),
+        ("/zookeeper", [0, 1, 0], &[Created], true),
+        ("/gone", [1, 0, 1], &[], false),
+        ("/gone", [1, 0, 1], &[Deleted], true),
+        ("/gone", [1, 0, 1], &[Deleted; 2], true),
+        ("/gone", [1, 0, 1], &[Deleted; 3], false),
+        ("/gone", [1, 0, 1], &[Deleted, Changed], false),
+        ("/gone", [2, 0, 1], &[Deleted; 3], true),
+        ("/gone", [0, 1, 1], &[Deleted], true),
+        ("/gone", [0, 1, 1], &[Deleted; 2], false),
+        ("/gone", [1, 1, 0], &[Deleted, Created], false),
+        ("/new", [1, 1, 0], &[Changed, Created], true),
+        ("/new", [1, 1, 0], &[Changed], false),
+    ];
+    for (path, counts, events, is_legal) in cases {
         let mut ensemble = TestEnsemble::new(1, 1);
-        let zxid = ensemble.execute(1, create("/other"));
+        let relative = ensemble.execute(1, create("/gone"));
+        ensemble.execute(1, delete("/gone"));
+        let (zxid, conn) = (ensemble.execute(1, create("/new")), 1);
         let mut run = ensemble.finish();
-        let mut named = NamedWatches::default();
-        (named.relative, named.data) = (zxid, vec![path.into()]);
+        let [data, exists, child] = counts.map(|count| vec![path.into(); count]);
+        let named = NamedWatches {
+            relative,
+            data,
+            exists,
+            child,
+            ..NamedWatches::default()
+        };
         let session = |change| HistoryKind::Session { change };
-        let (relative, conn, kind, path) = (zxid, 1, WatchKind::NodeDeleted, path.into());
-        let event = WatchEvent { kind, path };
-        for kind in [
-            session(SessionChange::WatchesNamed(Box::default())),
-            session(SessionChange::WatchesNamed(Box::new(named))),
-            HistoryKind::Watch {
-                zxid: None,
-                conn,
-                event,
+        let requests = [Box::default(), Box::new(named)]
+            .map(SessionChange::WatchesNamed)
+            .map(session);
+        let events = events.iter().map(|&kind| HistoryKind::Watch {
+            zxid: None,
+            conn,
+            event: WatchEvent {
+                kind,
+                path: path.into(),
             },
-            session(SessionChange::WatchesSet {
-                relative,
-                zxid,
-                conn,
-            }),
-        ] {
+        });
+        let reply = session(SessionChange::WatchesSet {
+            relative,
+            zxid,
+            conn,
+        });
+        for kind in requests.into_iter().chain(events).chain([reply]) {
             let last = run.history.last().expect("a response").clone();
             run.history.push(HistoryEvent { kind, ..last });
         }
         assert_verdict(&run, "watches", is_legal);
+    }
+}
+
+#[test]
+fn only_a_server_whose_events_lack_zxids_may_lack_the_configuration_node() {
+    for (path, has_zxids, is_legal) in [
+        ("/zookeeper/config", false, true),
+        ("/zookeeper/config", true, false),
+        ("/zookeeper/quota", false, false),
+    ] {
+        let mut ensemble = TestEnsemble::new(1, 1);
+        ensemble.execute(1, get(path));
+        let mut run = ensemble.finish();
+        fail_last_call(&mut run, ErrorCode::NoNode);
+        (
+            run.options.events_name_changes,
+            run.options.own_writes_first,
+        ) = (has_zxids, false);
+        assert_verdict(&run, "snapshot-reads", is_legal);
     }
 }

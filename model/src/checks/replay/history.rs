@@ -85,6 +85,8 @@ pub(crate) struct History<'a> {
     pub initial: Option<&'a crate::reference::InitialTree>,
     /// Whether the servers enforce ACLs, and which schemes they accept.
     pub access: AccessControl,
+    /// Whether a server may lack `/zookeeper/config` (see `system_nodes.rs`).
+    pub may_lack_config: bool,
     /// The identities that every connection has.
     common: Vec<Id>,
     /// The identities that the caller passed to `new`, including the addresses of individual
@@ -153,6 +155,7 @@ impl<'a> History<'a> {
             sessions: Vec::new(),
             initial: None,
             access: AccessControl::default(),
+            may_lack_config: false,
             common: Vec::new(),
             given: common.to_vec(),
             common_overrides: Lookup::default(),
@@ -183,6 +186,13 @@ impl<'a> History<'a> {
     pub fn start(&self) -> Start<'a> {
         let (tree, access) = (self.initial, self.access);
         Start { tree, access }
+    }
+
+    /// Removes the system nodes from `tree` that the writes show to be missing on the servers.
+    pub fn adapt_system_nodes(&self, tree: &mut crate::reference::Model) {
+        if self.may_lack_config && super::system_nodes::has_write_without_config(&self.calls) {
+            tree.remove_config_node();
+        }
     }
 
     /// Whether `acl` lets a client with the identities `ids` read a node.

@@ -5,6 +5,7 @@
 //! setACL does not count), `ContainerManager`.
 
 use super::history::{Call, History};
+use super::system_nodes::is_read_without_config;
 use crate::reference::{AccessContext, Life, Model, Stamp};
 use zabsim_types::internal::facts::{Facts, Subject};
 use zabsim_types::{ErrorCode, Id, Op, OpResult, Reply, Stat, ZPath, Zxid};
@@ -155,7 +156,13 @@ pub(crate) fn could_return(
     let (ids_min, ids_max) = history.identities(call);
     let would_return = |ids: &[Id]| {
         let rights = AccessContext { ids, as_of: None };
-        model.read_as_matches(call.op(), call.session, rights, observed)
+        let is_correct = |result: Result<&Reply, ErrorCode>| {
+            model.read_as_matches(call.op(), call.session, rights, result)
+        };
+        is_correct(observed)
+            || history.may_lack_config
+                && model.has_config_node()
+                && is_read_without_config(call.op(), observed, &|it| is_correct(Ok(it)))
     };
     would_return(ids_min) || (ids_min != ids_max && would_return(ids_max))
 }

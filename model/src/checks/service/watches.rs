@@ -48,6 +48,7 @@
 
 mod catch_up;
 mod client;
+mod listed;
 mod queries;
 
 use crate::checks::replay::Replay;
@@ -56,11 +57,12 @@ use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::partition_near;
 use crate::reference::{WatchList, watch_of};
 use client::{Client, Due, Key, Kind, Watch, keys_of};
+use std::cell::OnceCell;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::diagnosis;
 use zabsim_types::{
-    AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, Id, NamedWatches, Op, ProcessId, Reply,
-    SessionChange, SessionId, Time, WatchEvent, WatchKind, Zxid,
+    AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, Id, Op, ProcessId, Reply, SessionChange,
+    SessionId, Time, WatchEvent, WatchKind, Zxid,
 };
 
 pub(crate) const CHECK: Check = Check {
@@ -87,6 +89,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         since: evidence.since,
         wrong_reads: LookupSet::new(),
         credentials: Lookup::new(),
+        restoration_ends: OnceCell::new(),
     };
     let wrong_reads = replay.wrong_reads.iter().filter_map(|read| read.call);
     scan.wrong_reads.extend(wrong_reads);
@@ -155,6 +158,8 @@ struct Scan<'r, 'a> {
     /// connection. Each set is larger than the previous set, and is paired with the zxid of the
     /// first reply for which the set was in effect.
     credentials: Lookup<ProcessId, Vec<(Zxid, &'r [Id])>>,
+    /// Built on first use, because only events without a zxid need it.
+    restoration_ends: OnceCell<listed::RestorationEnds>,
 }
 
 impl<'a> Scan<'_, 'a> {
@@ -172,20 +177,17 @@ impl<'a> Scan<'_, 'a> {
                 // watches, or if the servers omit zxids (before 3.9), first try to match the event
                 // to a due change as a regular event.
                 let zxid = match zxid {
-                    None if !(self.watches_survive_reconnect && self.events_have_zxids) => {
-                        self.due_for(client, watch_event)
-                    }
+                    None if !(self.watches_survive_reconnect && self.events_have_zxids) => self
+                        .due_for(client, watch_event)
+                        .filter(|due| !self.is_catch_up(client, watch_event, *due)),
                     zxid => *zxid,
                 };
                 match zxid {
                     Some(zxid) => self.check_event(client, zxid, watch_event, event),
-                    None => {
-                        let client = match client.pending_set_watches.is_empty() {
-                            true => client,
-                            false => &mut client.pending_set_watches[0],
-                        };
-                        self.on_catch_up_event(client, watch_event, event);
+                    None if client.pending_set_watches.is_empty() => {
+                        self.on_catch_up_event(client, watch_event, event)
                     }
+                    None => self.on_listed_watch_event(client, watch_event, event),
                 }
             }
             HistoryKind::Session { change } => match change {
@@ -201,14 +203,8 @@ impl<'a> Scan<'_, 'a> {
                 SessionChange::WatchesSet { relative, zxid, .. } => {
                     match client.pending_set_watches.pop_front() {
                         None => self.check_restored_watches(client, *relative, *zxid, event),
-                        Some(mut request) => {
-                            self.check_restored_watches(&mut request, *relative, *zxid, event);
-                            client.detached = false;
-                            for (key, watch) in request.active {
-                                if !client.active.contains_key(&key) {
-                                    client.arm(key, watch);
-                                }
-                            }
+                        Some(request) => {
+                            self.check_listed_watches(client, request, (*relative, *zxid), event)
                         }
                     }
                 }
@@ -235,50 +231,6 @@ impl<'a> Scan<'_, 'a> {
         client.provisional = provisional;
         client.session = session;
         client.is_new_connection = true;
-    }
-
-    /// Records the watches that an external client re-registers. Each connection of such a client
-    /// starts with an empty `WatchesNamed` event, which clears the old watches. Each later event
-    /// stands for one `SetWatches` request.
-    fn on_watches_named(&mut self, client: &mut Client<'a>, watches: &NamedWatches) {
-        if std::mem::take(&mut client.is_new_connection) {
-            return client.clear_watches();
-        }
-        let mut request = Client {
-            detached: true,
-            is_set_watches_request: true,
-            ..Client::new(client.process)
-        };
-        let (data, child) = (
-            Kind::OneShot(WatchList::Data),
-            Kind::OneShot(WatchList::Child),
-        );
-        for (paths, kind, present) in [
-            (&watches.data, data, true),
-            (&watches.exists, data, false),
-            (&watches.child, child, true),
-            (&watches.persistent, Kind::Persistent, true),
-            (&watches.recursive, Kind::Recursive, true),
-        ] {
-            for path in paths {
-                let path_index = self.replay.path_index(path);
-                let key = (
-                    kind,
-                    path_index.expect("the replay tracks every watched path"),
-                );
-                if !present && request.active.contains_key(&key) {
-                    request.paths_listed_twice.insert(key.1);
-                }
-                request.active.entry(key).or_insert(Watch {
-                    since: watches.relative,
-                    present,
-                    set_at: self.now,
-                    search_hints: [0; 2],
-                    due: Vec::new(),
-                });
-            }
-        }
-        client.pending_set_watches.push_back(request);
     }
 
     /// Checks that all due events preceded the reply to `call`, and then applies the call's effect

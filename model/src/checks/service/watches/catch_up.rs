@@ -34,24 +34,14 @@ impl<'a> Scan<'_, 'a> {
             }
             return;
         }
-        // A path that the request lists under both data and exists watches may get an extra event.
-        if watch_event.kind == WatchKind::NodeCreated
-            && keys_of(self.replay, watch_event)
-                .any(|(_, path_index)| client.paths_listed_twice.remove(&path_index))
-        {
-            return;
-        }
         // A server may report a delete twice: for the data watch and for the child watch.
-        if keys.is_empty()
-            && client
-                .repeatable_delete
-                .take_if(|path| *path == &*watch_event.path)
-                .is_some()
-        {
-            return;
-        }
-        if watch_event.kind == WatchKind::NodeDeleted && keys.len() == 2 {
-            client.repeatable_delete = Some(&watch_event.path);
+        if watch_event.kind == WatchKind::NodeDeleted {
+            if client.repeatable_deletes.remove(&*watch_event.path) {
+                return;
+            }
+            if keys.len() == 2 {
+                client.repeatable_deletes.insert(&watch_event.path);
+            }
         }
         if keys.is_empty() && client.consume_uncertain_watches(self.replay, watch_event) {
             return;
@@ -75,40 +65,11 @@ impl<'a> Scan<'_, 'a> {
         server_zxid: Zxid,
         history_event: &HistoryEvent,
     ) {
+        let zxids = (relative_zxid, server_zxid);
         for (key, watch, kind) in std::mem::take(&mut client.catch_up_events) {
             let expected = self.expected_catch_up(key, &watch, relative_zxid, server_zxid);
-            // An external client's `SetWatches` request may list a node that never existed. The
-            // server then sends a delete event.
-            let never_existed = || {
-                let (_, triggers) = &self.replay.triggers[key.1 as usize];
-                let was_absent = match triggers.of(WatchList::Data).first() {
-                    Some((zxid, first, _)) => {
-                        *zxid > server_zxid && *first == WatchKind::NodeCreated
-                    }
-                    None => self.replay.tree.owner_of(self.replay.path(key.1)).is_none(),
-                };
-                kind == WatchKind::NodeDeleted && was_absent
-            };
-            if expected != Some(kind) && !(client.is_set_watches_request && never_existed()) {
-                let about = self.evidence_positions(watch.set_at, None);
-                self.finding
-                    .fail_with_events(history_event.time, &about, || {
-                        diagnosis!(
-                            "wrong-event-on-set-watches",
-                            "client {} received {kind} for {} when it restored its watches at \
-                         {server_zxid} relative to {relative_zxid}; expected {}",
-                            history_event.process.0,
-                            self.replay.path(key.1),
-                            expected.map_or("nothing".to_owned(), |kind| kind.to_string())
-                        )
-                        .about((
-                            history_event.process,
-                            self.replay.path(key.1),
-                            server_zxid,
-                            relative_zxid,
-                        ))
-                        .with("event", kind)
-                    });
+            if expected != Some(kind) {
+                self.report_wrong_catch_up((key, &watch), (kind, expected), zxids, history_event);
             }
         }
         let active_watches = std::mem::take(&mut client.active);
@@ -117,68 +78,110 @@ impl<'a> Scan<'_, 'a> {
             .values_mut()
             .for_each(|restored| *restored = true);
         client.due.clear();
-        client.repeatable_delete = None;
+        client.repeatable_deletes.clear();
         client.detached = false;
-        for (key, mut watch) in active_watches {
-            self.finding.examined += 1;
-            // If the watch was due at a zxid that the client had already seen, the event should
-            // have arrived before the disconnect and is lost (ZOOKEEPER-1412).
-            let next = if matches!(key.0, Kind::OneShot(_)) {
-                let search_hints = &mut watch.search_hints;
-                self.first_trigger_after(
-                    key,
-                    Due::after_txn(watch.since),
-                    client.process,
-                    search_hints,
+        for (key, watch) in active_watches {
+            self.restore_watch(client, (key, watch), zxids, history_event);
+        }
+    }
+
+    /// Reports that a restored watch got the catch-up event `kind` instead of `expected`.
+    pub(super) fn report_wrong_catch_up(
+        &mut self,
+        (key, watch): (Key, &Watch),
+        (kind, expected): (WatchKind, Option<WatchKind>),
+        (relative_zxid, server_zxid): (Zxid, Zxid),
+        history_event: &HistoryEvent,
+    ) {
+        let about = self.evidence_positions(watch.set_at, None);
+        self.finding
+            .fail_with_events(history_event.time, &about, || {
+                diagnosis!(
+                    "wrong-event-on-set-watches",
+                    "client {} received {kind} for {} when it restored its watches at \
+                         {server_zxid} relative to {relative_zxid}; expected {}",
+                    history_event.process.0,
+                    self.replay.path(key.1),
+                    expected.map_or("nothing".to_owned(), |kind| kind.to_string())
                 )
-            } else {
-                watch.due.first().copied()
-            };
-            let next = next.filter(|due| due.zxid <= relative_zxid);
-            if let Some(due) =
-                next.filter(|due| self.visibility(*due, history_event.process) == Visibility::Yes)
-            {
-                let about = self.evidence_positions(watch.set_at, Some(due.zxid));
-                self.finding
-                    .fail_with_events(history_event.time, &about, || {
-                        diagnosis!(
-                            "event-lost-on-reconnect",
-                            "client {} restored its watches relative to {relative_zxid}, but never \
+                .about((
+                    history_event.process,
+                    self.replay.path(key.1),
+                    server_zxid,
+                    relative_zxid,
+                ))
+                .with("event", kind)
+            });
+    }
+
+    /// Sets a watch that got no catch-up event at the server's zxid, or reports the missing event.
+    pub(super) fn restore_watch(
+        &mut self,
+        client: &mut Client<'a>,
+        (key, mut watch): (Key, Watch),
+        (relative_zxid, server_zxid): (Zxid, Zxid),
+        history_event: &HistoryEvent,
+    ) {
+        self.finding.examined += 1;
+        // If the watch was due at a zxid that the client had already seen, the event should
+        // have arrived before the disconnect and is lost (ZOOKEEPER-1412).
+        let next = if matches!(key.0, Kind::OneShot(_)) {
+            let search_hints = &mut watch.search_hints;
+            self.first_trigger_after(
+                key,
+                Due::after_txn(watch.since),
+                client.process,
+                search_hints,
+            )
+        } else {
+            watch.due.first().copied()
+        };
+        let next = next.filter(|due| due.zxid <= relative_zxid);
+        if let Some(due) =
+            next.filter(|due| self.visibility(*due, history_event.process) == Visibility::Yes)
+        {
+            let about = self.evidence_positions(watch.set_at, Some(due.zxid));
+            self.finding
+                .fail_with_events(history_event.time, &about, || {
+                    diagnosis!(
+                        "event-lost-on-reconnect",
+                        "client {} restored its watches relative to {relative_zxid}, but never \
                          received the watch event for transaction {} on {}",
-                            history_event.process.0,
-                            due.zxid,
-                            self.replay.path(key.1)
-                        )
-                        .about((
-                            history_event.process,
-                            relative_zxid,
-                            due.zxid,
-                            self.replay.path(key.1),
-                        ))
-                    });
-                continue;
-            }
-            if let Some(kind) = self.expected_catch_up(key, &watch, relative_zxid, server_zxid) {
-                let about = self.evidence_positions(watch.set_at, None);
-                self.finding
-                    .fail_with_events(history_event.time, &about, || {
-                        diagnosis!(
-                            "event-missing-on-set-watches",
-                            "client {} restored its watches at {server_zxid} relative to \
+                        history_event.process.0,
+                        due.zxid,
+                        self.replay.path(key.1)
+                    )
+                    .about((
+                        history_event.process,
+                        relative_zxid,
+                        due.zxid,
+                        self.replay.path(key.1),
+                    ))
+                });
+            return;
+        }
+        if let Some(kind) = self.expected_catch_up(key, &watch, relative_zxid, server_zxid) {
+            let about = self.evidence_positions(watch.set_at, None);
+            self.finding
+                .fail_with_events(history_event.time, &about, || {
+                    diagnosis!(
+                        "event-missing-on-set-watches",
+                        "client {} restored its watches at {server_zxid} relative to \
                          {relative_zxid}, but did not receive {kind} for {}",
-                            history_event.process.0,
-                            self.replay.path(key.1)
-                        )
-                        .about((
-                            history_event.process,
-                            server_zxid,
-                            relative_zxid,
-                            self.replay.path(key.1),
-                        ))
-                        .with("event", kind)
-                    });
-                continue;
-            }
+                        history_event.process.0,
+                        self.replay.path(key.1)
+                    )
+                    .about((
+                        history_event.process,
+                        server_zxid,
+                        relative_zxid,
+                        self.replay.path(key.1),
+                    ))
+                    .with("event", kind)
+                });
+            return;
+        }
+        if !client.active.contains_key(&key) {
             watch.since = server_zxid;
             self.update_due_changes(key, server_zxid, client.process, &mut watch);
             client.arm(key, watch);
@@ -188,7 +191,7 @@ impl<'a> Scan<'_, 'a> {
     /// The catch-up event, if any, that a server at `server_zxid` must send for a watch
     /// re-registered with `relative_zxid`. Changes from before the watch was set never count, even
     /// if `relative_zxid` is lower.
-    fn expected_catch_up(
+    pub(super) fn expected_catch_up(
         &self,
         key: Key,
         watch: &Watch,

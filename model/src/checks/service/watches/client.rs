@@ -8,7 +8,6 @@ use crate::checks::replay::Replay;
 use crate::checks::replay::history::At;
 use crate::reference::WatchList;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use zabsim_collections::LookupSet;
 use zabsim_types::{ProcessId, SessionId, WatchEvent, WatchKind, WatcherType, Zxid};
 
 /// Identifies a watch by its kind and by its path's index in `Replay::triggers`.
@@ -35,9 +34,6 @@ pub(super) struct Due {
 }
 
 /// The watches that a client should have on its server.
-///
-/// An external client may split its watches over several `SetWatches` requests. Each request is
-/// checked separately, using a temporary `Client` that has only the watches in that request.
 #[derive(Default)]
 pub(super) struct Client<'a> {
     pub(super) process: ProcessId,
@@ -55,9 +51,9 @@ pub(super) struct Client<'a> {
     pub(super) active: BTreeMap<Key, Watch>,
     /// The due changes of all active watches, in zxid order. Each is paired with its watch's key.
     pub(super) due: BTreeSet<(Due, Key)>,
-    /// The temporary `Client` of each `SetWatches` request that awaits its reply, oldest first.
-    /// Only external clients have any.
-    pub(super) pending_set_watches: VecDeque<Client<'a>>,
+    /// The `SetWatches` requests that await their replies, oldest first. Only external clients
+    /// have any.
+    pub(super) pending_set_watches: VecDeque<SetWatches>,
     /// The catch-up events to verify when the `SetWatches` reply arrives. Each entry holds the key
     /// and state of the consumed watch, and the event's type.
     pub(super) catch_up_events: Vec<(Key, Watch, WatchKind)>,
@@ -65,18 +61,23 @@ pub(super) struct Client<'a> {
     /// lacked read permission. The value is true if the client has since re-registered the watch on
     /// its current connection.
     pub(super) silently_consumed: BTreeMap<Key, bool>,
-    /// The path whose catch-up `NodeDeleted` event may arrive a second time, or `None` if no
-    /// duplicate is allowed. If a node had both a data and a child watch, a server may report its
-    /// deletion once for each watch.
-    pub(super) repeatable_delete: Option<&'a str>,
+    /// The paths whose catch-up `NodeDeleted` event may arrive a second time. If a node had both a
+    /// data and a child watch, a server may report its deletion once for each watch.
+    pub(super) repeatable_deletes: BTreeSet<&'a str>,
     /// The watches that may or may not be set, because they were involved in an ignored violation
     /// (see `Scan::since`).
     pub(super) uncertain: BTreeSet<Key>,
-    /// Whether this is the temporary `Client` of a `SetWatches` request.
-    pub(super) is_set_watches_request: bool,
-    /// The indexes of the paths that the `SetWatches` request lists under both its data watches and
-    /// its exists watches. The server may send an extra `NodeCreated` event for each such path.
-    pub(super) paths_listed_twice: LookupSet<u32>,
+}
+
+/// The entries of an external client's `SetWatches` request, by path index.
+pub(super) type SetWatches = BTreeMap<u32, Vec<ListedWatch>>;
+
+/// One entry of a `SetWatches` request.
+pub(super) struct ListedWatch {
+    pub(super) kind: Kind,
+    pub(super) watch: Watch,
+    /// The catch-up event that the client has received for this entry, if any.
+    pub(super) event: Option<WatchKind>,
 }
 
 /// The state of one active watch.
@@ -164,7 +165,7 @@ impl Client<'_> {
         self.due.clear();
         self.catch_up_events.clear();
         self.pending_set_watches.clear();
-        self.repeatable_delete = None;
+        self.repeatable_deletes.clear();
     }
 
     /// Discards all of the client's watches, for example because its session has ended.
