@@ -129,6 +129,7 @@ fn run_trial(name: &str, program: &str) -> Result<Finished, String> {
     // Run the trial for as long as the starter scenario. A shorter trial could end before a slow
     // job exits, and would mistake the job for a service.
     let trial = format!("name = \"{name}\"\nduration = \"{DURATION}\"\n{program}");
+    let trial = starter::START_DATE.clone() + &trial;
     let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
     ProgramSpec::check_all(&trial.programs).map_err(|error| error.to_string())?;
     Ok(run_scenario(&trial, name, 1, false))

@@ -214,7 +214,12 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     let settings = ExternalSettings {
         link_us,
         session_timeout_ms: Some(session_timeout_ms),
-        clock_start_us: Some(Time::micros(clock::unix_time())),
+        clock_start_us: Some(
+            scenario
+                .plan
+                .start_date
+                .map_or_else(|| Time::micros(clock::unix_time()), |date| date.0),
+        ),
         first_configuration: Some(
             initial_configuration(arguments, &scenario.plan, &addresses)?.into(),
         ),

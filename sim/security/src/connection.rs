@@ -1,10 +1,13 @@
 //! The server's end of a connection that may use TLS.
 
+use crate::deterministic::FixedTime;
 use crate::jaas::KERBEROS_HINT;
-use crate::subject;
+use crate::{subject, validity};
 use rustls::ServerConfig;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use std::io::{Read, Write};
 use std::sync::Arc;
+use std::time::Duration;
 use zabsim_wire::sasl::SaslProblem;
 use zabsim_wire::{Closed, Ending, Event, Refusal, ServerConnection};
 
@@ -29,6 +32,9 @@ pub enum Problem {
     /// The client uses plaintext, but the port requires TLS.
     #[error("a client uses plaintext, but the servers require TLS; enable TLS in the client")]
     Plaintext,
+    /// A certificate has expired or is not yet valid. The text names it and the date.
+    #[error("TLS failed: {0}; check the clock, or issue a new certificate")]
+    Validity(String),
 }
 
 fn sasl_hint(problem: &SaslProblem) -> String {
@@ -39,15 +45,24 @@ fn sasl_hint(problem: &SaslProblem) -> String {
     }
 }
 
+/// The TLS settings of a port.
+#[derive(Debug)]
+pub(crate) struct TlsSettings {
+    pub(crate) config: ServerConfig,
+    /// The server's certificates.
+    pub(crate) chain: Vec<CertificateDer<'static>>,
+}
+
 /// A [`ServerConnection`] with an optional TLS layer. Drive it in the same way, but pass bytes and
 /// take events only through the methods of this type.
 #[derive(Debug)]
 pub struct Connection {
     /// The codec for the plaintext.
     pub codec: ServerConnection,
-    /// The TLS settings. `None` if the port has no certificates, or once the first byte has
-    /// arrived.
-    config: Option<Arc<ServerConfig>>,
+    /// The TLS settings. `None` if the port has no certificates.
+    settings: Option<Arc<TlsSettings>>,
+    /// The simulated wall clock, or `None` to use the clock of `settings`.
+    time: Option<UnixTime>,
     requires_tls: bool,
     /// Whether a client certificate has yet to be passed to the codec.
     reports_certificate: bool,
@@ -71,13 +86,14 @@ impl Connection {
     /// certificate.
     pub(crate) fn new(
         codec: ServerConnection,
-        config: Option<Arc<ServerConfig>>,
+        settings: Option<Arc<TlsSettings>>,
         requires_tls: bool,
         reports_certificate: bool,
     ) -> Connection {
         Connection {
             codec,
-            config,
+            settings,
+            time: None,
             requires_tls,
             reports_certificate,
             has_received: false,
@@ -94,8 +110,8 @@ impl Connection {
         if let Some(first) = bytes.first()
             && !std::mem::replace(&mut self.has_received, true)
         {
-            match (*first == TLS_HANDSHAKE, self.config.take()) {
-                (true, Some(config)) => match rustls::ServerConnection::new(config) {
+            match (*first == TLS_HANDSHAKE, self.config()) {
+                (true, Some(config)) => match rustls::ServerConnection::new(Arc::new(config)) {
                     Ok(tls) => self.tls = Some(Box::new(tls)),
                     Err(error) => self.fail(Problem::Tls(error.to_string())),
                 },
@@ -107,8 +123,39 @@ impl Connection {
         if !self.has_failed
             && let Err(error) = self.decrypt(bytes)
         {
-            self.fail(Problem::Tls(error.to_string()));
+            let dates = error.downcast_ref().and_then(|it| self.invalid_dates(it));
+            self.fail(dates.map_or_else(|| Problem::Tls(error.to_string()), Problem::Validity));
         }
+    }
+
+    /// Sets the simulated wall clock. A handshake verifies certificates at the time of its first
+    /// byte.
+    pub fn set_time(&mut self, unix_time: Duration) {
+        self.time = Some(UnixTime::since_unix_epoch(unix_time));
+    }
+
+    /// Returns the configuration for a handshake that begins now, or `None` without certificates.
+    fn config(&self) -> Option<ServerConfig> {
+        let mut config = self.settings.as_ref()?.config.clone();
+        if let Some(time) = self.time {
+            config.time_provider = Arc::new(FixedTime(time));
+        }
+        Some(config)
+    }
+
+    /// Describes the certificate whose validity period explains `error`, if there is one.
+    fn invalid_dates(&self, error: &rustls::Error) -> Option<String> {
+        if let Some(problem) = validity::describe(error) {
+            return Some(format!("the client's {problem}"));
+        }
+        // A client that rejects the server's certificate reports no dates.
+        if !matches!(error, rustls::Error::AlertReceived(_)) {
+            return None;
+        }
+        let now = self.config()?.time_provider.current_time()?;
+        let mut chain = self.settings.as_ref()?.chain.iter();
+        let problem = chain.find_map(|certificate| validity::check(certificate, now))?;
+        Some(format!("the server's {problem}"))
     }
 
     /// Passes `bytes` to the codec, and decrypts them first if the connection uses TLS.

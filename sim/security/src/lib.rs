@@ -15,6 +15,7 @@ mod stream;
 pub mod subject;
 #[cfg(test)]
 mod tests;
+mod validity;
 
 pub use connection::{Connection, Problem};
 pub use error::Error;

@@ -1,6 +1,7 @@
 //! The security settings of a client port, and their loaded form.
 
 use crate::certificates::{self, read_chain, read_key};
+use crate::connection::TlsSettings;
 use crate::error::read_text;
 use crate::{Connection, Error, deterministic, jaas};
 use rustls::crypto::CryptoProvider;
@@ -52,7 +53,7 @@ pub struct Settings {
 #[derive(Clone, Debug, Default)]
 pub struct Security {
     accounts: Option<Arc<Accounts>>,
-    tls: Option<Arc<ServerConfig>>,
+    tls: Option<Arc<TlsSettings>>,
     require: Vec<Requirement>,
 }
 
@@ -66,7 +67,8 @@ impl Security {
     }
 
     /// Loads the settings for a simulation. TLS is deterministic, and therefore provides no
-    /// secrecy. Client certificates must be valid at `unix_time`.
+    /// secrecy. Client certificates must be valid at `unix_time`, unless
+    /// [`Connection::set_time`] changes the time.
     ///
     /// # Errors
     /// Fails like [`load`](Self::load).
@@ -99,7 +101,8 @@ impl Security {
         if let Some(directory) = settings.tls.as_deref().map(Path::new) {
             let needs_certificate = security.require.contains(&Requirement::X509);
             let config = server_config(directory, needs_certificate, Arc::new(provider), time)?;
-            security.tls = Some(Arc::new(config));
+            let chain = read_chain(&directory.join("server.pem"))?;
+            security.tls = Some(Arc::new(TlsSettings { config, chain }));
         } else if security.requires_tls() {
             let hint = "specify their directory with --tls, or with `tls` in [[program]]";
             return Err(Error::new(

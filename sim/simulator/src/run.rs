@@ -27,6 +27,7 @@ pub mod machine;
 pub(crate) mod programs;
 pub(crate) mod properties;
 mod report;
+mod start_date_hint;
 
 #[cfg(feature = "madsim")]
 use crate::environment::executor::Madsim;

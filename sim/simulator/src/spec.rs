@@ -11,6 +11,7 @@ mod actions;
 mod aim;
 mod branching;
 mod client_options;
+mod date;
 mod deployment;
 pub mod fields;
 mod file_system;
@@ -34,6 +35,7 @@ pub(crate) use aim::SiteOccurrence;
 pub use aim::{ALL_SERVERS, Aim, FaultGoal, FaultSelection, NameFilter, aims_faults};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
+pub use date::Date;
 pub(crate) use deployment::CLIENT_PORT;
 pub use deployment::Deployment;
 pub use file_system::FileSystem;
@@ -102,6 +104,8 @@ pub struct Plan {
     pub deployment: Deployment,
     /// Whether the seed preempts the threads of programs and real servers.
     pub has_random_preemptions: bool,
+    /// The date at which the wall clocks start, or `None` if the scenario specifies none.
+    pub start_date: Option<Date>,
     /// How a replay sees this machine's files. It is not part of the scenario format.
     pub relocation: Relocation,
 }
@@ -475,8 +479,14 @@ impl Plan {
             client_options: ClientOptions::default(),
             deployment: Deployment::default(),
             has_random_preemptions: true,
+            start_date: None,
             relocation: Default::default(),
         }
+    }
+
+    /// Returns the hosts' wall clock at time zero, in microseconds since the Unix epoch.
+    pub(crate) fn start_date_us(&self) -> u64 {
+        self.start_date.unwrap_or(Date::DEFAULT).0
     }
 
     /// Whether the client with this one-based number accepts a read-only server.

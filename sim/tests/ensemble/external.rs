@@ -548,7 +548,7 @@ fn finished_sessions_are_not_checked_again() {
     assert_passes(&outcome);
 }
 
-/// A stall, which withholds a client's responses, also applies to the client's next connection. The
+/// A stall, which holds a client's requests, also applies to the client's next connection. The
 /// simulator recognizes the client by its session ID, before the connect request reaches a server.
 #[test]
 fn a_stall_survives_a_reconnect() {
@@ -557,10 +557,7 @@ fn a_stall_survives_a_reconnect() {
         let stalled = vec![1];
         let stall = ExternalInput::Fault(Action::ClientStall { clients: stalled }, None);
         let reported = clients.live.input(Time::ZERO, stall);
-        assert_eq!(
-            reported,
-            Some(Ok("withholds responses from c1".to_string()))
-        );
+        assert_eq!(reported, Some(Ok("holds requests from c1".to_string())));
         let again = clients.live.open(Time::ZERO, ServerId(2));
         clients.send_frame(again, connect_frame(Some(&session)));
         assert_eq!(clients.receive(again), []);

@@ -2,11 +2,21 @@
 //! and guesses become commented-out settings.
 
 use super::observations::Observations;
+use std::sync::LazyLock;
+use zabsim_simulator::internal::spec::Date;
+use zabsim_support::clock;
 use zabsim_types::parent_of;
 use zabsim_types::text::quoted;
 
 /// The `duration` of the starter scenario and of the trial run.
 pub(super) const DURATION: &str = "60s";
+
+/// The `start_date` line of the starter scenario and of the trial run. It has the current time, so
+/// the certificates that are valid now stay valid in every later run.
+pub(super) static START_DATE: LazyLock<String> = LazyLock::new(|| {
+    let now = Date(clock::unix_time().as_secs() * 1_000_000);
+    format!("start_date = \"{now}\"\n")
+});
 
 /// The number of copies that the starter scenario proposes.
 pub(super) const COPIES: usize = 3;
@@ -37,6 +47,7 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
     let has_failed = seen.failure.is_some();
     // Keep the servers if the program failed, because it may have stopped before it could connect.
     let needs_servers = seen.uses_zookeeper || has_failed || program.contains("{servers}");
+    let start_date = &*START_DATE;
     let servers = if needs_servers { 3 } else { 0 };
     let profile = match has_failed || seen.ends_too_soon() {
         true => "calm",
@@ -49,6 +60,8 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
          strict = true\n\
          # How long faults are injected. Programs then get 30 s to recover.\n\
          duration = \"{DURATION}\"\n\
+         # The wall clock starts here in every run. Certificates must be valid then.\n\
+         {start_date}\
          # The number of ZooKeeper servers. With 0, {{servers}} is empty.\n\
          servers = {servers}\n\n\
          [random]\n\

@@ -290,8 +290,8 @@ actions! {
         /// The range from which each added delay is sampled.
         extra_us: (u64, u64) => Range,
     }
-    /// Withholds responses from clients. External clients connect but receive nothing, and built-in
-    /// clients reach no server.
+    /// Holds clients' requests until the fault ends. External clients still connect, and receive
+    /// watch events and earlier responses. Built-in clients neither send nor receive.
     30 ClientStall {
         /// Client numbers, from 1. `"any"` selects all clients.
         clients: Vec<u32> => Clients(Unnamed::All),

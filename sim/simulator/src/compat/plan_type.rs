@@ -71,6 +71,7 @@ impl Released for Plan {
             client_options: self.client_options(),
             deployment: Default::default(),
             has_random_preemptions: true,
+            start_date: None,
             relocation: Default::default(),
         }
     }

@@ -53,10 +53,6 @@ pub struct ExternalSettings {
     pub record_bytes_max: u64,
 }
 
-/// The wall clock of programs and servers at the start of a run: January 1, 2026, in microseconds
-/// since the Unix epoch.
-pub(crate) const WALL_CLOCK_START_US: u64 = 1_767_225_600_000_000;
-
 /// An input to a run from an external client or from the controller of the run.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ExternalInput {
@@ -191,7 +187,7 @@ pub enum ExternalOutput {
     Frame(ConnectionId, ServerFrame),
     /// The connection was closed or refused. No more frames follow.
     Closed(ConnectionId),
-    /// The connection was reset at the client's end, and in-flight frames were lost.
+    /// The connection was reset, and in-flight frames were lost.
     Broken(ConnectionId),
 }
 

@@ -564,6 +564,7 @@ impl Scope<'_> {
                 | Field::Flag(_)
                 | Field::Unsynced(_)
                 | Field::File(None)
+                | Field::Date(_)
                 | Field::Text(_) => {}
             }
         }

@@ -2,9 +2,7 @@
 //! the programs must recover. The programs' requests, output and exit status are recorded as timed
 //! inputs, so a saved run can be replayed without the programs.
 
-use crate::environment::external::{
-    ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
-};
+use crate::environment::external::{ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
 use crate::run::certain_failure::FailureWatch;
@@ -76,7 +74,7 @@ pub fn run_with_programs(
     let settings = ExternalSettings {
         link_us: plan.environment.client_link_us,
         session_timeout_ms: None,
-        clock_start_us: Some(WALL_CLOCK_START_US),
+        clock_start_us: Some(plan.start_date_us()),
         first_configuration: None,
         record_bytes_max: RECORD_BYTES_MAX,
     };

@@ -2,7 +2,9 @@
 
 use super::history_checks::{check_history, check_options};
 use super::log_search::SearchOutcome;
-use super::{RunOutcome, Trace, log_search, lost_ensembles, machine, violation_of};
+use super::{
+    RunOutcome, Trace, log_search, lost_ensembles, machine, start_date_hint, violation_of,
+};
 use crate::environment::panics;
 use crate::environment::real_time;
 use crate::record::claims;
@@ -11,6 +13,7 @@ use crate::record::coverage::history_marks;
 use crate::record::hints;
 use crate::record::violation_writes;
 use crate::simulator::{Ending, Simulator};
+use crate::spec::Date;
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use zabsim_invariants::internal::check_reports;
@@ -247,6 +250,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         let nodes = (starting_tree.as_deref(), log);
         hints::add_to_report(&mut report, &records.history, nodes, inputs, &programs);
     }
+    let start = plan.start_date.unwrap_or(Date::DEFAULT);
+    start_date_hint::add_to_report(&mut report, start, inputs.as_ref(), &server_logs);
     RunOutcome {
         report,
         history: records.history,

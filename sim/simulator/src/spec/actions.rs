@@ -404,13 +404,13 @@ table! {
         "client-delay": "Traffic between the servers and clients or programs is delayed."
             r#"do = { client_delay = [1], extra = ["10ms", "500ms"] }"#;
     ]
-    /// Withholds responses from clients. External clients connect but receive nothing, and built-in
-    /// clients reach no server.
+    /// Holds clients' requests until the fault ends. External clients still connect, and receive
+    /// watch events and earlier responses. Built-in clients neither send nor receive.
     30 ClientStall "client_stall" (HAS_DURATION) {
         /// Client numbers, from 1. `"any"` selects all clients.
         clients: Vec<u32> = Required "client_stall" Clients(Unnamed::All),
     } [
-        "client-stall": "Clients or programs can connect but receive no responses."
+        "client-stall": "Clients or programs can connect, but their requests are held."
             r#"do = { client_stall = [1] }"#;
     ]
     /// Expires the sessions of clients, which closes their connections.
@@ -461,7 +461,8 @@ table! {
         /// The range from which each added delay is sampled.
         extra_us: (u64, u64) = Required "extra" Range,
     } []
-    /// Accepts the programs' connections but sends no responses.
+    /// Holds the programs' requests until the fault ends. They still connect, and receive watch
+    /// events and earlier responses.
     5 Stall "client_stall" (HAS_DURATION) []
     /// Moves the programs' wall clocks forward, and back when the fault ends.
     6 ClockJump "client_clock_jump" (HAS_DURATION) {

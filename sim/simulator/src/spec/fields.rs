@@ -1,7 +1,7 @@
 //! Typed access to the fields of faults and settings. The parser, writer, validator and shrinker
 //! iterate over these fields, so they need no code for individual faults or settings.
 
-use super::{Target, Unsynced};
+use super::{Date, Target, Unsynced};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -37,6 +37,8 @@ pub enum Field<'a> {
     File(&'a mut Option<String>),
     /// Optional free text.
     Text(&'a mut Option<Arc<str>>),
+    /// An optional date and time.
+    Date(&'a mut Option<Date>),
 }
 
 /// The clients that a fault affects if it names none.
@@ -72,6 +74,7 @@ impl Field<'_> {
             (Field::Word(to, _), Field::Word(from, _)) => set(*to, from),
             (Field::File(to), Field::File(from)) => set(*to, from),
             (Field::Text(to), Field::Text(from)) => set(*to, from),
+            (Field::Date(to), Field::Date(from)) => set(*to, from),
             (Field::Number(to, _), Field::Number(from, _)) => {
                 let differs = to.get() != from.get();
                 to.set(from.get());

@@ -118,6 +118,8 @@ pub const SETTINGS: &[Setting] = settings! {
         "IP versions between programs and real servers: ipv4, ipv6 or dual";
     "preemptions" |plan| Flag(&mut plan.has_random_preemptions),
         "whether seeds preempt the threads of programs and real servers";
+    "start_date" |plan| Date(&mut plan.start_date),
+        "date at which the wall clocks start, in UTC unless it has an offset; default: 2026-01-01" like r#""2027-03-01T12:00:00Z""#;
 };
 
 /// The settings in a scenario's `[environment]`.

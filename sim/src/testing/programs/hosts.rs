@@ -91,6 +91,17 @@ impl Programs {
         self
     }
 
+    /// Starts the wall clocks at `date`, such as `2027-03-01` or `2027-03-01T12:00:00Z`, instead of
+    /// January 1, 2026.
+    ///
+    /// # Panics
+    /// Panics if `date` is invalid.
+    pub fn start_date(mut self, date: &str) -> Programs {
+        let date = date.parse().unwrap_or_else(|reason| panic!("{reason}"));
+        self.setup.plan.start_date = Some(date);
+        self
+    }
+
     /// Turns off the random preemptions of all programs' threads, and leaves their code unchanged.
     pub fn without_preemptions(mut self) -> Programs {
         self.setup.plan.has_random_preemptions = false;

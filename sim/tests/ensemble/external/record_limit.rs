@@ -78,7 +78,7 @@ fn clients_can_be_served_after_the_recording_is_full() {
             assert_eq!(clients.call(other, 2, Op::CloseSession), Ok(Reply::Closed));
         }
         assert_eq!(sessions.len(), 5);
-        // A new client must not inherit a stall (withheld responses) from a client that has ended.
+        // A new client must not inherit a stall (held requests) from a client that has ended.
         let (id, old_client) = clients.connect(2, None);
         let stalled = vec![
             clients

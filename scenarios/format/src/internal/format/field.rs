@@ -34,6 +34,7 @@ pub(super) fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatErro
             *to = value.word(&words)?.into();
         }
         Field::File(to) => *to = Some(value.str()?.into()),
+        Field::Date(to) => *to = Some(value.date()?),
         Field::Text(to) => *to = Some(value.str()?.into()),
     }
     Ok(())
@@ -59,6 +60,7 @@ pub(super) fn write(field: &Field<'_>) -> Option<String> {
         Field::Unsynced(unsynced) => quoted(UNSYNCED.iter().find(|(_, one)| one == *unsynced)?.0),
         Field::Word(word, _) => quoted(word),
         Field::File(text) => quoted(text.as_deref()?),
+        Field::Date(date) => quoted(&date.as_ref()?.to_string()),
         Field::Text(text) => quoted(text.as_deref()?),
     })
 }

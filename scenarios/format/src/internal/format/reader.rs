@@ -12,6 +12,7 @@ use std::fmt;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+use zabsim_simulator::internal::spec::Date;
 use zabsim_support::suggest::did_you_mean;
 use zabsim_types::text::duration as duration_text;
 pub use zabsim_types::text::parse_duration as parse_time_us;
@@ -312,6 +313,16 @@ impl<'a> Value<'a> {
             .get_ref()
             .as_str()
             .ok_or_else(|| self.type_error("a string"))
+    }
+
+    /// Reads a TOML date or date-time, or a string in the same format.
+    pub(crate) fn date(&self) -> Result<Date, FormatError> {
+        let date = match self.value.get_ref() {
+            DeValue::Datetime(date) => date.to_string().parse(),
+            DeValue::String(text) => text.parse(),
+            _ => return Err(self.type_error("a date such as 2027-03-01")),
+        };
+        date.map_err(|reason: String| self.error(reason))
     }
 
     pub(crate) fn bool(&self) -> Result<bool, FormatError> {

@@ -102,9 +102,11 @@ fn simplify_settings(all: &mut Simplifications) {
     });
     // Reset each setting individually, except for the clock settings. The simplifications above set
     // the clock skew to zero, which is simpler than its default. A scenario without random
-    // preemptions is simpler too.
+    // preemptions is simpler too. On another date, a program could fail in the same way because
+    // its certificate is invalid.
     let settings = SETTINGS.iter().chain(ENVIRONMENT);
-    let is_kept = |key: &str| key.starts_with("clock_") || key == "preemptions";
+    let is_kept =
+        |key: &str| key.starts_with("clock_") || ["preemptions", "start_date"].contains(&key);
     for setting in settings.filter(|setting| !is_kept(setting.key)) {
         all.add(move |out| {
             let mut defaults = Plan::of(out.plan.ensemble.voters, out.plan.clients);

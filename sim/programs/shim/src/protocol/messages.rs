@@ -584,6 +584,13 @@ pub enum Event {
         /// The number of open descriptors.
         descriptors: u32,
     },
+    /// The program has accepted a connection and read all data that has arrived on it. Only
+    /// zabsim's own simulator receives this event.
+    #[doc(hidden)]
+    Drained {
+        /// The connection ID.
+        connection: u32,
+    },
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -597,6 +604,7 @@ encode_enum!(Event {
     33 UsesIpv6 { connection }
     34 Ipv6Datagram { from to bytes }
     35 Ipv6PortUnreachable { from to }
+    36 Drained { connection }
     3 Unsupported { call }
     4 WroteOutside { path }
     20 WroteShared { path }

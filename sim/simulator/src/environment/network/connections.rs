@@ -87,6 +87,8 @@ struct Link {
     /// Whether the connection was reset at only one end. Packets from the other end are then
     /// dropped without a reset in response.
     is_half_open: bool,
+    /// Whether the accepting process ended with unread input.
+    has_unread: bool,
 }
 
 impl Link {
@@ -177,6 +179,7 @@ impl Net {
             ends: [end(from), end(to)],
             directions: Default::default(),
             is_half_open: false,
+            has_unread: false,
         });
         self.connections.live[from as usize].push(link);
         self.enqueue(queue, now, link, INITIATOR, Item::Syn);
@@ -241,6 +244,17 @@ impl Net {
             self.close_end(link, end);
             self.enqueue(queue, now, link, end, Item::Broken);
         }
+    }
+
+    /// Records that the accepting process ends with unread input, unless it has closed the link.
+    pub(crate) fn mark_unread(&mut self, link: u32) {
+        let link = &mut self.connections.links[link as usize];
+        link.has_unread |= link.ends[ACCEPTOR].state == EndState::Open;
+    }
+
+    /// Whether the initiator sees the end of the link as a reset instead of an EOF.
+    pub(crate) fn ends_with_reset(&self, link: u32) -> bool {
+        self.connections.links[link as usize].has_unread
     }
 
     /// Closes all connections of a process that crashed or exited.

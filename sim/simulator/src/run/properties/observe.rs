@@ -2,11 +2,10 @@
 //! properties are checked. A *claim* is a program's statement that it holds a resource, such as a
 //! lock.
 
-use crate::environment::external::{
-    ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
-};
+use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::{ClaimChange, HostEvent};
 use crate::run::RunOutcome;
+use crate::spec::Date;
 use crate::spec::programs::{Lapse, ProgramSpec, plain_line};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::calm;
@@ -30,7 +29,7 @@ pub(super) fn observe<'a>(
     let (mut run, mut claims, mut begin) = (Observed::default(), Vec::new(), None);
     (run.end, run.log) = (inputs.end, outcome.log.as_ref());
     run.starting_tree = outcome.starting_tree.as_deref();
-    run.wall_clock_start_us = WALL_CLOCK_START_US;
+    run.wall_clock_start_us = inputs.settings.clock_start_us.unwrap_or(Date::DEFAULT.0);
     let plain = |text: &str| plain_line(text).into_owned();
     // The copies that a `restart` fault is stopping.
     let mut terminating = BTreeSet::new();

@@ -110,7 +110,7 @@ impl Simulator {
             Disruption::Delayed(extra_us) => {
                 format!("delays {targets} by {}", format_range(extra_us))
             }
-            Disruption::Stalled => format!("withholds responses from {targets}"),
+            Disruption::Stalled => format!("holds requests from {targets}"),
         })
     }
 
@@ -177,7 +177,7 @@ impl Simulator {
             external.is_some_and(|external| external.stalls > 0)
         });
         let mut remaining: Vec<String> = stalls
-            .map(|client| format!("responses to {} are withheld", client.name()))
+            .map(|client| format!("requests from {} are held", client.name()))
             .collect();
         if !self.faults.new_client_faults.is_empty() {
             remaining.push("a fault applies to future clients".to_string());

@@ -62,7 +62,7 @@ impl Simulator {
             ProgramFault::Delay { extra_us } => {
                 format!("delays {names} by {}", format_range(*extra_us))
             }
-            ProgramFault::Stall => format!("withholds responses from {names}"),
+            ProgramFault::Stall => format!("holds requests from {names}"),
             ProgramFault::ClockJump { by_us } => {
                 format!(
                     "sets the wall clock of {names} ahead by {}",

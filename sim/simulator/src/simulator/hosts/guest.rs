@@ -72,22 +72,30 @@ pub(super) enum FrozenGuest {
 impl Guest {
     /// Starts the command. If `options` make it pause, it first runs alone, as `restart_image.rs`
     /// describes.
-    pub(super) fn start(&mut self, launch: Launch, options: &Options) -> Result<(), Error> {
+    pub(super) fn start(
+        &mut self,
+        launch: Launch,
+        options: &Options,
+        start_date_us: u64,
+    ) -> Result<(), Error> {
         self.kill();
         self.controls = take(&mut self.startup_controls);
         let mut normal = options.clone();
         normal.preloaded_classes = Vec::new();
         let mut error = None;
-        let started = self.tape.exchange(HashedAsText((&launch, &normal)), || {
-            let paused = start_paused(&launch, options, self.image_slot.as_ref());
-            let started = paused.and_then(|paused| match paused {
-                Some((program, report)) => Ok((program, Some(report))),
-                None => Ok((Program::start_with(&launch, &normal)?, None)),
+        let started = self
+            .tape
+            .exchange(HashedAsText((&launch, &normal, start_date_us)), || {
+                let paused =
+                    start_paused(&launch, options, start_date_us, self.image_slot.as_ref());
+                let started = paused.and_then(|paused| match paused {
+                    Some((program, report)) => Ok((program, Some(report))),
+                    None => Ok((Program::start_with(&launch, &normal)?, None)),
+                });
+                let (program, report) = started.map_err(|failure| error = Some(failure))?;
+                self.program = Some(program);
+                Ok(report)
             });
-            let (program, report) = started.map_err(|failure| error = Some(failure))?;
-            self.program = Some(program);
-            Ok(report)
-        });
         match (started, error) {
             (_, Some(error)) => return Err(error),
             (Some(Ok(None)), _) => self.unstarted = Some(Box::new((launch, normal))),

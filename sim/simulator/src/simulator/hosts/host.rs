@@ -21,8 +21,9 @@ use super::identity::Identity;
 use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};
+use super::unread::Unread;
 use crate::environment::clock::Clock;
-use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
+use crate::environment::external::ProgramEnd;
 use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::spec::Unsynced;
 use crate::spec::limits::Capture;
@@ -103,6 +104,8 @@ pub(crate) struct Host {
     clock: Clock,
     /// The wall clock minus `clock`, in microseconds.
     wall_offset_us: u64,
+    /// The run's starting date, in microseconds since the Unix epoch.
+    start_date_us: u64,
     /// The active slow-disk faults, as (injection ID, range of the extra fsync delay in
     /// microseconds). An injection ID identifies one firing of a fault.
     slow_disk_faults: Vec<(u32, (u64, u64))>,
@@ -123,6 +126,7 @@ pub(crate) struct Host {
     processes: Option<ProcessTree>,
     /// The buffered effects with their virtual times, oldest first.
     effects: VecDeque<(Time, Effect)>,
+    unread: Unread,
 }
 
 /// The state of one start of the host's command, which is discarded when its processes end.
@@ -154,7 +158,13 @@ struct ProcessTree {
 }
 
 impl Host {
-    pub(crate) fn new(launch: Launch, options: Options, disk: Disk, identity: Identity) -> Host {
+    pub(crate) fn new(
+        launch: Launch,
+        options: Options,
+        disk: Disk,
+        identity: Identity,
+        start_date_us: u64,
+    ) -> Host {
         Host {
             launch,
             options,
@@ -173,7 +183,8 @@ impl Host {
             classes: Vec::new(),
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
-            wall_offset_us: WALL_CLOCK_START_US + identity.clock_offset_us,
+            wall_offset_us: start_date_us + identity.clock_offset_us,
+            start_date_us,
             identity,
             slow_disk_faults: Vec::new(),
             disk_full_faults: Vec::new(),
@@ -184,6 +195,7 @@ impl Host {
             start_count: 0,
             processes: None,
             effects: VecDeque::new(),
+            unread: Unread::default(),
         }
     }
 
@@ -203,7 +215,8 @@ impl Host {
             });
         }
         self.identity.power_on(self.clock.read(at) * 1_000);
-        self.guest.start(launch, &self.options)?;
+        self.guest
+            .start(launch, &self.options, self.start_date_us)?;
         self.processes = Some(ProcessTree {
             capture,
             step_started_at: None,
@@ -228,6 +241,12 @@ impl Host {
             self.begin_step_early(now, at);
         }
         Ok(())
+    }
+
+    /// Returns the connections that the kernel resets because the processes end at `now`.
+    pub(super) fn take_unread_connections(&mut self, now: Time) -> Vec<u32> {
+        self.collect_step();
+        std::mem::take(&mut self.unread).into_connections(now)
     }
 
     /// Kills the processes and rolls back their buffered effects. Unless `unsynced` is `Kept`, the
@@ -354,6 +373,13 @@ impl Host {
 
     /// Queues an input for the next step. Drops the input if no process is running.
     pub(crate) fn deliver(&mut self, input: Input) {
+        match input {
+            Input::Incoming { connection, .. } | Input::Received { connection, .. } => {
+                self.unread.arrive(connection)
+            }
+            Input::Reset { connection } => self.unread.drain(connection, Time::ZERO),
+            _ => {}
+        }
         let Some(processes) = &mut self.processes else {
             return;
         };
@@ -373,6 +399,9 @@ impl Host {
 
     /// Queues a signal, a datagram or a socket error for the next step.
     pub(crate) fn control(&mut self, control: Control) {
+        if let Control::Ipv6Incoming { connection, .. } = control {
+            self.unread.arrive(connection);
+        }
         if let Some(processes) = &mut self.processes {
             processes.has_communicated = true;
             self.guest.control(control);
@@ -481,6 +510,7 @@ impl Host {
         };
         self.guest.resume(times, &processes.inputs);
         processes.inputs.clear();
+        self.unread.begin_step(at);
         processes.step_started_at = Some(at);
         processes.needs_step = false;
         processes.freed_window_bytes = 0;
@@ -551,6 +581,15 @@ impl Host {
                         .map(|(ns, output)| (ns, Effect::Output(output))),
                 );
                 effects.compact_sort_by_key(|(ns, effect)| (*ns, effect.rank()));
+                // A read is not an effect, so it must not cause an event in the simulator.
+                effects.retain(|(ns, effect)| {
+                    if let Effect::Event(Event::Drained { connection })
+                    | Effect::Output(Output::Close { connection }) = effect
+                    {
+                        self.unread.drain(*connection, to_virtual_time(*ns));
+                    }
+                    !matches!(effect, Effect::Event(Event::Drained { .. }))
+                });
                 for (ns, effect) in &effects {
                     if let Effect::Event(event) = effect {
                         processes.limitations.observe(*ns, event);

@@ -25,6 +25,7 @@ mod step_report;
 mod survivors;
 mod tape;
 mod text_volume;
+mod unread;
 pub(crate) mod zookeeper;
 
 pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};

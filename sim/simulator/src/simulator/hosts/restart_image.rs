@@ -46,6 +46,7 @@ struct RestartImage {
 pub(super) fn start_paused(
     launch: &Launch,
     options: &Options,
+    start_date_us: u64,
     slot: Option<&ImageSlot>,
 ) -> Result<Option<(Program, StepReport)>, Error> {
     let mut launch = Launch {
@@ -61,7 +62,7 @@ pub(super) fn start_paused(
         // A server may have changed its files, so it continues even if it has not paused.
         let is_usable =
             |(_, report): &(_, _)| options.pause_before.is_some() || is_reusable(report);
-        Ok(Some(run_without_input(&launch, options)?).filter(is_usable))
+        Ok(Some(run_without_input(&launch, options, start_date_us)?).filter(is_usable))
     };
     let Some(ImageSlot(slot)) = slot else {
         return run();
@@ -139,8 +140,13 @@ fn readable_files(
 }
 
 /// Runs a new process without input until it pauses, ends or runs out of time.
-fn run_without_input(launch: &Launch, options: &Options) -> Result<(Program, StepReport), Error> {
+fn run_without_input(
+    launch: &Launch,
+    options: &Options,
+    start_date_us: u64,
+) -> Result<(Program, StepReport), Error> {
     let mut program = Program::start_with(launch, options)?;
+    program.set_wall_clock(start_date_us * 1_000);
     // Stay below every host's uptime, so that the monotonic clock later jumps forward. The JVM
     // derives the order of its immutable collections from that clock, so vary it between hosts.
     program.set_boot(Boot {

@@ -24,7 +24,9 @@ impl Simulator {
         self.servers.starting_tree = Some(start);
         let clock_start_us = self.clock_start_us();
         for server in &mut self.servers.processes {
-            server.clock.start_at(clock_start_us, CLOCK_START_US);
+            server
+                .clock
+                .start_at(clock_start_us, planned_start_us(&self.plan));
         }
         self.expect_starting_tree();
     }
@@ -60,7 +62,7 @@ impl Simulator {
             .starting_tree
             .as_ref()
             .map(|start| start.modified_us);
-        modified_us.unwrap_or(0).max(CLOCK_START_US)
+        modified_us.unwrap_or(0).max(planned_start_us(&self.plan))
     }
 
     /// Applies the session timeouts and the clock that external clients expect.
@@ -78,6 +80,11 @@ impl Simulator {
             }
         }
     }
+}
+
+/// Returns the servers' clock reading at time zero without a starting tree, in microseconds.
+fn planned_start_us(plan: &Plan) -> u64 {
+    plan.start_date.map_or(CLOCK_START_US, |date| date.0)
 }
 
 /// The maximum backoff for resending election notifications, in ticks. `FastLeaderElection` starts
@@ -134,7 +141,7 @@ pub(in crate::simulator) fn new_server(
         config,
         state_machine: None,
         incarnation: 0,
-        clock: Clock::new(CLOCK_START_US + offset_us, ppm as i32),
+        clock: Clock::new(planned_start_us(plan) + offset_us, ppm as i32),
         disk: Disk::new(
             match quorum.members().any(|member| member.0 == id.0) {
                 true => software.files(zab::Epoch(ensemble.first_epoch - 1)),

@@ -333,6 +333,14 @@ impl Simulator {
             return;
         }
         let id = process.id;
+        for event in process.inbox.iter().filter(|_| unsynced == Unsynced::Kept) {
+            if let DeferredEvent::Input(
+                Input::ClientOpened { conn } | Input::ClientFrame { conn, .. },
+            ) = event
+            {
+                self.net.mark_unread(conn.0 as u32);
+            }
+        }
         process.end_incarnation();
         if unsynced != Unsynced::Kept {
             self.replace_pod(server);

@@ -91,6 +91,6 @@ pub(super) fn of_field(field: &Field<'_>) -> Value {
         Field::Flag(_) => flag(),
         Field::Unsynced(_) => keyword(&UNSYNCED),
         Field::Word(_, words) => one_of(words.iter().copied()),
-        Field::File(_) | Field::Text(_) => text(),
+        Field::Date(_) | Field::File(_) | Field::Text(_) => text(),
     }
 }

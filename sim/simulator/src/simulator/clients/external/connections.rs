@@ -328,10 +328,11 @@ impl Simulator {
             Item::Refused | Item::Broken => {
                 self.record_external(client, &Entry::ClientInput(&Input::Disconnected));
                 self.remove_external_connection(id);
-                self.clients
-                    .external_mut()
-                    .outputs
-                    .push(ExternalOutput::Closed(id));
+                let output = match self.net.ends_with_reset(arrival.link) {
+                    true => ExternalOutput::Broken(id),
+                    false => ExternalOutput::Closed(id),
+                };
+                self.clients.external_mut().outputs.push(output);
             }
             Item::ToClient(frame) => {
                 let input = Input::Frame(*frame);

@@ -27,12 +27,12 @@ impl ServerBackend for HostBackend {
     }
 
     fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash {
+        let loss = simulator.stop_host(server, unsynced);
         let observed = simulator.observed_server(server);
         observed.clients.clear();
         observed.by_link.clear();
         observed.quorum_streams.clear();
         observed.shutdown = None;
-        let loss = simulator.stop_host(server, unsynced);
         Crash {
             disk: loss.unwrap_or_default().to_string(),
             termination: match unsynced {

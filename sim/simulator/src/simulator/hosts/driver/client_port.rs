@@ -8,6 +8,7 @@ use crate::faults::aimed::{Site, Trait};
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::{GatewayInput, GatewayOutput, HostId};
 use crate::simulator::hosts::zookeeper::EnsembleConnection;
+use std::time::Duration;
 use zabsim_types::text::duration;
 use zabsim_types::{ServerFrame, ServerId, Time};
 use zabsim_wire::Limits;
@@ -185,10 +186,23 @@ impl Simulator {
             && self.hosts().network.is_reachable((server, host))
     }
 
+    /// Makes the server of the connection `number` verify certificates against its wall clock.
+    fn update_tls_clock(&mut self, host: HostId, number: u32) {
+        let hosts = self.hosts.as_mut().expect("the run has hosts");
+        let unit = &mut hosts.programs.units[host - self.servers.len()];
+        if let Some(connection) = unit.connections.get_mut(&number) {
+            let clock = &self.servers[usize::from(connection.server.0) - 1].clock;
+            connection
+                .wire
+                .set_time(Duration::from_micros(clock.read(self.now)));
+        }
+    }
+
     /// Forwards data in both directions between a program's socket and its server. Also responds to
     /// a FIN or a four-letter word (an admin command), as soon as no fault prevents that.
     fn pump(&mut self, host: HostId, number: u32) {
         let can_respond = self.can_respond(host, number);
+        self.update_tls_clock(host, number);
         let Some(connection) = self.unit(host).connections.get_mut(&number) else {
             return;
         };

@@ -347,12 +347,28 @@ impl Simulator {
     /// data that was lost, or `None` after an I/O error.
     fn stop_host(&mut self, host: HostId, unsynced: Unsynced) -> Option<Loss> {
         let now = self.now;
+        let unread = self.host(host).take_unread_connections(now);
+        if unsynced == Unsynced::Kept {
+            for number in unread {
+                self.reset_unread(host, number);
+            }
+        }
         let hosts = self.hosts();
         hosts.network.stop(now, host, unsynced != Unsynced::Kept);
         hosts.early_timeouts.retain(|(owner, _), _| *owner != host);
         hosts.aborting.retain(|(owner, _)| *owner != host);
         let loss = self.host(host).stop(now, unsynced);
         self.check_disk_io(host, loss)
+    }
+
+    /// Resets the connection `number`, whose process ends without having read its input.
+    fn reset_unread(&mut self, host: HostId, number: u32) {
+        let (now, hosts) = (self.now, self.hosts());
+        let server = hosts.ensemble.servers.get(host);
+        match server.and_then(|it| Some(it.clients.get(&number)?.link)) {
+            Some(link) => self.net.mark_unread(link),
+            None => hosts.network.abort(now, host, number),
+        }
     }
 
     /// Halts the run because zabsim cannot simulate `host` further.

@@ -5,7 +5,7 @@
 
 use super::backend::{HostBackend, log_host_event};
 use super::disks::DiskOperation;
-use crate::environment::external::{ProgramEnd, ProgramEvent, WALL_CLOCK_START_US};
+use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::environment::network::{Arrival, Item, Node};
 use crate::environment::server_process::NO_ROLE;
@@ -147,10 +147,10 @@ impl Simulator {
         let (now, reading_us) = (self.now, self.servers[server].clock.read(self.now));
         // Unless the run sets a start time, the simulated clock starts at `CLOCK_START_US`. Shift
         // that reading to the date at which the hosts' wall clocks start.
-        let wall_us = if start_us.is_some() {
+        let wall_us = if start_us.is_some() || self.plan.start_date.is_some() {
             reading_us
         } else {
-            reading_us + WALL_CLOCK_START_US - CLOCK_START_US
+            reading_us + self.plan.start_date_us() - CLOCK_START_US
         };
         self.host(server).set_wall_clock(now, wall_us);
     }

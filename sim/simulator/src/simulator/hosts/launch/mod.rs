@@ -90,6 +90,7 @@ pub(super) fn new_host(
         options,
         Disk::new(files, file_system, crash_stream),
         identity,
+        plan.start_date_us(),
     );
     host.disk_history = file_system as u64;
     Ok(host)

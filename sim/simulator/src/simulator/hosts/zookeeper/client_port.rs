@@ -94,6 +94,10 @@ impl EnsembleConnection {
             ExternalOutput::Closed(_) if self.wire.codec.awaits_handshake() && is_server_up => {
                 self.is_rejected = true;
             }
+            // The server was killed before it read a four-letter word.
+            ExternalOutput::Closed(_) if self.word.is_some() && !is_server_up => {
+                self.wire.codec.reset()
+            }
             ExternalOutput::Closed(_) => self.wire.codec.close(),
             ExternalOutput::Broken(_) => self.wire.codec.reset(),
         }

@@ -93,6 +93,7 @@ impl Task {
         let fd = self.install_emulated(self.retain(id), flags)?;
         self.socket(listener)?.unaccepted.pop_front();
         self.report_dequeued(id);
+        self.report_if_drained(id);
         self.release(id);
         self.file(id)?.flags |= flags & O_NONBLOCK;
         Ok(fd)

@@ -174,6 +174,7 @@ impl Task {
                     let bytes = take(&mut socket.unreported) as u32;
                     self.queue_output(Output::Taken { connection, bytes });
                 }
+                self.report_if_drained(id);
             }
             Peer::Local(peer) => self.notify_writer(peer),
             Peer::None if socket.domain == AF_UNIX => {

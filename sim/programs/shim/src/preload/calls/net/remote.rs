@@ -114,6 +114,18 @@ impl Task {
         }
     }
 
+    /// Reports that socket `id` has no unread data, if that is so and it leads to another host. The
+    /// simulator needs this to choose between a FIN and a reset when it kills the program.
+    pub(super) fn report_if_drained(self, id: FileId) {
+        if self.setup.has_simulator
+            && let Ok(socket) = self.socket_ref(id)
+            && let Peer::Remote(connection) = socket.peer
+            && socket.queue.is_empty()
+        {
+            self.queue_event(Event::Drained { connection });
+        }
+    }
+
     /// Queues a connection from another host for `accept`, or resets it if no socket listens.
     pub fn on_incoming(self, connection: u32, port: u16, from: SocketAddr) {
         let own = self
