@@ -107,6 +107,7 @@ class Project:
         self.directory = directory
         self.command = [os.environ["ZABSIM"]]
         self.timeout = 120
+        self.variables = {}
         self.image()
 
     def write(self, name, text):
@@ -139,6 +140,7 @@ class Project:
         """Check the exit code, and return stdout. Append stderr if the code is not 0."""
         # PATH has no container tools, so zabsim cannot contact a daemon or a registry.
         variables = {"PATH": "/nonexistent", "XDG_CACHE_HOME": str(self.directory / "cache")}
+        variables |= self.variables
         done = subprocess.run(
             [*self.command, *arguments], cwd=self.directory, env=variables, text=True,
             capture_output=True, stdin=subprocess.DEVNULL, timeout=self.timeout, **options,

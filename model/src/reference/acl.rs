@@ -10,7 +10,7 @@ use sha1::{Digest, Sha1};
 use std::net::IpAddr;
 use zabsim_collections::CompactSort;
 use zabsim_types::authentication::{
-    SASL, X509, is_distinguished_name, is_principal, verified_identity,
+    SASL, VERIFIED_DIGEST, X509, is_distinguished_name, is_principal, verified_identity,
 };
 use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms, Zxid};
@@ -215,13 +215,13 @@ pub(super) fn authenticate(
     super_digest: Option<&str>,
 ) -> Result<Vec<Id>, ErrorCode> {
     match scheme {
-        "digest" => {
-            let digest = digest(auth);
+        "digest" => authenticate(VERIFIED_DIGEST, &digest(auth), ids, super_digest),
+        VERIFIED_DIGEST => {
             let mut added = Vec::new();
-            if Some(&*digest) == super_digest {
+            if Some(auth) == super_digest {
                 added.push(Id::new(SUPER, ""));
             }
-            added.push(Id::new("digest", &digest));
+            added.push(Id::new("digest", auth));
             Ok(added)
         }
         // Every connection already has its IP address as an identity, so this scheme adds nothing.

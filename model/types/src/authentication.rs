@@ -19,6 +19,10 @@ pub const VERIFIED_SASL: &str = "verified-sasl";
 /// The `addAuth` scheme that reports a TLS client certificate. The credential is its subject.
 pub const VERIFIED_X509: &str = "verified-x509";
 
+/// The `addAuth` scheme that reports a `digest` login without its password. The credential is the
+/// identity as an ACL lists it.
+pub const VERIFIED_DIGEST: &str = "verified-digest";
+
 /// The `addAuth` scheme that carries a SASL token to a real server. Histories never contain it.
 pub const SASL_TOKEN: &str = "sasl-token";
 
@@ -28,7 +32,10 @@ const ATTRIBUTES: &str = "C CN DC DNQ DNQUALIFIER EMAIL EMAILADDRESS GENERATION 
 
 /// Whether only zabsim may use `scheme` in an `addAuth` request.
 pub fn is_reserved(scheme: &str) -> bool {
-    matches!(scheme, VERIFIED_SASL | VERIFIED_X509 | SASL_TOKEN)
+    matches!(
+        scheme,
+        VERIFIED_SASL | VERIFIED_X509 | VERIFIED_DIGEST | SASL_TOKEN
+    )
 }
 
 /// Returns the request that reports a SASL login as `user`.
@@ -48,6 +55,7 @@ pub fn verified_identity(scheme: &str, auth: &str) -> Option<Id> {
     match scheme {
         VERIFIED_SASL => Some(Id::new(SASL, auth)),
         VERIFIED_X509 => Some(Id::new(X509, auth)),
+        VERIFIED_DIGEST => Some(Id::new("digest", auth)),
         _ => None,
     }
 }

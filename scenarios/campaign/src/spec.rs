@@ -75,11 +75,11 @@ impl CampaignSpec {
     /// crashed.
     pub(super) fn check_programs(&self) -> Result<(), String> {
         let mut scenarios = self.scenarios.iter().flat_map(parse_scenario);
-        scenarios
-            .try_for_each(|scenario| {
-                zabsim_simulator::internal::ProgramSpec::check_all(&scenario.programs)
+        scenarios.try_for_each(|scenario| {
+            scenario.check_resolved(|it| {
+                zabsim_simulator::internal::ProgramSpec::check_all(&it.programs)
             })
-            .map_err(|error| error.to_string())
+        })
     }
 
     /// Defines a campaign for this build. `recheck` is the number of runs per 1,000 to execute

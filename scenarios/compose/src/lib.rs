@@ -7,13 +7,17 @@
 //!
 //! | Layer | Responsibility |
 //! | --- | --- |
+//! | `deferred` | Translates with references to variables, and resolves them later |
 //! | `scenario` | Builds the scenario and writes it as TOML |
 //! | `zookeeper` | Recognizes ZooKeeper services and reads their configuration |
 //! | `project` | Parses, interpolates and merges the files |
 //! | `node` | The tree of values, each with its file and line |
+//! | `reference` | References to values from outside the Compose files |
 
+mod deferred;
 mod node;
 mod project;
+mod reference;
 mod scenario;
 mod zookeeper;
 
@@ -21,6 +25,14 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 pub use zabsim_images::HealthCheck;
+
+/// The interface for zabsim's other crates. Any release can change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::deferred::{read_env_files, split_command, translate_with_references};
+    pub use crate::reference::{EnvFiles, Source, Variable, WORDS, placeholder};
+    pub use crate::scenario::escape_braces;
+}
 
 /// Supplies file contents, variables and images. The translation itself asks the file system only
 /// whether a path exists, and whether it is a file or a directory.
@@ -80,10 +92,12 @@ impl std::error::Error for Error {}
 type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Merges `files` like `docker compose -f A -f B`, and translates the result. A single file with a
-/// default name, such as `compose.yaml`, is merged with its override file.
+/// default name, such as `compose.yaml`, is merged with its override file. The scenario contains
+/// the values of variables, including secrets.
 ///
 /// # Errors
 /// The first unreadable file, invalid value or unsupported key.
 pub fn translate(files: &[PathBuf], context: &dyn Context) -> Result<Translation, Error> {
-    scenario::translate(&project::Project::load(files, context)?)
+    let project = project::Project::load(files, project::Inputs::new(context, ""))?;
+    Ok(scenario::write(&scenario::build(&project)?, &project))
 }

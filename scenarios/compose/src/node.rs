@@ -1,5 +1,6 @@
 //! A tree of values with source positions. It represents both Compose files and scenarios.
 
+use crate::reference::Piece;
 use crate::{Error, Result};
 use indexmap::IndexMap;
 use std::path::Path;
@@ -14,6 +15,9 @@ pub struct Node {
     pub line: usize,
     /// The nearest enclosing key, for messages.
     pub key: Rc<str>,
+    /// The text with references to its variables, or empty if it has none. For a command that was
+    /// split into a list, this is the text before the split.
+    pub pieces: Vec<Piece>,
 }
 
 #[derive(Clone, Default)]
@@ -54,6 +58,7 @@ impl Node {
             file: self.file.clone(),
             line: self.line,
             key: self.key.clone(),
+            pieces: Vec::new(),
         }
     }
 
@@ -73,6 +78,28 @@ impl Node {
         self.with(Value::Map(
             entries.map(|(key, value)| (key.into(), value)).into(),
         ))
+    }
+
+    /// Returns the pieces of a text, even if it has no variable.
+    pub fn to_pieces(&self) -> Vec<Piece> {
+        match self.as_str() {
+            Some(text) if self.pieces.is_empty() && !text.is_empty() => {
+                vec![Piece::Text(text.into())]
+            }
+            _ => self.pieces.clone(),
+        }
+    }
+
+    /// Appends the text of `other` to this text.
+    pub fn push(&mut self, other: &Node) {
+        if self.pieces.is_empty() && !other.pieces.is_empty() {
+            self.pieces = [self.to_pieces(), other.to_pieces()].concat();
+        } else if !self.pieces.is_empty() {
+            self.pieces.extend(other.to_pieces());
+        }
+        if let Value::Text(text) = &mut self.value {
+            text.push_str(other.as_str().unwrap_or_default());
+        }
     }
 
     pub fn error(&self, message: impl Into<String>) -> Error {

@@ -65,6 +65,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         (None, Some(seed)) => seed,
         (None, None) => return Err(format!("{from} has no seed\nhint: pass one with --seed")),
     };
+    scenario.resolve()?;
     let FailingRun {
         fingerprint,
         violation,

@@ -3,6 +3,7 @@
 use super::Output;
 use super::saved_run::excerpt;
 use super::saved_run::{Evidence, Execution, Rerun, SavedRun, first_difference};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 use zabsim_runner::internal::divergence;
@@ -24,7 +25,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     if let Some(note) = relocation.note() {
         output.note(&note);
     }
-    commands::resolve(&scenario).map_err(|error| error.to_string())?;
+    scenario.check_resolved(commands::resolve)?;
     let saved = &run.report;
     let trace_file = run.file.with_file_name("trace.txt");
     let capture = excerpt::trace_file().host_activity();
@@ -60,6 +61,13 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         saved.trace_hash, saved.events, finished.report.trace_hash, finished.report.events
     ));
     output.print(&relocation.mismatches);
+    let names = BTreeSet::from_iter(scenario.variables.values().map(|it| it.name.as_str()));
+    if !names.is_empty() {
+        let names = Vec::from_iter(names).join(", ");
+        output.print(&format!(
+            "variables that were not stored, and may have changed: {names}\n"
+        ));
+    }
     let hosts_file = run.file.with_file_name(divergence::FILE);
     let host_difference =
         divergence::explain_relocated(&hosts_file, &captured.host_activity, relocation);

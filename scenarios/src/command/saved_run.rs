@@ -172,6 +172,9 @@ impl SavedRun {
             let relocation = divergence::relocation(&file)?;
             relocation.prepare_replay(&mut replayed.plan, &mut replayed.programs);
             relocation.prepare_new_runs(&mut scenario.plan, &mut scenario.programs);
+            scenario.relocate_variables(&relocation);
+            replayed.variables.clone_from(&scenario.variables);
+            scenario.resolve()?;
         }
         Ok(SavedRun {
             replayed,
@@ -203,8 +206,11 @@ impl SavedRun {
     /// `options.input` is set.
     pub(super) fn rerun(&self, options: RunSettings<'_>) -> Rerun {
         let recorded = || self.inputs.clone().map(InputSource::Recorded);
+        let is_recorded = options.input.is_none();
         let options = RunSettings {
             input: options.input.or_else(recorded),
+            is_unmasked: !self.is_from_this_build()
+                && self.inputs.as_ref().is_some_and(|it| !it.masks_secrets()),
             ..options
         };
         // Pinning examines the executables, which a replay of recorded input does not need.
@@ -214,6 +220,9 @@ impl SavedRun {
         };
         let finished = run_as(&scenario, &self.report.scenario, self.seed, options);
         let mut finished = Box::new(finished);
+        if is_recorded {
+            finished.restore_verdict(&self.report);
+        }
         // Restore the saved scenario text. The rerun's text also has the environment variables that
         // `pinned_scenario` added, which describe this machine and not the scenario.
         if self.scenario.has_processes() {

@@ -76,10 +76,12 @@ pub(super) fn select_servers(
     {
         return Err(conflict);
     }
-    zabsim_simulator::internal::ProgramSpec::check_all(&scenario.programs)
-        .map_err(|error| error.to_string())?;
-    let real_server = scenario.plan.ensemble.real_servers.as_ref();
-    real_server.map_or(Ok(()), find_servers)
+    scenario.check_resolved(|resolved| {
+        zabsim_simulator::internal::ProgramSpec::check_all(&resolved.programs)
+            .map_err(|error| error.to_string())?;
+        let real_server = resolved.plan.ensemble.real_servers.as_ref();
+        real_server.map_or(Ok(()), find_servers)
+    })
 }
 
 /// Returns warnings about the scenario that do not prevent it from running.

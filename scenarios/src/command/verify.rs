@@ -88,7 +88,7 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             if let Some(fixed) = &fixed {
                 failure.scenario = failure.scenario.with_processes_of(fixed)?;
             }
-            commands::resolve(&failure.scenario).map_err(|error| error.to_string())?;
+            failure.scenario.check_resolved(commands::resolve)?;
             failure.scenario.load_tree()?;
             failures.push((path, failure));
         }
@@ -236,6 +236,7 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
     if scenario.has_processes() {
         let relocation = divergence::relocation(&saved.file)?;
         relocation.prepare_new_runs(&mut scenario.plan, &mut scenario.programs);
+        scenario.relocate_variables(&relocation);
     }
     scenario.load_tree()?;
     finished.generated = scenario.generate(saved.seed);

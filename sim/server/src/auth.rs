@@ -17,7 +17,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha1::{Digest, Sha1};
 use std::sync::{Arc, LazyLock};
-use zabsim_types::authentication::{X509, verified_identity};
+use zabsim_types::authentication::{VERIFIED_DIGEST, X509, verified_identity};
 use zabsim_types::{ErrorCode, Id};
 
 /// The scheme of the super user, who bypasses all ACLs. It is invalid in ACLs and in `addAuth`.
@@ -80,12 +80,12 @@ impl Identities {
         super_digest: Option<&str>,
     ) -> Result<(), ErrorCode> {
         match scheme {
-            "digest" => {
-                let digest = digest(auth);
-                if super_digest == Some(&digest) {
+            "digest" => self.authenticate(VERIFIED_DIGEST, &digest(auth), super_digest),
+            VERIFIED_DIGEST => {
+                if super_digest == Some(auth) {
                     self.add(Id::new(SUPER, ""));
                 }
-                self.add(Id::new("digest", &digest));
+                self.add(Id::new("digest", auth));
                 Ok(())
             }
             // The credential is ignored, because the connection already has its address.

@@ -38,6 +38,7 @@ use crate::environment::program::Program;
 use crate::environment::real_time;
 use crate::environment::server_process::Software;
 use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
+use crate::record::redaction::Redaction;
 use crate::record::trace::TraceLine;
 use crate::simulator::{Branches, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
 use crate::spec::limits::Captured;
@@ -108,6 +109,8 @@ pub struct RunOutcome {
     /// The tree that precedes `log`. `None` if the servers started empty. Servers that lose all
     /// their data start from this tree again.
     pub starting_tree: Option<Arc<InitialTree>>,
+    /// What was removed from `inputs`.
+    pub(crate) redaction: Redaction,
 }
 
 /// The simulator's events in readable form. `Display` prints one per line.
@@ -212,6 +215,8 @@ fn simulate_with(
         capture,
         debugger,
         starting_tree,
+        secrets,
+        machine_problem,
         checkpoints,
     } = options.context;
     let (mut plan, capture) = (plan.clone(), capture.for_new_run());
@@ -238,14 +243,20 @@ fn simulate_with(
             options.keep_trace,
         );
         simulator.set_branches(branches);
+        simulator.recorder.redaction = secrets.map(Redaction::new).unwrap_or_default();
         if let Some(start) = starting_tree {
             simulator.start_from(start);
         }
-        // The closure executes a training run. The classes that it loads form the JVM's class data
-        // sharing archive, which makes servers start faster.
-        simulator.add_real_servers(|plan, program| {
-            run(plan, 1, vec![program], RunOptions::default());
-        });
+        if let Some(problem) = machine_problem {
+            machine::report_problem(&problem);
+            simulator.control.halt_at_limitation("the run", &problem);
+        } else {
+            // The closure executes a training run. The classes that it loads form the JVM's class data
+            // sharing archive, which makes servers start faster.
+            simulator.add_real_servers(|plan, program| {
+                run(plan, 1, vec![program], RunOptions::default());
+            });
+        }
         simulator.control.set_debugger(debugger.map(Box::new));
         simulator
             .recorder
@@ -253,6 +264,7 @@ fn simulate_with(
         let ending = catch_panic(&mut simulator, driver);
         let mut outcome = conclude(simulator, ending, started);
         outcome.captured = capture.update(std::mem::take);
+        (outcome.redaction).apply_to_actions(&mut outcome.captured.host_activity);
         outcome
     });
     if let Some(problem) = machine::problem_of(&outcome.report) {

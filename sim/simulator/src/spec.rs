@@ -25,6 +25,7 @@ mod properties;
 pub(crate) mod random;
 mod relocation;
 pub mod renaming;
+pub mod secrets;
 pub(crate) mod seed;
 pub mod settings;
 pub(crate) mod streams;

@@ -22,6 +22,7 @@ use zabsim_simulator::internal::account::{
     Account, Goal, Rule, TestSetup, check_restarts, missed_goals, warnings_of_programs,
 };
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
+use zabsim_simulator::internal::spec::secrets::Secrets;
 use zabsim_simulator::internal::spec::{FaultSelection, Plan, aims_faults};
 use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{
@@ -486,8 +487,10 @@ impl Programs {
         self.execute_plan(Variation { plan, seed, aimed }, context)
     }
 
-    fn execute_plan(&self, variation: Variation, context: RunContext) -> RunOutcome {
+    fn execute_plan(&self, variation: Variation, mut context: RunContext) -> RunOutcome {
         let Variation { plan, seed, aimed } = variation;
+        let servers = plan.ensemble.real_servers.as_ref();
+        context.secrets = Some(Secrets::default().into_mask(&self.specs, servers));
         let options = RunOptions {
             context,
             ..RunOptions::default()

@@ -4,17 +4,93 @@ use super::inputs::Inputs;
 use super::variables::{Lookup, interpolate};
 use crate::Result;
 use crate::node::Node;
+use crate::reference::{EnvFiles, Source, Variable, join, placeholder};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// Adds the variables of one file to `variables`. `entry` is an item of `env_file` in the long
-/// syntax. References in the file prefer `lookup` to `variables`.
-pub fn read(entry: &Node, variables: &mut Node, lookup: Lookup, inputs: &Inputs) -> Result<()> {
-    let path = Path::new(entry.require("path")?.str()?);
-    if entry.flag("required")? == Some(false) && !path.is_file() {
+/// Returns the variables of some files, each marked with its source. `entries` are items of
+/// `env_file` in the long syntax. References in the files prefer `lookup` to earlier definitions.
+pub fn read(entries: &[Node], source: Source, lookup: Lookup, inputs: &Inputs) -> Result<Node> {
+    let with = RefCell::new(BTreeMap::new());
+    let lookup = |name: &str| {
+        let value = lookup(name)?;
+        with.borrow_mut()
+            .insert(name.to_string(), join(&value.to_pieces(), placeholder));
+        Some(value)
+    };
+    let (mut variables, mut all) = (Node::default().new_map([]), EnvFiles::default());
+    let mut interpolated = BTreeSet::new();
+    for entry in entries {
+        let path = entry.require("path")?.str()?;
+        if entry.flag("required")? == Some(false) && !Path::new(path).is_file() {
+            continue;
+        }
+        let is_raw = entry.text("format") == Some("raw");
+        all.paths.push(path.into());
+        all.raw.extend(is_raw.then(|| path.into()));
+        for definition in parse(path.as_ref(), is_raw, entry, inputs)? {
+            if definition
+                .as_str()
+                .is_none_or(|it| it.replace("$$", "").contains('$'))
+            {
+                interpolated.insert(definition.key.clone());
+            }
+            define(definition, &mut variables, &lookup, inputs)?;
+        }
+    }
+    all.with = with.take();
+    for (name, value) in variables.children_mut() {
+        let files = match interpolated.contains(name) {
+            true => all.clone(),
+            false => EnvFiles {
+                paths: vec![value.file.to_string()],
+                raw: Vec::from_iter(all.raw.iter().find(|it| ***it == *value.file).cloned()),
+                with: BTreeMap::new(),
+            },
+        };
+        let texts = files.paths.iter().chain(files.with.values());
+        inputs.admit(
+            value,
+            texts.map(|it| size_of::<String>() + it.len()).sum(),
+            0,
+        )?;
+        let variable = Variable {
+            name: name.into(),
+            source,
+            files,
+            is_secret: false,
+        };
+        inputs.sources.mark(value, variable);
+    }
+    Ok(variables)
+}
+
+/// Evaluates a result of [`parse`], and adds it to `variables`.
+pub fn define(
+    mut definition: Node,
+    variables: &mut Node,
+    lookup: Lookup,
+    inputs: &Inputs,
+) -> Result<()> {
+    if !definition.is_null() {
+        let lookup = |name: &str| lookup(name).or_else(|| variables.get(name).cloned());
+        interpolate(&mut definition, &lookup, inputs)?;
+    } else if let Some(inherited) = lookup(&definition.key) {
+        definition.value = inherited.value;
+    } else {
         return Ok(());
     }
-    let is_raw = entry.text("format") == Some("raw");
-    let text = inputs.read(path, entry)?;
+    definition.pieces.clear();
+    inputs.admit_copy(&definition, 0)?;
+    variables.set(&definition.key.clone(), definition);
+    Ok(())
+}
+
+/// Returns the definitions in the file that `entry` refers to, before interpolation. Each has its
+/// name as its key, and is null if its line has only the name.
+pub fn parse(path: &Path, is_raw: bool, entry: &Node, inputs: &Inputs) -> Result<Vec<Node>> {
+    let (text, mut definitions) = (inputs.read(path, entry)?, Vec::new());
     let mut lines = text.lines().zip(1..);
     while let Some((line, number)) = lines.next() {
         let line = line.trim_start();
@@ -37,20 +113,17 @@ pub fn read(entry: &Node, variables: &mut Node, lookup: Lookup, inputs: &Inputs)
         {
             return Err(at.error("invalid variable name\nhint: write NAME=value"));
         }
-        let template = match parts.next() {
-            None if lookup(name).is_none() => continue,
-            None => lookup(name).unwrap_or_default().replace('$', "$$"),
-            Some(value) if is_raw => value.replace('$', "$$"),
-            Some(value) => unquote(value.trim_start(), lines.by_ref().map(|it| it.0))
-                .ok_or_else(|| at.expected("the closing quote"))?,
-        };
-        let mut value = at.new_text(template);
-        let lookup = |name: &str| lookup(name).or_else(|| variables.text(name).map(String::from));
-        interpolate(&mut value, &lookup, inputs)?;
-        inputs.admit_copy(&value, 0)?;
-        variables.set(name, value);
+        inputs.admit_copy(&at, 0)?;
+        definitions.push(match parts.next() {
+            None => at,
+            Some(value) if is_raw => at.new_text(value.replace('$', "$$")),
+            Some(value) => at.new_text(
+                unquote(value.trim_start(), lines.by_ref().map(|it| it.0))
+                    .ok_or_else(|| at.expected("the closing quote"))?,
+            ),
+        });
     }
-    Ok(())
+    Ok(definitions)
 }
 
 /// Removes the quotes, escapes and comment of a value, and doubles each literal `$`. A quoted value

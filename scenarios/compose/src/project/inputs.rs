@@ -1,6 +1,8 @@
 //! Reads files and images, limits the total size of the input, and collects warnings.
 
+use super::sources::Sources;
 use crate::node::{Node, Value};
+use crate::reference::Piece;
 use crate::{Context, ImageFacts, Result};
 use indexmap::{IndexMap, IndexSet};
 use std::cell::{Cell, RefCell};
@@ -16,6 +18,7 @@ const NAMED_MAX: usize = 30;
 
 pub struct Inputs<'a> {
     pub context: &'a dyn Context,
+    pub sources: Sources,
     used_bytes: Cell<usize>,
     images: RefCell<IndexMap<String, Option<ImageFacts>>>,
     warnings: RefCell<IndexSet<String>>,
@@ -24,10 +27,12 @@ pub struct Inputs<'a> {
 }
 
 impl<'a> Inputs<'a> {
-    pub fn new(context: &'a dyn Context) -> Self {
+    /// `key_suffix` ends the key of each variable in `sources`.
+    pub fn new(context: &'a dyn Context, key_suffix: &str) -> Self {
         let (used_bytes, images, warnings, ignored) = Default::default();
         Inputs {
             context,
+            sources: Sources::new(key_suffix),
             used_bytes,
             images,
             warnings,
@@ -51,7 +56,7 @@ impl<'a> Inputs<'a> {
     /// Checks that a copy of `node` at `depth` stays within the limits.
     pub fn admit_copy(&self, node: &Node, depth: usize) -> Result<()> {
         let bytes = size_of::<Node>() + node.key.len() + node.as_str().map_or(0, str::len);
-        self.admit(node, bytes, depth)?;
+        self.admit(node, bytes + node.pieces.len() * size_of::<Piece>(), depth)?;
         match &node.value {
             Value::List(items) => items
                 .iter()

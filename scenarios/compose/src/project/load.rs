@@ -5,6 +5,7 @@ use super::variables::interpolate;
 use super::{env_file, normalize, yaml};
 use crate::Result;
 use crate::node::Node;
+use crate::reference::Source;
 use std::path::{Path, PathBuf};
 
 /// Returns the override file of `file`, if it has a default name and the override file exists.
@@ -35,8 +36,7 @@ pub fn project(
         .text("project_directory")
         .map_or(directory_of(first).into(), |it| outer.path(it));
     let variables = dotenv(options, directory, outer)?;
-    let lookup =
-        &|name: &str| (outer.lookup)(name).or_else(|| variables.text(name).map(String::from));
+    let lookup = &|name: &str| (outer.lookup)(name).or_else(|| variables.get(name).cloned());
     let mut documents = Vec::new();
     for file in files {
         documents.extend(parse(file, include.unwrap_or(&Node::at(file, 0)), outer)?);
@@ -51,7 +51,7 @@ pub fn project(
     )?;
     let lookup = &|it: &str| {
         if it == "COMPOSE_PROJECT_NAME" {
-            Some(name.clone())
+            Some(Node::default().new_text(&name))
         } else {
             lookup(it)
         }
@@ -87,7 +87,7 @@ pub fn project(
         merged.apply_resets();
     }
     merged.set("name", merged.new_text(&name));
-    let profiles = lookup("COMPOSE_PROFILES").unwrap_or_default();
+    let profiles = scope.setting("COMPOSE_PROFILES").unwrap_or_default();
     for (_, service) in merged
         .get_mut("services")
         .map(Node::children_mut)
@@ -111,7 +111,6 @@ pub fn project(
 
 /// Reads the variables for interpolation, from the `env_file` in `options` or else from `.env`.
 fn dotenv(options: &Node, directory: &Path, outer: Scope) -> Result<Node> {
-    let mut variables = options.new_map([]);
     let at = Node::at(&directory.join(".env"), 0);
     let entries = match options.get("env_file") {
         Some(entries) => normalize::env_files(entries, outer)?,
@@ -120,10 +119,7 @@ fn dotenv(options: &Node, directory: &Path, outer: Scope) -> Result<Node> {
             ("required", at.new_plain(false)),
         ])],
     };
-    for entry in &entries {
-        env_file::read(entry, &mut variables, outer.lookup, outer.inputs)?;
-    }
-    Ok(variables)
+    env_file::read(&entries, Source::Dotenv, outer.lookup, outer.inputs)
 }
 
 fn parse(file: &Path, at: &Node, scope: Scope) -> Result<Vec<Node>> {
@@ -151,7 +147,7 @@ fn project_name(documents: &[Node], scope: Scope) -> Result<String> {
     interpolate(&mut written, scope.lookup, scope.inputs)?;
     let directory = clean(&std::path::absolute(scope.path(".")).unwrap_or_default());
     let candidates = [
-        (scope.lookup)("COMPOSE_PROJECT_NAME"),
+        scope.setting("COMPOSE_PROJECT_NAME"),
         written.as_str().map(String::from),
         directory.file_name().map(|it| it.to_string_lossy().into()),
     ];
@@ -201,12 +197,10 @@ fn extend(service: &Node, document: &Node, scope: Scope, depth: usize) -> Result
 /// Replaces a service's `env_file` with defaults in its `environment`.
 fn apply_env_files(service: &mut Node, scope: Scope) -> Result<()> {
     let explicit = service.remove("environment").unwrap_or_default();
-    let lookup =
-        |name: &str| (scope.lookup)(name).or_else(|| explicit.text(name).map(String::from));
-    let mut variables = service.new_map([]);
-    for entry in service.remove("env_file").unwrap_or_default().items() {
-        env_file::read(entry, &mut variables, &lookup, scope.inputs)?;
-    }
+    let lookup = |name: &str| (scope.lookup)(name).or_else(|| explicit.get(name).cloned());
+    let entries = service.remove("env_file").unwrap_or_default();
+    let defaults = env_file::read(entries.items(), Source::EnvFile, &lookup, scope.inputs)?;
+    let mut variables = service.with(defaults.value);
     for (name, value) in explicit.entries() {
         variables.set(name, value.clone());
     }

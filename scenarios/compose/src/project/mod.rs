@@ -1,21 +1,23 @@
 //! Resolves Compose files into a *project*: the enabled services, in long syntax.
 
-mod command;
-mod env_file;
+pub mod command;
+pub mod env_file;
 mod inputs;
 mod keys;
 mod load;
 mod normalize;
 mod scope;
 mod service;
+mod sources;
 mod variables;
 mod yaml;
 
 pub use inputs::Inputs;
 pub use service::Service;
 
+use crate::Result;
 use crate::node::{Node, Tag};
-use crate::{Context, Result};
+use crate::reference::Variable;
 use std::path::{Path, PathBuf};
 
 /// The maximum number of services, which is the number of processes that a scenario allows.
@@ -31,16 +33,27 @@ pub struct Project<'a> {
 }
 
 impl<'a> Project<'a> {
-    pub fn load(files: &[PathBuf], context: &'a dyn Context) -> Result<Self> {
+    pub fn load(files: &[PathBuf], inputs: Inputs<'a>) -> Result<Self> {
         let mut files = files.to_vec();
         if let [file] = &files[..] {
             files.extend(load::override_of(file));
         }
-        let inputs = Inputs::new(context);
+        let from_shell = |name: &str| {
+            let mut value = Node::default().new_text(inputs.context.variable(name)?);
+            let mut variable = Variable {
+                name: name.into(),
+                ..Variable::default()
+            };
+            // A developer's `.env` may supply what the shell supplies in CI.
+            let dotenv = files.first()?.with_file_name(".env");
+            variable.files.paths.push(dotenv.display().to_string());
+            inputs.sources.mark(&mut value, variable);
+            Some(value)
+        };
         let scope = scope::Scope {
             inputs: &inputs,
             directory: Path::new(""),
-            lookup: &|name| context.variable(name),
+            lookup: &from_shell,
         };
         let mut root = load::project(&files, None, scope, 0)?;
         for (_, service) in root

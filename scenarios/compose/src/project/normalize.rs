@@ -6,6 +6,7 @@ use super::command;
 use super::scope::{Scope, clean};
 use crate::Result;
 use crate::node::{Node, Tag, Value};
+use crate::reference::Piece;
 use std::path::Path;
 
 pub fn document(document: &mut Node, scope: Scope) -> Result<()> {
@@ -23,8 +24,10 @@ pub fn document(document: &mut Node, scope: Scope) -> Result<()> {
                         .into_iter()
                         .try_for_each(|(key, it)| service_key(key, it, scope))?;
                 } else if let Some(value) = entry.text("environment").and_then(scope.lookup) {
-                    scope.inputs.admit(entry, value.len(), 0)?;
-                    entry.set("content", entry.new_text(value));
+                    let mut content = entry.new_text("");
+                    content.push(&value);
+                    scope.inputs.admit_copy(&content, 0)?;
+                    entry.set("content", content);
                 } else if entry.is_null() {
                     entry.value = entry.new_map([]).value;
                 }
@@ -46,11 +49,12 @@ fn service_key(key: &str, node: &mut Node, scope: Scope) -> Result<()> {
         _ if node.is_null() => {}
         "image" => scope.rebase_image(node)?,
         "environment" => {
-            list_to_map(node, |item| split_pair(item, &['=']))?;
+            list_to_map(node, |item| assignment(item, scope))?;
             for (name, value) in node.children_mut() {
                 value.set_override();
                 if value.is_null() {
-                    value.value = (scope.lookup)(name).map_or(Value::Null, Value::Text);
+                    let found = (scope.lookup)(name).unwrap_or_default();
+                    (value.value, value.pieces) = (found.value, found.pieces);
                     scope.inputs.admit_copy(value, 0)?;
                 }
             }
@@ -114,6 +118,30 @@ fn split_pair(item: &Node, separators: &[char]) -> Result<(String, Node)> {
         Some((name, value)) => (name.into(), item.new_text(value)),
         None => (item.str()?.into(), item.with(Value::Null)),
     })
+}
+
+/// Splits an item of `environment`, and keeps the references in its value.
+fn assignment(item: &Node, scope: Scope) -> Result<(String, Node)> {
+    let (name, mut value) = split_pair(item, &['='])?;
+    if item.pieces.is_empty() || value.is_null() {
+        return Ok((name, value));
+    }
+    let mut pieces = item.pieces.iter();
+    let start = pieces.find_map(|piece| match piece {
+        Piece::Text(text) => text.split_once('='),
+        Piece::Variable(_) => None,
+    });
+    match start.filter(|(before, _)| name.ends_with(before)) {
+        Some((_, text)) => value.pieces = [&[Piece::Text(text.into())], pieces.as_slice()].concat(),
+        None => scope.inputs.warn(
+            item,
+            format!(
+                "saved runs store the value of {name}, because a variable supplies its `=`\n\
+             hint: if it is a secret, write {name}=${{VARIABLE}}"
+            ),
+        ),
+    }
+    Ok((name, value))
 }
 
 fn volume(item: &Node, scope: Scope) -> Result<(String, Node)> {

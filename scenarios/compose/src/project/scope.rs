@@ -13,9 +13,14 @@ pub struct Scope<'a> {
 }
 
 impl Scope<'_> {
+    /// Returns the value of a variable that shapes the project, and so is stored.
+    pub fn setting(&self, name: &str) -> Option<String> {
+        (self.lookup)(name)?.as_str().map(String::from)
+    }
+
     /// Converts a path in the file to one that is absolute or relative to the current directory.
     pub fn path(&self, path: &str) -> PathBuf {
-        clean(&match path.strip_prefix('~').zip((self.lookup)("HOME")) {
+        clean(&match path.strip_prefix('~').zip(self.setting("HOME")) {
             Some((rest, home)) => Path::new(&home).join(rest.trim_start_matches('/')),
             None => self.directory.join(path),
         })

@@ -4,13 +4,15 @@ use super::inputs::Inputs;
 use crate::Result;
 use crate::node::{Node, Value};
 
-pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<Node>;
 
 /// Interpolates all values in `node`, but not their keys.
 pub fn interpolate(node: &mut Node, lookup: Lookup, inputs: &Inputs) -> Result<()> {
     let at = &node.with(Value::Null);
     if let Value::Plain(text) | Value::Text(text) = &mut node.value {
-        *text = Expander { at, lookup, inputs }.expand(text, 0)?;
+        let expanded = Expander { at, lookup, inputs }.expand(text, 0)?;
+        *text = expanded.str()?.into();
+        node.pieces = expanded.pieces;
     }
     let mut children = node.children_mut().into_iter();
     children.try_for_each(|(_, child)| interpolate(child, lookup, inputs))
@@ -23,9 +25,9 @@ struct Expander<'a> {
 }
 
 impl Expander<'_> {
-    fn expand(&self, mut text: &str, depth: usize) -> Result<String> {
+    fn expand(&self, mut text: &str, depth: usize) -> Result<Node> {
         self.inputs.admit(self.at, 0, depth)?;
-        let mut out = String::new();
+        let mut out = self.at.new_text("");
         while let Some((before, after)) = text.split_once('$') {
             let (value, rest) = match (after.strip_prefix('{'), split_name(after)) {
                 (Some(inner), _) => {
@@ -33,20 +35,29 @@ impl Expander<'_> {
                     (self.evaluate(&inner[..end], depth)?, &inner[end + 1..])
                 }
                 (None, Some((name, rest))) => (self.evaluate(name, depth)?, rest),
-                (None, None) => ("$".into(), after.strip_prefix('$').unwrap_or(after)),
+                (None, None) => (
+                    self.at.new_text("$"),
+                    after.strip_prefix('$').unwrap_or(after),
+                ),
             };
-            out.extend([before, &value]);
+            out.push(&self.at.new_text(before));
+            out.push(&value);
             text = rest;
         }
-        Ok(out + text)
+        out.push(&self.at.new_text(text));
+        Ok(out)
     }
 
     /// Evaluates the text between `${` and `}`.
-    fn evaluate(&self, expression: &str, depth: usize) -> Result<String> {
+    fn evaluate(&self, expression: &str, depth: usize) -> Result<Node> {
         let (name, rest) = split_name(expression).ok_or_else(|| self.invalid())?;
-        let value = (self.lookup)(name).filter(|it| !(it.is_empty() && rest.starts_with(':')));
-        self.inputs
-            .admit(self.at, value.as_ref().map_or(0, String::len), depth)?;
+        let value =
+            (self.lookup)(name).filter(|it| !(it.as_str() == Some("") && rest.starts_with(':')));
+        self.inputs.admit(
+            self.at,
+            value.as_ref().and_then(Node::as_str).map_or(0, str::len),
+            depth,
+        )?;
         match (
             rest.strip_prefix(':').unwrap_or(rest).split_at_checked(1),
             value,
@@ -61,18 +72,18 @@ impl Expander<'_> {
                     &file,
                     format!("the variable {name} is not set, so it is empty"),
                 );
-                Ok(String::new())
+                Ok(self.at.new_text(""))
             }
             (Some(("-" | "?", _)), Some(value)) => Ok(value),
             (Some(("-", text)), None) | (Some(("+", text)), Some(_)) => {
                 self.expand(text, depth + 1)
             }
-            (Some(("+", _)), None) => Ok(String::new()),
+            (Some(("+", _)), None) => Ok(self.at.new_text("")),
             (Some(("?", text)), None) => {
                 let problem = format!(
                     "`{}` requires the variable {name}: {}",
                     self.at.key,
-                    self.expand(text, depth + 1)?
+                    self.expand(text, depth + 1)?.str()?
                 );
                 let problem = problem.trim_end_matches(": ");
                 Err(self

@@ -5,9 +5,12 @@ mod hosts;
 mod mounts;
 mod network;
 mod order;
+pub mod references;
 mod supervision;
 mod toml;
 mod values;
+
+pub use values::escape_braces;
 
 use crate::node::Node;
 use crate::project::{Project, Service};
@@ -17,7 +20,7 @@ use hosts::Hosts;
 use mounts::Mounts;
 use order::Order;
 
-pub fn translate(project: &Project) -> Result<Translation> {
+pub fn build(project: &Project) -> Result<Node> {
     let root = &project.root;
     let mut extension = root
         .get("x-zabsim")
@@ -73,10 +76,11 @@ pub fn translate(project: &Project) -> Result<Translation> {
         false => scenario.set("program", root.new_list(programs)),
     }
     scenario.merge(extension);
-    Ok(toml::write(
-        &scenario,
-        project.inputs.take_warnings(&root.file),
-    ))
+    Ok(scenario)
+}
+
+pub fn write(scenario: &Node, project: &Project) -> Translation {
+    toml::write(scenario, project.inputs.take_warnings(&project.root.file))
 }
 
 /// Returns the workload for a project without programs, which is slow enough for real servers.

@@ -2,20 +2,44 @@
 
 use crate::Result;
 use crate::node::Node;
+use crate::reference::Piece;
 
 /// Escapes each `{` that could start a placeholder.
-pub fn literal(node: &Node) -> Result<Node> {
-    let mut parts = node.str()?.split('{');
+pub fn escape_braces(text: &str) -> String {
+    let mut parts = text.split('{');
     let mut out = parts.next().unwrap_or_default().to_string();
     for part in parts {
         let is_ambiguous = part.trim_start().starts_with(char::is_alphabetic);
         out.extend([if is_ambiguous { "{lbrace}" } else { "{" }, part]);
     }
-    Ok(node.new_text(out))
+    out
 }
 
+/// Returns the text of `node` in a form that has no placeholders.
+pub fn literal(node: &Node) -> Result<Node> {
+    Ok(Node {
+        pieces: literal_pieces(node),
+        ..node.new_text(escape_braces(node.str()?))
+    })
+}
+
+/// Applies [`literal`] to the `words` of the command `at`.
 pub fn literals(words: &[Node], at: &Node) -> Result<Node> {
-    Ok(at.new_list(words.iter().map(literal).collect::<Result<Vec<_>>>()?))
+    let list = at.new_list(words.iter().map(literal).collect::<Result<Vec<_>>>()?);
+    let pieces = if words.is_empty() {
+        Vec::new()
+    } else {
+        literal_pieces(at)
+    };
+    Ok(Node { pieces, ..list })
+}
+
+fn literal_pieces(node: &Node) -> Vec<Piece> {
+    Vec::from_iter(node.pieces.iter().map(|piece| match piece {
+        // Any brace could start a placeholder together with the value that follows.
+        Piece::Text(text) => Piece::Text(text.replace('{', "{lbrace}")),
+        variable => variable.clone(),
+    }))
 }
 
 /// Parses a duration such as `1m30s` or `0.5s`.

@@ -61,6 +61,7 @@ impl Released for Scenario {
             expect: self.expect.clone(),
             seed: self.seed,
             strict: false,
+            variables: Default::default(),
             fault_selection: Default::default(),
         }
     }
@@ -89,10 +90,15 @@ impl Scenario {
     /// feature for which this type has no field is an error.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, FormatError> {
         let parsed = engine::Scenario::parse_with(file, text, Dialect::Released)?;
-        exactly(&parsed).map_err(|error| FormatError {
+        // This type has no field for references, so it gets the values of the variables.
+        let converted = match parsed.variables.is_empty() {
+            true => exactly(&parsed).map_err(|error| error.to_string()),
+            false => parsed.check_resolved(exactly),
+        };
+        converted.map_err(|message| FormatError {
             file: file.into(),
             line: 0,
-            message: error.to_string(),
+            message,
         })
     }
 

@@ -27,6 +27,7 @@ const FAULTS_MAX: usize = 400;
 pub(super) fn begin(base: &Scenario, scenario: &Scenario) -> Scenario {
     let mut out = base.clone();
     out.programs.clone_from(&scenario.programs);
+    out.variables.clone_from(&scenario.variables);
     let servers = &scenario.plan.ensemble.real_servers;
     out.plan.ensemble.real_servers.clone_from(servers);
     out

@@ -71,6 +71,22 @@ pub struct Finished {
 }
 
 impl Finished {
+    /// Takes the report of the run whose recorded inputs this run has reproduced, if those are
+    /// masked. Only the original run could check properties against the real output.
+    pub fn restore_verdict(&mut self, original: &RunReport) {
+        if self.report.trace_hash == original.trace_hash
+            && self
+                .inputs
+                .as_ref()
+                .is_some_and(RecordedInputs::masks_secrets)
+        {
+            self.report = original.clone();
+            if let Some(recording) = &mut self.recording {
+                recording.violation.clone_from(&original.violation);
+            }
+        }
+    }
+
     /// Saves the run to `dir`, including its trace if one was kept.
     pub fn save(&self, dir: &Path) -> Result<(), SaveError> {
         let trace = self.trace.as_ref().map(|trace| trace.to_string());
@@ -153,6 +169,8 @@ pub struct RunSettings<'a> {
     pub input: Option<InputSource>,
     /// The resources of this execution. The scenario's `tree` replaces its starting tree.
     pub context: RunContext,
+    /// Whether to record secrets as they are, which reproduces a run of an earlier release.
+    pub is_unmasked: bool,
 }
 
 /// Like [`run_scenario`], with options.
@@ -170,8 +188,9 @@ pub fn run_as(
         record,
         corpus,
         replacements,
-        input,
+        mut input,
         mut context,
+        is_unmasked,
     } = run_options;
     let mut generated = match corpus {
         Some(corpus) => scenario.generate_with_corpus(corpus, seed),
@@ -198,6 +217,18 @@ pub fn run_as(
     for (slot, program) in clients.iter_mut().zip(replacements) {
         *slot = program;
     }
+    let has_real_servers = generated.plan.ensemble.real_servers.is_some();
+    // Real servers need the passwords that were kept out of the recorded inputs.
+    input.take_if(|it| {
+        has_real_servers && matches!(it, InputSource::Recorded(it) if it.masks_secrets())
+    });
+    // A replay without real processes must not examine the files that its scenario names.
+    let is_simulated = matches!(input, Some(InputSource::Recorded(_))) && !has_real_servers;
+    let resolved = (generated.has_processes() && !is_simulated).then(|| generated.resolve());
+    context.machine_problem = resolved.as_ref().and_then(|it| it.as_ref().err().cloned());
+    let (resolved, secrets) = resolved.and_then(Result::ok).unzip();
+    context.secrets = secrets.filter(|_| !is_unmasked);
+    let resolved = resolved.as_ref().unwrap_or(&generated);
     let options = RunOptions {
         keep_trace,
         record,
@@ -206,17 +237,14 @@ pub fn run_as(
         runtime: Runtime::Bare,
         context,
     };
-    let plan = &generated.plan;
-    // A replay without real processes must not examine the executables that its scenario names.
-    let is_simulated =
-        matches!(input, Some(InputSource::Recorded(_))) && plan.ensemble.real_servers.is_none();
+    let plan = &resolved.plan;
     let mut outcome = match input {
         None | Some(InputSource::Programs) if generated.programs.is_empty() => {
             zabsim_simulator::internal::run(plan, seed, clients, options)
         }
         None | Some(InputSource::Programs) => {
             let run = zabsim_simulator::internal::ProgramRun {
-                programs: generated.programs.clone(),
+                programs: resolved.programs.clone(),
                 held: &generated.expect.held,
                 aimed: (generated.aims_faults()).then(|| generated.fault_selection.clone()),
                 // A scenario that expects a failure may also expect what follows it.
@@ -233,7 +261,7 @@ pub fn run_as(
     };
     check_restarts(&generated.programs, plan, scenario.strict, &mut outcome);
     if machine::problem_of(&outcome.report).is_none() {
-        expectations::evaluate(scenario, &generated, &script, &mut outcome);
+        expectations::evaluate(scenario, resolved, &script, &mut outcome);
     }
     let mut report = outcome.report;
     report.seed = seed_text(seed);
@@ -281,7 +309,7 @@ pub fn run_as(
     let mut files = script.left.take();
     files.append(&mut outcome.server_logs);
     if !is_simulated {
-        files.extend(commands::to_json(&generated).map(|json| (commands::FILE.to_string(), json)));
+        files.extend(commands::to_json(resolved).map(|json| (commands::FILE.to_string(), json)));
     }
     Finished {
         report,

@@ -82,7 +82,8 @@ fn record_failure(finished: &Finished) -> Option<Finished> {
         context: RunContext::default().capturing(capture),
         ..RunSettings::default()
     };
-    let again = run_as(scenario, &report.scenario, scenario.seed?, settings);
+    let mut again = run_as(scenario, &report.scenario, scenario.seed?, settings);
+    again.restore_verdict(report);
     (again.report.trace_hash == report.trace_hash).then_some(again)
 }
 

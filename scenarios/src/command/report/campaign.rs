@@ -1,6 +1,7 @@
 //! Reports on a campaign. The HTML report shows the summary, the minimal scenarios and the trend
 //! over earlier campaigns, and links to a report of each saved run.
 
+use super::page::without_credentials;
 use super::{
     Format, check_overwrite, page::page as page_of_run, parent_dir, resolve_within, sqlite_export,
 };
@@ -77,7 +78,7 @@ fn render_page(
     };
     let minimal = summary.failures.iter().filter_map(|failure| {
         let text = read_minimal(campaign_dir, failure.minimal.as_deref()?)?;
-        Some((failure.fingerprint.clone(), text))
+        Some((failure.fingerprint.clone(), without_credentials(text)))
     });
     // The page links to the runs' reports with relative paths, which work only if the page is in
     // the campaign's directory. Otherwise skip those reports.

@@ -3,11 +3,13 @@
 use crate::command::saved_run::excerpt::window_note;
 use crate::command::saved_run::{SavedRun, describe_writes, recording_of, violated_guarantee};
 use zabsim_campaign::MINIMAL;
+use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::read_bounded;
 use zabsim_reports::internal::{RunPage, facts, run_page_with_warnings, trim_to_window};
 use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_simulator::internal::spec::limits::StepWindow;
+use zabsim_simulator::internal::spec::secrets::Secrets;
 use zabsim_types::Time;
 
 /// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
@@ -20,9 +22,14 @@ pub(super) fn page(
     // A campaign stores the minimal scenario in the directory of the failing run.
     let minimal = saved.file.with_file_name(MINIMAL);
     let minimal = match minimal.exists() {
-        true => Some(read_bounded(&minimal, SCRIPT_BYTES_MAX, "script")?),
+        true => Some(without_credentials(read_bounded(
+            &minimal,
+            SCRIPT_BYTES_MAX,
+            "script",
+        )?)),
         false => None,
     };
+    finished.report.scenario_toml = without_credentials(finished.report.scenario_toml);
     let writes = describe_writes(&finished);
     let untested = Checklist::of(&saved.scenario).conclude_run(&finished);
     trim(&mut finished, window);
@@ -37,6 +44,16 @@ pub(super) fn page(
     let window = window.map_or(Time::ZERO..=Time(u64::MAX), |it| it.from..=it.until);
     let html = run_page_with_warnings(&page, &window, notice.as_deref(), &untested.messages());
     html.map_err(|error| error.to_string())
+}
+
+/// Masks the credentials that are written in a scenario, for display. Reads no variable or file.
+pub(super) fn without_credentials(toml: String) -> String {
+    let Ok(scenario) = Scenario::parse_saved("", &toml) else {
+        return toml;
+    };
+    let servers = scenario.plan.ensemble.real_servers.as_ref();
+    let mask = Secrets::default().into_mask(&scenario.programs, servers);
+    mask.apply(&toml).into_owned()
 }
 
 /// Frees the history, the log, and the part of the recording that is outside `window`.

@@ -19,6 +19,8 @@ thread_local! {
 /// Returns the context for a run that this thread is starting.
 pub fn context() -> RunContext {
     RunContext {
+        secrets: None,
+        machine_problem: None,
         capture: CAPTURE
             .with_borrow(|set| set.as_ref().map(|it| it.0.clone()))
             .unwrap_or_default(),

@@ -21,8 +21,9 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 use zabsim_server::{ConnId, Monitor};
+use zabsim_types::authentication::VERIFIED_DIGEST;
 use zabsim_types::{
-    ClaimEnd, ClientFrame, ProgramId, ServerFrame, ServerId, SessionId, Time, Zxid,
+    ClaimEnd, ClientFrame, Op, ProgramId, ServerFrame, ServerId, SessionId, Time, Zxid,
 };
 
 /// Identifies an external connection. IDs start at 1 and follow the order of opening.
@@ -230,6 +231,22 @@ impl RecordedInputs {
     /// Whether the run aimed its random faults. The runs of earlier releases did not.
     pub fn aims_faults(&self) -> bool {
         (self.host_events()).any(|(_, event)| *event == HostEvent::AimsFaults)
+    }
+
+    /// Whether the run had secrets, and kept them out of these inputs. The runs of earlier releases
+    /// did not.
+    pub fn masks_secrets(&self) -> bool {
+        self.inputs.iter().any(|(_, input)| match input {
+            ExternalInput::Program(_, ProgramEvent::Host(HostEvent::MasksSecrets)) => true,
+            ExternalInput::Frame(
+                _,
+                ClientFrame::Request {
+                    op: Op::AddAuth { scheme, .. },
+                    ..
+                },
+            ) => &**scheme == VERIFIED_DIGEST,
+            _ => false,
+        })
     }
 
     /// Iterates over the aimed faults, each with the time at which the run chose it.

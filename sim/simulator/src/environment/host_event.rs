@@ -131,6 +131,8 @@ pub enum HostEvent {
         /// The number of open descriptors.
         descriptors: u32,
     },
+    /// The run has secrets, which are masked in the other inputs.
+    MasksSecrets,
 }
 
 /// The end of the reason why the watchdog ended a program.

@@ -7,6 +7,7 @@ pub(crate) mod coverage;
 pub(crate) mod hints;
 pub(crate) mod operation_text;
 pub(crate) mod recording;
+pub(crate) mod redaction;
 pub(crate) mod stored_waits;
 pub(crate) mod trace;
 pub(crate) mod unchecked_locks;

@@ -92,9 +92,10 @@ impl FailureWatch {
     pub(super) fn should_end(&mut self, simulator: &Simulator) -> bool {
         let (inputs, history) = (simulator.clients.inputs(), simulator.recorder.history());
         let examined = std::mem::replace(&mut self.examined, (inputs.len(), history.len()));
-        for (at, input) in inputs.iter().skip(examined.0) {
+        for (position, (at, input)) in inputs.iter().enumerate().skip(examined.0) {
             if let ExternalInput::Program(id, event) = input {
-                self.observe(*at, id.0 as usize - 1, event);
+                let original = simulator.recorder.redaction.original(position);
+                self.observe(*at, id.0 as usize - 1, original.unwrap_or(event));
             }
         }
         let is_claim = |it: &&HistoryEvent| matches!(it.kind, HistoryKind::Claim(_));

@@ -4,6 +4,7 @@ use crate::debugger::Debugger;
 use crate::environment::starting_tree::StartingTree;
 use crate::simulator::Checkpoints;
 use crate::spec::limits::Capture;
+use crate::spec::secrets::Mask;
 
 /// How one execution is observed and accelerated, and the data that it starts from.
 #[derive(Default)]
@@ -14,6 +15,10 @@ pub struct RunContext {
     pub debugger: Option<Debugger>,
     /// The tree that the built-in servers start with. `None` means an empty tree.
     pub starting_tree: Option<StartingTree>,
+    /// The secrets to keep out of the results. With `None`, even `digest` passwords are recorded.
+    pub secrets: Option<Mask>,
+    /// A problem of the real machine that keeps the processes from starting, if there is one.
+    pub machine_problem: Option<String>,
     /// Not public, because an execution with checkpoints may have to be repeated.
     pub(crate) checkpoints: Option<Checkpoints>,
 }

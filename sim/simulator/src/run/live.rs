@@ -109,7 +109,10 @@ impl<'a> Live<'a> {
             ExternalInput::Program(
                 _,
                 ProgramEvent::Host(
-                    HostEvent::Declared { .. } | HostEvent::HintLevels(_) | HostEvent::AimsFaults
+                    HostEvent::Declared { .. }
+                        | HostEvent::HintLevels(_)
+                        | HostEvent::AimsFaults
+                        | HostEvent::MasksSecrets
                 )
             )
         );

@@ -106,8 +106,15 @@ fn run_phases(
     mut watch: Option<FailureWatch>,
 ) {
     declare(live, &programs);
+    if live.simulator.control.limitation().is_some() {
+        return;
+    }
     if aimed.is_some() {
         let event = HostEvent::AimsFaults.into();
+        live.input(Time::ZERO, ExternalInput::Program(ProgramId(1), event));
+    }
+    if !live.simulator.recorder.redaction.mask().is_empty() {
+        let event = HostEvent::MasksSecrets.into();
         live.input(Time::ZERO, ExternalInput::Program(ProgramId(1), event));
     }
     let examines_tree = live.ensemble().servers() > 0

@@ -197,6 +197,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         false => simulator.plan.clients,
     };
     let (plan, seed) = (simulator.plan.clone(), simulator.branches.run_seed);
+    let redaction = std::mem::take(&mut simulator.recorder.redaction);
     let (hash, lines) = simulator.finish();
     let wall = started.elapsed();
     let seed = format!("{seed:#018x}");
@@ -263,6 +264,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         server_logs,
         captured: Default::default(),
         starting_tree,
+        redaction,
     }
 }
 

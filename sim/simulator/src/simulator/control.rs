@@ -66,7 +66,7 @@ impl Control {
 
     /// Halts the run because a limitation of zabsim or of the real machine prevents simulating
     /// `host`. This does not count as a failure of the host's program.
-    pub(super) fn halt_at_limitation(&mut self, host: &str, reason: &str) {
+    pub(crate) fn halt_at_limitation(&mut self, host: &str, reason: &str) {
         let message = format!("zabsim cannot simulate {host}: {reason}");
         self.limitation
             .get_or_insert(Diagnosis::new("not-simulated", message).with_error(reason));

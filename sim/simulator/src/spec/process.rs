@@ -110,7 +110,8 @@ impl Layers {
             .any(|it| it.image.is_some())
     }
 
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut ProcessSettings> {
+    /// Iterates over all layers.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut ProcessSettings> {
         self.copies
             .values_mut()
             .chain([&mut self.common])

@@ -4,16 +4,23 @@ use super::BYTES_MAX;
 use super::reader::{Base, FormatError};
 use crate::internal::text_file::{has_extension, read_bounded};
 use std::path::{Path, PathBuf};
+use zabsim_compose::internal::translate_with_references;
 use zabsim_compose::{Context, Error, ImageFacts};
 use zabsim_simulator::internal::image_configuration;
+use zabsim_simulator::internal::spec::secrets::is_credential;
 
 pub(crate) fn is_compose_file(path: &Path) -> bool {
     has_extension(path, "yaml") || has_extension(path, "yml")
 }
 
-/// Translates the files of one project to a scenario.
-pub(super) fn translate(files: &[PathBuf]) -> Result<Base, FormatError> {
-    let translated = zabsim_compose::translate(files, &Machine);
+/// Translates the files of one project to a scenario. `position` is the number of files that the
+/// scenario extends before it.
+pub(super) fn translate(files: &[PathBuf], position: usize) -> Result<Base, FormatError> {
+    let key_suffix = match position {
+        0 => String::new(),
+        _ => format!("@{}", position + 1),
+    };
+    let translated = translate_with_references(files, &Machine, &key_suffix, is_credential);
     let translated = translated.map_err(
         |Error {
              file,
@@ -34,7 +41,7 @@ pub(super) fn translate(files: &[PathBuf]) -> Result<Base, FormatError> {
     })
 }
 
-struct Machine;
+pub(super) struct Machine;
 
 impl Context for Machine {
     fn read(&self, path: &Path) -> Result<String, String> {

@@ -48,7 +48,7 @@ fn add_bases(
     // Consecutive Compose files form one project, as with `docker compose -f A -f B`.
     for group in paths.chunk_by(|a, b| compose::is_compose_file(a) && compose::is_compose_file(b)) {
         if compose::is_compose_file(&group[0]) {
-            bases.push(compose::translate(group)?);
+            bases.push(compose::translate(group, bases.len())?);
             continue;
         }
         let file = group[0].display().to_string();

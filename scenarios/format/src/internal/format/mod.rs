@@ -44,6 +44,7 @@ mod tree;
 mod tree_conflicts;
 pub mod tree_file;
 mod trigger;
+mod variables;
 mod write;
 mod zoo_cfg;
 
@@ -60,6 +61,7 @@ pub use reader::{not_toml, parse_time_us, time_span_us};
 pub use schema::json_schema;
 pub use target::TARGETS;
 pub use tree::{LoadedTree, is_tree_file};
+pub use variables::Variables;
 pub use zabsim_simulator::internal::RequiredHolder;
 pub use zoo_cfg::parse_zoo_cfg;
 
@@ -139,6 +141,8 @@ pub struct Scenario {
     pub warnings: ParserWarnings,
     /// Whether the warnings about what the runs left untested are errors.
     pub strict: bool,
+    /// The sources of the values that processes receive, but that the scenario does not store.
+    pub variables: Variables,
 }
 
 impl Scenario {
@@ -415,6 +419,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         generate_all: whole,
         expect,
         seed: top.get("seed").map(|v| read_seed(&v)).transpose()?,
+        variables: variables::read(top)?,
         strict: top.get("strict").map_or(Ok(false), |v| v.bool())?,
     };
     if let Some(value) = top.get("expect") {

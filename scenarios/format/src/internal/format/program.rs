@@ -185,6 +185,7 @@ impl Scenario {
         if let Some(servers) = &other.plan.ensemble.real_servers {
             self.plan.ensemble.real_servers = Some(servers.clone());
         }
+        self.variables.extend(other.variables.clone());
         validate_programs(&self.programs)
             .map_err(|it| it.to_string())
             .and(Ok(self))

@@ -42,6 +42,7 @@ impl Scenario {
         if !self.generate_all {
             self.write_plan(names, &mut out);
         }
+        out.push_str(&super::variables::write(&self.variables));
         if let Some(server) = &plan.ensemble.real_servers {
             out.push_str(&super::server::write(server));
         }

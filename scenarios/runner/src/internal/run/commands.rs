@@ -27,7 +27,8 @@ struct File {
     resolved: ResolvedCommands,
 }
 
-/// Finds the executables that the scenario's programs and real servers would start.
+/// Finds the executables that the scenario's programs and real servers would start. Its
+/// variables must be resolved.
 pub fn resolve(scenario: &Scenario) -> Result<ResolvedCommands, SetupError> {
     resolve_commands(
         &scenario.programs,
@@ -74,7 +75,7 @@ pub fn pinned(scenario: &Scenario, file: &Path) -> Scenario {
         .commands
         .iter()
         .all(|command| relocation.current_path(&command.path).exists());
-    match are_present && resolve(&pinned).is_ok() {
+    match are_present && pinned.check_resolved(resolve).is_ok() {
         true => pinned,
         false => scenario.clone(),
     }

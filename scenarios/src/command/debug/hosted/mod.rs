@@ -40,7 +40,7 @@ pub(super) fn debug(
     if let Some(note) = scenario.plan.relocation.note() {
         output.note(&note);
     }
-    commands::resolve(&scenario).map_err(|error| error.to_string())?;
+    scenario.check_resolved(commands::resolve)?;
     let is_java = arguments.jdb || arguments.jdwp.is_some();
     let is_for_one_host =
         is_java || arguments.gdb || arguments.pdb || !arguments.command.is_empty();

@@ -96,6 +96,7 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::SharesMachine(_) => "shares the machine of another program".into(),
         HostEvent::Upgraded(true) => "is upgraded".into(),
         HostEvent::Upgraded(false) => "is rolled back".into(),
+        HostEvent::MasksSecrets => "has masked output".into(),
         HostEvent::AimsFaults => "gets aimed faults".into(),
         HostEvent::Aimed(aim) => format!("gets an aimed fault: {}", aim.kind),
         HostEvent::Resources {

@@ -4,10 +4,14 @@
 //! appears in the report as one named *check*. A *check command* is one kind of property: a program
 //! with `kind = "check"`, which runs at the end to verify the final state.
 //!
-//! This module reads only recorded data, so a replay without the programs gives the same results.
+//! This module reads only recorded data, so a replay without the programs gives the same results,
+//! unless a property depends on a masked secret.
 
+mod masking;
 mod observe;
 
+use crate::environment::external::RecordedInputs;
+use crate::record::redaction::Redaction;
 use crate::run::{RunOutcome, machine};
 use crate::spec::ProgramKind;
 use crate::spec::programs::{ProgramSpec, regex};
@@ -140,8 +144,42 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     let Some(inputs) = outcome.inputs.as_ref().filter(|_| !programs.is_empty()) else {
         return;
     };
+    let redaction = &outcome.redaction;
+    let mut found = evaluate(programs, inputs, outcome, redaction);
+    if !redaction.mask().is_empty() {
+        let has_failed = found.results.iter().any(|(_, it)| !it.failures.is_empty());
+        let masked = (has_failed && redaction.has_originals())
+            .then(|| evaluate(programs, inputs, outcome, &Redaction::default()).results);
+        masking::remove_secrets(&mut found.results, masked.as_deref(), redaction.mask());
+    }
+    let report = &mut outcome.report;
+    if let Some(entry) = found.warning {
+        let at = report.timeline.partition_point(|line| line.at <= entry.at);
+        report.timeline.insert(at, entry);
+    }
+    report.reached.append(&mut found.reached);
+    add_results(report, &found.results);
+    mark_failed_command(report);
+}
+
+/// What the properties and assertions add to a report.
+struct Findings {
+    /// The name and the result of each check.
+    results: Vec<(String, Evaluation)>,
+    /// The coverage marks of the assertions.
+    reached: Vec<Reached>,
+    warning: Option<TimelineEntry>,
+}
+
+/// Evaluates the properties and assertions on `inputs`, after undoing the masking of `restored`.
+fn evaluate(
+    programs: &[ProgramSpec],
+    inputs: &RecordedInputs,
+    outcome: &RunOutcome,
+    restored: &Redaction,
+) -> Findings {
     let needs_output = programs.iter().any(|it| !it.host.expectations.is_empty());
-    let (mut run, claim_events) = observe::observe(inputs, outcome, needs_output);
+    let (mut run, claim_events) = observe::observe(inputs, outcome, restored, needs_output);
     let jobs = programs
         .iter()
         .map(|program| (program, &program.host))
@@ -170,30 +208,31 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
         .map(|(name, property)| (name, evaluate(property)))
         .collect();
     results.extend(sanitizers::check(&run).map(|found| (sanitizers::CHECK.into(), found)));
+    let (mut reached, mut warning) = (Vec::new(), None);
     if !run.assertions.is_empty() {
         let (evaluation, marks) = assertions::check(&run);
         if evaluation.examined == 0 && evaluation.failures.is_empty() {
             let summary =
                 "loaded an assertion SDK, but no program evaluated an assertion".to_string();
-            let warning = TimelineEvent::Warning { summary };
-            let entry = TimelineEntry::new(
+            warning = Some(TimelineEntry::new(
                 run.end,
                 run.author(&run.assertions[0]).name.clone(),
                 Topic::Process,
-                &warning,
-            );
-            let timeline = &mut outcome.report.timeline;
-            timeline.insert(timeline.partition_point(|line| line.at <= entry.at), entry);
+                &TimelineEvent::Warning { summary },
+            ));
         }
         results.push(("assertions".into(), evaluation));
-        outcome.report.reached.extend(
+        reached.extend(
             marks
                 .into_iter()
                 .map(|(mark, count)| Reached { mark, count }),
         );
     }
-    add_results(&mut outcome.report, &results);
-    mark_failed_command(&mut outcome.report);
+    Findings {
+        results,
+        reached,
+        warning,
+    }
 }
 
 /// If the run failed because a check command failed, marks that command's entry in `report.checks`

@@ -4,6 +4,7 @@
 
 use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::{ClaimChange, HostEvent};
+use crate::record::redaction::Redaction;
 use crate::run::RunOutcome;
 use crate::spec::Date;
 use crate::spec::programs::{Lapse, ProgramSpec, plain_line};
@@ -20,10 +21,12 @@ use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
 type ClaimEvents = Vec<(Time, usize, ClaimChange)>;
 
 /// Collects the observations and claim events of a run. The programs' output lines are copied only
-/// if `needs_output` is set, or from the first line on that mentions a sanitizer.
+/// if `needs_output` is set, or from the first line on that mentions a sanitizer. The masking of
+/// `restored` is undone.
 pub(super) fn observe<'a>(
     inputs: &RecordedInputs,
     outcome: &'a RunOutcome,
+    restored: &Redaction,
     mut needs_output: bool,
 ) -> (Observed<'a>, ClaimEvents) {
     let (mut run, mut claims, mut begin) = (Observed::default(), Vec::new(), None);
@@ -33,7 +36,7 @@ pub(super) fn observe<'a>(
     let plain = |text: &str| plain_line(text).into_owned();
     // The copies that a `restart` fault is stopping.
     let mut terminating = BTreeSet::new();
-    for (at, input) in inputs.inputs.iter().map(|(at, input)| (*at, input)) {
+    for (position, &(at, ref input)) in inputs.inputs.iter().enumerate() {
         let (index, event) = match input {
             ExternalInput::Program(id, event) => ((id.0 as usize).wrapping_sub(1), event),
             ExternalInput::Heal if outcome.report.verdict == Verdict::Pass => {
@@ -42,7 +45,7 @@ pub(super) fn observe<'a>(
             }
             _ => continue,
         };
-        match event {
+        match restored.original(position).unwrap_or(event) {
             ProgramEvent::Host(HostEvent::Declared { name, program, .. }) => run
                 .instances
                 .push(Instance::new(name.clone(), program.clone())),

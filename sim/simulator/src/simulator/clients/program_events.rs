@@ -265,6 +265,7 @@ impl Simulator {
             // trace either.
             HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
             HostEvent::CutAssertion(_)
+            | HostEvent::MasksSecrets
             | HostEvent::ClockFault
             | HostEvent::ClockOffset(_)
             | HostEvent::Resources { .. } => {

@@ -36,6 +36,9 @@ impl Hosts {
     /// Takes the processes of `host` out of the simulation, and keeps them.
     pub(super) fn keep_survivor(&mut self, host: HostId, at: Time) {
         if let Some(machine) = &mut self.machines[host] {
+            if machine.image.is_some() {
+                super::launch::image::remove_inline_files(&machine.launch.folder);
+            }
             let (name, is_paused) = (
                 self.names[host].clone(),
                 machine.state() == HostState::Paused,

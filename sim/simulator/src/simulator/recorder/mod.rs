@@ -8,6 +8,7 @@ mod overflow;
 pub(super) mod record_size;
 
 use crate::record::recording::Recorder as Diagram;
+use crate::record::redaction::Redaction;
 use crate::record::trace::{Actor, Entry, Trace, TraceLine};
 use crate::simulator::Simulator;
 use crate::spec::limits::Capture;
@@ -50,6 +51,8 @@ pub(crate) struct Recorder {
     history_size: history_limit::HistorySize,
     /// Whether events are recorded and checked.
     is_recording: bool,
+    /// The secrets that are kept out of the records.
+    pub(crate) redaction: Redaction,
 }
 
 impl Recorder {
@@ -63,6 +66,7 @@ impl Recorder {
             api_log: SharedLog::default(),
             history_size: history_limit::HistorySize::new(),
             is_recording: true,
+            redaction: Redaction::default(),
         }
     }
 

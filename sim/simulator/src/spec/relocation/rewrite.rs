@@ -129,6 +129,18 @@ impl Relocation {
         strings
     }
 
+    /// Returns this machine's path for a file that the saved scenario reads, like those in images.
+    pub fn current_source(&self, path: &str) -> String {
+        let mut path = path.to_string();
+        self.anchor_images(Strings {
+            bound: vec![&mut path],
+            ..Strings::default()
+        });
+        self.current_path(self.expand_here(&path))
+            .display()
+            .to_string()
+    }
+
     /// Expands `{here}` if the checkout is not the working directory.
     fn expand_here(&self, text: &str) -> String {
         let here = self.current_path(self.here());

@@ -37,6 +37,7 @@ pub fn json_schema() -> Value {
         ("weights", list(list(either(text(), integer())))),
         ("environment climate", table(&[], settings(ENVIRONMENT))),
         ("names", map(one_or_more(text()))),
+        ("variables", map(variable())),
         ("workload", list(workload())),
         ("program", list(hosts::program())),
         ("server", hosts::server()),
@@ -73,6 +74,16 @@ fn settings(rows: &[Setting]) -> Keys {
         )
     });
     rows.collect()
+}
+
+fn variable() -> Value {
+    let keys = keys([
+        ("name", text()),
+        ("dotenv env_file file raw", one_or_more(text())),
+        ("with", map(text())),
+        ("secret", flag()),
+    ]);
+    table(&[], keys)
 }
 
 fn workload() -> Value {

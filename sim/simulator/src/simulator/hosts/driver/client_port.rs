@@ -219,6 +219,9 @@ impl Simulator {
             if let ExternalInput::Close(id) = &request {
                 self.hosts().programs.sockets.remove(id);
             }
+            if let Some(warning) = self.recorder.redaction.exposure(&request) {
+                self.warn(host, warning);
+            }
             let site = match &request {
                 ExternalInput::Frame(_, frame) => Site::of_request(frame),
                 _ => None,

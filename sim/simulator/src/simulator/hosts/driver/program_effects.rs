@@ -172,9 +172,10 @@ impl Simulator {
 
     /// Records and applies an input. The other events that are due at the current time are handled
     /// first, because a replay uses that order too.
-    pub(super) fn submit_input(&mut self, input: ExternalInput) {
+    pub(super) fn submit_input(&mut self, mut input: ExternalInput) {
         self.handle_due_events();
         if !self.is_over() {
+            (self.recorder.redaction).apply(self.clients.inputs().len(), &mut input);
             self.external_input(input);
         }
     }
@@ -188,7 +189,11 @@ impl Simulator {
 
     /// Submits an event of the program on `host` as a recorded input.
     pub(super) fn report(&mut self, host: HostId, event: impl Into<ProgramEvent>) {
-        self.submit_input(ExternalInput::Program(self.program_id(host), event.into()));
+        let input = ExternalInput::Program(self.program_id(host), event.into());
+        if let Some(warning) = self.recorder.redaction.exposure(&input) {
+            self.warn(host, warning);
+        }
+        self.submit_input(input);
     }
 
     /// Reports a warning, unless the host has already had the same one or has reached

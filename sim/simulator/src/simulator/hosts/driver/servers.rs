@@ -215,9 +215,11 @@ impl Simulator {
         let observed = self.observed_server(server);
         match output {
             Output::Text { bytes, .. } => {
-                observed.output.append(now, &bytes);
+                let line = String::from_utf8_lossy(&bytes);
+                let line = self.recorder.redaction.mask().apply(&line);
+                (self.observed_server(server).output).append(now, line.as_bytes());
                 self.observe_line_landmark(server, &bytes);
-                if let Some(reason) = sanitizers::limitation(&String::from_utf8_lossy(&bytes)) {
+                if let Some(reason) = sanitizers::limitation(&line) {
                     self.report_limitation(server, reason);
                 }
             }
@@ -361,12 +363,13 @@ impl Simulator {
                 .is_closed = true;
             return Some(Input::Ended { connection });
         };
+        let sent = self.recorder.redaction.restore(&frame);
         let codec = &mut self
             .observed_server(server)
             .clients
             .get_mut(&connection)?
             .codec;
-        let encoded = codec.send(&frame).ok().map(|_| codec.take_output());
+        let encoded = codec.send(&sent).ok().map(|_| codec.take_output());
         let input = ServerInput::ClientFrame {
             conn: ConnId(u64::from(link)),
             frame,

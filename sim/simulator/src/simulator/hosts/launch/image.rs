@@ -189,6 +189,13 @@ pub(crate) fn replace(directory: &Path, [old, new]: [&ProcessSettings; 2]) -> io
     remove_directory(&directory.join("root"))
 }
 
+/// Removes the rendered inline files and templates after a run, so that they are not saved with the
+/// host's files. They contain the values of variables, such as Compose secrets.
+pub(crate) fn remove_inline_files(directory: &Path) {
+    // The host may have none.
+    _ = remove_directory(&directory.join("files"));
+}
+
 /// Discards the changes to the image, and the private volumes.
 pub(crate) fn wipe(directory: &Path) -> io::Result<()> {
     remove_directory(&directory.join("root")).and(remove_directory(&directory.join("volumes")))

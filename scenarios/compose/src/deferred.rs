@@ -1,0 +1,58 @@
+//! The parts of Compose's resolution that a scenario with references defers until a run executes.
+
+use crate::node::Node;
+use crate::project::{Inputs, Project, command, env_file};
+use crate::reference::EnvFiles;
+use crate::{Context, Result, Translation, scenario};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// Like [`translate`](crate::translate), but refers to the values of variables instead of storing
+/// them. `key_suffix` ends each key of `[variables]`. `is_credential` returns whether a variable's
+/// name suggests a secret.
+pub fn translate_with_references(
+    files: &[PathBuf],
+    context: &dyn Context,
+    key_suffix: &str,
+    is_credential: fn(&str) -> bool,
+) -> Result<Translation> {
+    let project = Project::load(files, Inputs::new(context, key_suffix))?;
+    let mut scenario = scenario::build(&project)?;
+    scenario::references::insert(&mut scenario, &project, is_credential);
+    Ok(scenario::write(&scenario, &project))
+}
+
+/// Returns the variables in those of the files that exist. `files.with` must have no placeholders.
+/// Omits a variable that requires another one that is not set.
+pub fn read_env_files(files: &EnvFiles, context: &dyn Context) -> Result<BTreeMap<String, String>> {
+    let (inputs, mut variables) = (Inputs::new(context, ""), Node::default().new_map([]));
+    let lookup = |name: &str| {
+        let value = files
+            .with
+            .get(name)
+            .cloned()
+            .or_else(|| context.variable(name));
+        value.map(|it| Node::default().new_text(it))
+    };
+    for path in files.paths.iter().filter(|it| Path::new(it).is_file()) {
+        let at = Node::at(path.as_ref(), 0);
+        for definition in env_file::parse(path.as_ref(), files.raw.contains(path), &at, &inputs)? {
+            // The scenario may not need this variable, and the caller reports it if it does.
+            _ = env_file::define(definition, &mut variables, &lookup, &inputs);
+        }
+    }
+    let entries = variables.entries();
+    entries
+        .map(|(name, value)| Ok((name.into(), value.str()?.into())))
+        .collect()
+}
+
+/// Splits a command as Compose does. Returns `None` if its quotes are not balanced.
+pub fn split_command(text: &str, context: &dyn Context) -> Option<Vec<String>> {
+    let words = command::split(&Node::default().new_text(text), &Inputs::new(context, "")).ok()?;
+    words
+        .items()
+        .iter()
+        .map(|it| it.as_str().map(String::from))
+        .collect()
+}
