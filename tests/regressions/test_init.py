@@ -48,3 +48,27 @@ def test_a_program_that_must_be_alone_keeps_one_copy(tmp_path):
     scenario = init(tmp_path, 'client.create("/only", ephemeral=True)')
     assert "\n# copies = 3\n" in scenario
     assert "with 3 copies" in scenario
+
+
+@pytest.mark.parametrize(
+    ("copied", "arguments"),
+    [("app.conf", []), (".env", []), ("linked.conf", []), (".env", ["./.env", "./unread.conf"])],
+)
+def test_only_used_files_are_copied_and_ignored_ones_stay_ignored(tmp_path, copied, arguments):
+    def run(*command):
+        variables = os.environ | {"API_KEY": "qzmarker-shell"}
+        options = {"cwd": tmp_path, "env": variables, "capture_output": True, "text": True}
+        return subprocess.run(command, check=False, **options).stdout
+
+    run("git", "init")
+    (tmp_path / ".gitignore").write_text(".env\n")
+    (tmp_path / ".env").write_text("ZK=localhost:2181\nPASSWORD=qzmarker-file\n")
+    (tmp_path / "linked.conf").symlink_to(".env")
+    for name in ["app.conf", "unread.conf"]:
+        (tmp_path / name).write_text("zk=localhost:2181\n")
+    script = f"cat {copied}; exit 1"
+    options = ["--name", "app", "--env", "API_KEY=qzmarker-shell"]
+    run(os.environ["ZABSIM"], "init", *options, "--", "sh", "-c", script, *arguments)
+    assert run("git", "grep", "--untracked", "-l", "qzmarker") == ""
+    assert [path.name for path in tmp_path.rglob("*.in")] == [f"app.{copied}.in"]
+    assert "=s1:2181" in run(os.environ["ZABSIM"], "run", "app.toml")

@@ -2,6 +2,7 @@
 
 mod command_line;
 mod configuration;
+mod ignored;
 mod observations;
 mod starter;
 
@@ -65,22 +66,45 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         _ => Ok(()),
     };
     require_new(&file, "--out")?;
-    let (mut program, mut configurations) =
-        command_line::program_table(&name, &arguments.command, &arguments.environment);
-    program += "# Changes to this machine's files go to private copies.\ncopy_on_write = true\n";
+    let table = |may_copy: &dyn Fn(&str) -> bool| {
+        let (table, files) = command_line::program_table(
+            &name,
+            &arguments.command,
+            &arguments.environment,
+            may_copy,
+        );
+        (
+            table
+                + "# Changes to this machine's files go to private copies.\ncopy_on_write = true\n",
+            files,
+        )
+    };
+    let (mut program, mut configurations) = table(&|_| true);
     let is_guessing = configurations.is_empty() && !program.contains("{servers}");
     if is_guessing {
         configurations = Configuration::find_usual();
     }
+    let mut finished = run_trial(&name, &program, &configurations)?;
+    let used = used_configurations(&name, &program, &configurations, &finished)?;
+    if used.len() < configurations.len() {
+        let (smaller, _) = table(&|path| used.iter().any(|it| it.path == path));
+        let again = run_trial(&name, &smaller, &used)?;
+        // The program may need a file whose contents make no difference.
+        if again.report.fingerprint() == finished.report.fingerprint() {
+            (program, configurations, finished) = (smaller, used, again);
+        }
+    }
     for configuration in &configurations {
         require_new(configuration.template_path(&name).as_ref(), "--name")?;
     }
-    let inline = String::from_iter(configurations.iter().map(Configuration::inline_entry));
-    let finished = run_trial(&name, &format!("{program}{inline}"))?;
     let alone = Observations::of(&finished, 1);
-    let replicated = alone
-        .coordinates()
-        .then(|| run_trial(&name, &format!("{program}{inline}copies = {COPIES}\n")));
+    let replicated = alone.coordinates().then(|| {
+        run_trial(
+            &name,
+            &format!("{program}copies = {COPIES}\n"),
+            &configurations,
+        )
+    });
     let replicated = replicated.transpose()?;
     let seen = match &replicated {
         Some(replicated) => alone.compare(Observations::of(replicated, COPIES)),
@@ -109,6 +133,16 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         output.print(&format!(
             "           {template}: {path} with {{servers}} as its ZooKeeper address; hosts read this copy\n"
         ));
+        if it.is_private {
+            output.note(&format!("Git ignores {template}, because {path} may be private; other checkouts need their own copy"));
+        }
+    }
+    for (name, value) in &arguments.environment {
+        if command_line::has_secret(name, value)
+            && !program.contains(&format!("{{variable:{name}}}"))
+        {
+            output.warning(&format!("{file} contains the value of {name}\nhint: to store only its name, export it before `zabsim init`"));
+        }
     }
     if finished.report.verdict == Verdict::Pass {
         output.print(&format!(
@@ -124,13 +158,33 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     Ok(finished.report.verdict.exit_code())
 }
 
-/// Runs the `[[program]]` table `program` without faults.
-fn run_trial(name: &str, program: &str) -> Result<Finished, String> {
+/// Returns those of `all` files that the program read in `trial`. Runs are deterministic, so the
+/// contents of any other file cannot change the trace hash.
+fn used_configurations(
+    name: &str,
+    program: &str,
+    all: &[Configuration],
+    trial: &Finished,
+) -> Result<Vec<Configuration>, String> {
+    let (mut used, mut remaining) = (Vec::new(), all.to_vec());
+    for (index, file) in all.iter().enumerate() {
+        remaining[index].blank();
+        if run_trial(name, program, &remaining)?.report.trace_hash != trial.report.trace_hash {
+            remaining[index] = file.clone();
+            used.push(file.clone());
+        }
+    }
+    Ok(used)
+}
+
+/// Runs the `[[program]]` table `program` without faults, with copies of `files` on its hosts.
+fn run_trial(name: &str, program: &str, files: &[Configuration]) -> Result<Finished, String> {
     // Run the trial for as long as the starter scenario. A shorter trial could end before a slow
     // job exits, and would mistake the job for a service.
     let trial = format!("name = \"{name}\"\nduration = \"{DURATION}\"\n{program}");
     let trial = starter::START_DATE.clone() + &trial;
+    let trial = trial + &String::from_iter(files.iter().map(Configuration::inline_entry));
     let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
-    ProgramSpec::check_all(&trial.programs).map_err(|error| error.to_string())?;
+    trial.check_resolved(|it| ProgramSpec::check_all(&it.programs))?;
     Ok(run_scenario(&trial, name, 1, false))
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::LazyLock;
 use zabsim_simulator::internal::ProgramSpec;
+use zabsim_simulator::internal::spec::secrets::Secrets;
 use zabsim_types::text::quoted;
 
 /// Extensions of files that name a program better than their interpreter does.
@@ -35,34 +36,56 @@ pub(super) fn program_name(command: &[String]) -> String {
 }
 
 /// Formats a `[[program]]` table with the keys `name`, `run` and `environment`. Also returns the
-/// configuration files with a ZooKeeper address that the table refers to.
+/// configuration files with a ZooKeeper address that the table refers to. Only a path that
+/// `may_copy` accepts counts as such a file.
 pub(super) fn program_table(
     name: &str,
     command: &[String],
     environment: &[(String, String)],
+    may_copy: &dyn Fn(&str) -> bool,
 ) -> (String, Vec<Configuration>) {
     let mut files = Vec::new();
     let to_toml = |text: &str| quoted(&ProgramSpec::escape_braces(text));
     // The executable needs no `{here}`, because zabsim resolves its relative path.
     let arguments = command.iter().enumerate().map(|(index, word)| match index {
         0 => to_toml(word),
-        _ => to_toml(&insert_placeholders(word, &mut files)),
+        _ => to_toml(&insert_placeholders(word, may_copy, &mut files)),
     });
     let run = arguments.collect::<Vec<_>>().join(", ");
     let mut table = format!("[[program]]\nname = \"{name}\"\nrun = [{run}]\n");
+    let mut variables = String::new();
     for (name, value) in environment.iter().cloned().collect::<BTreeMap<_, _>>() {
-        table += &format!(
-            "environment.{} = {}\n",
-            quoted(&name),
-            to_toml(&insert_placeholders(&value, &mut files))
-        );
+        let value = insert_placeholders(&value, may_copy, &mut files);
+        let is_exported = std::env::var_os(&name).is_some_and(|it| *it == *value);
+        let value = if is_exported && has_secret(&name, &value) {
+            variables += &format!("{} = {{}}\n", quoted(&name));
+            quoted(&format!("{{variable:{name}}}"))
+        } else {
+            to_toml(&value)
+        };
+        table += &format!("environment.{} = {value}\n", quoted(&name));
+    }
+    if !variables.is_empty() {
+        table =
+            format!("# Each run reads these from the shell.\n[variables]\n{variables}\n{table}");
     }
     (table, files)
 }
 
+/// Whether a variable is a credential, or contains one.
+pub(super) fn has_secret(name: &str, value: &str) -> bool {
+    let mut secrets = Secrets::default();
+    secrets.examine(name, value);
+    !secrets.into_mask(&[], None).is_empty()
+}
+
 /// Replaces local ZooKeeper addresses and relative paths in an argument with placeholders. Adds
 /// the configuration files that it names to `files`.
-fn insert_placeholders(argument: &str, files: &mut Vec<Configuration>) -> String {
+fn insert_placeholders(
+    argument: &str,
+    may_copy: &dyn Fn(&str) -> bool,
+    files: &mut Vec<Configuration>,
+) -> String {
     let argument = LOCAL_ENSEMBLE.replace_all(argument, "${before}{servers}");
     // A path can follow `option=`, or the `@` of a Java argument file.
     let value_start = match argument.find('=') {
@@ -72,9 +95,8 @@ fn insert_placeholders(argument: &str, files: &mut Vec<Configuration>) -> String
     };
     let (prefix, value) = argument.split_at(value_start);
     // A class path has several entries.
-    let entries = value
-        .split(':')
-        .map(|entry| match Configuration::read(entry) {
+    let entries = value.split(':').map(|entry| {
+        match Configuration::read(entry).filter(|_| may_copy(entry)) {
             Some(file) => {
                 let path = file.path_on_host();
                 files.retain(|other| other.path_on_host() != path);
@@ -83,7 +105,8 @@ fn insert_placeholders(argument: &str, files: &mut Vec<Configuration>) -> String
             }
             None if is_local_path(entry) => format!("{{here}}/{}", entry.trim_start_matches("./")),
             None => entry.to_string(),
-        });
+        }
+    });
     format!("{prefix}{}", entries.collect::<Vec<_>>().join(":"))
 }
 
@@ -114,7 +137,10 @@ mod tests {
             ("my-localhost:2181", "my-localhost:2181"),
             ("localhost:21810", "localhost:21810"),
         ] {
-            assert_eq!(insert_placeholders(word, &mut Vec::new()), adapted);
+            assert_eq!(
+                insert_placeholders(word, &|_| true, &mut Vec::new()),
+                adapted
+            );
         }
     }
 

@@ -2,7 +2,9 @@
 //!
 //! Each such file gets a template with `{servers}`, from which every host receives its own copy.
 //! The template is a separate file with the original's permissions, because it may hold passwords.
+//! If Git ignores the original, it ignores the template too.
 
+use super::ignored::{create_ignored_directory, may_be_ignored};
 use regex::Regex;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
@@ -27,6 +29,9 @@ const EXTENSIONS: [&str; 11] = [
 /// The directories in which programs look for a configuration file that no argument names.
 const DIRECTORIES: [&str; 3] = [".", "conf", "config"];
 
+/// The directory for the templates of ignored files.
+const PRIVATE: &str = ".zabsim-private";
+
 /// The size above which a file is taken to be data.
 const BYTES_MAX: u64 = 256 << 10;
 
@@ -42,9 +47,12 @@ static BRACED: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\{([A-Za-z][\w.:-]*\})").expect("the pattern is valid"));
 
 /// A configuration file with a ZooKeeper address.
+#[derive(Clone)]
 pub(super) struct Configuration {
     /// The path as the command spells it.
     pub(super) path: String,
+    /// Whether the file must stay out of version control.
+    pub(super) is_private: bool,
     template: String,
 }
 
@@ -59,6 +67,7 @@ impl Configuration {
         let template = to_template(&text)?;
         Some(Configuration {
             path: path.into(),
+            is_private: may_be_ignored(path.as_ref()),
             template,
         })
     }
@@ -83,9 +92,22 @@ impl Configuration {
         PathBuf::from_iter(names).display().to_string()
     }
 
-    /// The path of the template for the program `name`, in the current directory.
+    /// The path of the template for the program `name`, relative to the current directory.
     pub(super) fn template_path(&self, name: &str) -> String {
-        format!("{name}.{}.in", self.path_on_host().replace('/', "."))
+        let file = format!("{name}.{}.in", self.path_on_host().replace('/', "."));
+        if self.is_private {
+            format!("{PRIVATE}/{file}")
+        } else {
+            file
+        }
+    }
+
+    /// Replaces the contents with spaces. The size on a host of a trial run stays the same.
+    pub(super) fn blank(&mut self) {
+        let expanded = self
+            .template
+            .replace("{servers}", "s1:2181,s2:2181,s3:2181");
+        self.template = " ".repeat(expanded.replace("{lbrace}", "{").len());
     }
 
     /// The line of `[[program]]` for a trial run, before the template is written.
@@ -101,6 +123,9 @@ impl Configuration {
     pub(super) fn write_template(&self, name: &str) -> Result<String, String> {
         let path = self.template_path(name);
         let write = || {
+            if self.is_private {
+                create_ignored_directory(PRIVATE.as_ref())?;
+            }
             let mut file = fs::File::create(&path)?;
             file.set_permissions(fs::metadata(&self.path)?.permissions())?;
             std::io::Write::write_all(&mut file, self.template.as_bytes())
