@@ -34,6 +34,7 @@ def nights(project, first, second, *arguments, between=lambda: None):
     (shell("sleep 999", ready={"line": "up"}), 3),
     (shell("sleep 999", kind="job"), 3),
     (shell("sleep 999", claims=LEADER | {"within": "5s"}), 1),
+    (shell("sleep 999", expect=[{"prints": "up"}]), 1),
     (shell("ulimit -v 1000; exec true"), 6),
 ])
 def test_a_known_failure_that_prevents_testing_still_fails(project, program, code):
@@ -71,6 +72,7 @@ def test_every_scenario_needs_a_run(project):
 @pytest.mark.parametrize(("program", "faults", "code"), [
     (shell("echo elected; sleep 5; exit 1", claims=LEADER), [], 5),
     (shell("echo elected; sleep 999", claims=LEADER, copies=2), [], 1),
+    (shell("echo up; sleep 5; exit 1", expect=[{"prints": "up"}]), [], 5),
     (shell("mkdir lock && sleep 999"), [fault(KILL, lasts=1)], 5),
 ])
 def test_a_known_bug_may_fail_every_run(project, program, faults, code):

@@ -41,10 +41,12 @@ def test_a_scenario_cannot_expect_a_problem_of_the_machine(project):
         project.zabsim("run", "app.toml", code=6)
 
 
-def test_a_disturbed_replay_has_not_diverged(project):
+def test_a_disturbed_run_is_neither_compared_nor_saved(project):
     project.run(without_image(job(FILL)))
     with private_disk(project, "tmp", "size=4m"):
         assert STOPPED in project.zabsim("replay", "saved", code=2)
+        assert STOPPED in project.zabsim("run", "app.toml", "--out", "other", code=2)
+    assert not (project.directory / "other").exists()
 
 
 def test_errors_that_any_machine_gives_reach_the_program(project):
@@ -119,7 +121,7 @@ def test_damaged_bytecode_is_compiled_again(project):
 @pytest.mark.slow
 def test_a_damaged_class_archive_is_built_again(project):
     (project.directory / "tmp").mkdir()
-    project.command[:0] = ["/usr/bin/env", f"TMPDIR={project.directory}/tmp"]
+    project.command[:0] = ["/usr/bin/env", "PATH=/usr/bin:/bin", f"TMPDIR={project.directory}/tmp"]
     project.write("app.toml", 'name = "app"\nservers = 1\nduration = "1s"\n')
     expected = project.hashes("--zookeeper", "/usr/share/java")
     [archive] = project.directory.glob("tmp/*/*.jsa")

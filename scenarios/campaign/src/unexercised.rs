@@ -228,11 +228,15 @@ impl Unexercised {
 }
 
 impl Tally {
-    /// Returns the gap of the first property, if all runs failed without examining any property.
+    /// Returns the gap of a claim or history, if all runs failed without examining any property.
+    /// Other properties are no evidence, because any failure can end a run before they apply.
     fn unexamined(&self) -> Option<&Gap> {
         let gaps = self.subjects.gaps.iter().enumerate();
         let mut gaps = gaps.filter(|(_, gap)| PROPERTY_GAPS.contains(&&*gap.cause.code));
-        let (_, first) = gaps.clone().next()?;
+        let (_, first) = gaps.clone().find(|(_, gap)| {
+            let property = gap.cause.fields.get("property");
+            property.is_none_or(|it| it.starts_with("history:"))
+        })?;
         (self.example.is_none() && gaps.all(|(at, _)| self.missed.contains(&at))).then_some(first)
     }
 }

@@ -330,6 +330,11 @@ impl Worker {
                 "{status_text} killed a worker; check the machine's free memory, or lower --jobs"
             )));
         }
+        // This is EAGAIN, with which a run panics if the machine refuses its thread.
+        if text.contains("Resource temporarily unavailable") {
+            let problem = "a worker cannot start a thread; lower --jobs, or raise --memory";
+            return Outcome::Response(Response::Disturbed(problem.into()));
+        }
         let cause = if text.contains("has overflowed its stack") {
             Cause::new("stack-overflow")
         } else if text.contains("memory allocation of") {

@@ -180,6 +180,12 @@ fn run_one(
     }
     let (mut kept_files, mut stacks): (Option<host_files::Summary>, _) = (None, None);
     if let Some(dir) = &arguments.out {
+        // A saved run is checked again when it is opened, and would then get a verdict.
+        if let Some(problem) = zabsim_simulator::internal::machine::problem_of(&finished.report) {
+            return Err(format!(
+                "a problem of this machine stopped the run: {problem}"
+            ));
+        }
         saved_recording::add(&mut finished);
         let saved = finished.save(dir);
         saved.map_err(|error| error.to_string())?;

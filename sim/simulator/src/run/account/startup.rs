@@ -4,8 +4,8 @@ use super::activity::Activity;
 use super::events::RunEvents;
 use crate::environment::external::{ProgramEnd, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
-use crate::spec::programs::ProgramSpec;
-use crate::spec::{Plan, ProgramKind};
+use crate::spec::programs::{ProgramSpec, plain_line, regex};
+use crate::spec::{Expectation, Plan, ProgramKind};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::{RunReport, Verdict};
@@ -26,14 +26,17 @@ pub fn has_failed_at_startup(
     inputs: &RecordedInputs,
 ) -> bool {
     let activity = Activity::of((programs, plan), |_| true, run, inputs);
-    // A program's error message gives `never_prints` something to examine.
+    let events = RunEvents::of(programs, plan, report, inputs);
+    let check = report.violation.as_ref().map_or("", |it| &it.check);
+    // `never_prints` examines even an error message, and `prints` only what follows the faults.
     let mut examined = activity.examined.iter();
-    let has_examined = report.verdict == Verdict::Fail
-        || examined.any(|(name, count)| *count > 0 && !name.starts_with("never-prints:"));
-    if report.verdict == Verdict::Stuck && !has_examined && activity.connected.is_empty() {
+    let has_examined = report.verdict == Verdict::Fail && !check.starts_with("prints:")
+        || examined.any(|(name, count)| *count > 0 && !name.contains("prints:"))
+        || programs.iter().any(|it| has_expected_output(it, &events));
+    let has_crashed = report.verdict == Verdict::Crashed && check == "program";
+    if !has_crashed && !has_examined && activity.connected.is_empty() {
         return true;
     }
-    let events = RunEvents::of(programs, plan, report, inputs);
     let (mut started, mut stopped) = (BTreeMap::new(), BTreeSet::new());
     let mut tested = events
         .of_copies()
@@ -60,5 +63,21 @@ pub fn has_failed_at_startup(
                 && signs.iter().filter(|it| **it).count() < 2
         }
         _ => false,
+    })
+}
+
+/// Whether `program` printed a line that matches one of its `prints` expectations, at any time.
+fn has_expected_output(program: &ProgramSpec, events: &RunEvents<'_>) -> bool {
+    let mut patterns = program.host.expectations.iter().filter_map(|it| match it {
+        Expectation::Prints { pattern, .. } => Some(regex(pattern)),
+        _ => None,
+    });
+    patterns.any(|pattern| {
+        events.of_copies().any(|copy| match copy.event {
+            Some(ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line)) => {
+                copy.program.name == program.name && pattern.is_match(&plain_line(line))
+            }
+            _ => false,
+        })
     })
 }
