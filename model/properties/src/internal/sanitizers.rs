@@ -3,6 +3,9 @@
 //!
 //! Many of these tools let the program continue, and change only its exit code. A service never
 //! exits, so its report would otherwise go unnoticed.
+//!
+//! A log line can quote the *header*, the first line of a report, and a wrapper can put a prefix
+//! before a real one. Such an ambiguous header counts only if the report's body follows it.
 
 use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation};
 use crate::observed::{Line, Observed};
@@ -20,7 +23,26 @@ const TOOLS: &str = "((?:Address|HWAddress|Leak|Memory|Thread|UndefinedBehavior)
 pub const CHECK: &str = "sanitizers";
 
 /// The number of lines after the first one that belong to a report, at most.
-pub const REPORT_LINES_MAX: usize = 200;
+const REPORT_LINES_MAX: usize = 200;
+
+/// The number of lines after an ambiguous header within which the body must start. Other threads
+/// can print in between.
+const BODY_DISTANCE_MAX: usize = 20;
+
+const GO: &str = "Go's race detector";
+
+/// The starts of UndefinedBehaviorSanitizer's messages.
+const UNDEFINED_KINDS: &str = concat!(
+    r"(?:un)?signed integer overflow|negation of |division (?:by zero|of )|shift exponent |",
+    r"left shift of |index \S+ out of bounds|execution reached |variable length array bound|",
+    r"\S+ (?:\S+ )?is outside the range of representable|implicit conversion from |",
+    r"(?:load of|store to|reference binding to|member access within|(?:member|constructor) call on|",
+    r"(?:down|up)cast of|cast to virtual base of|_Nonnull binding to|dynamic operation on) ",
+    r"(?:null pointer|misaligned address|address|value)|null pointer (?:passed|returned) |",
+    r"applying (?:non-)?zero offset|pointer index expression|passing zero to |assumption |",
+    r"(?:addition|subtraction) of unsigned offset|call to function |control flow integrity |",
+    r"invalid ObjC cast|access out of bounds",
+);
 
 fn compile(pattern: &str) -> Regex {
     Regex::new(&pattern.replace("{tool}", TOOLS)).expect("the pattern is valid")
@@ -33,9 +55,59 @@ pub fn may_be_mentioned(text: &str) -> bool {
     words.iter().any(|word| text.contains(word))
 }
 
-/// Whether `line` is the first line of a report of a bug.
+/// Whether `line` can be the first line of a report of a bug.
 pub fn starts_report(line: &str) -> bool {
     parse_header(line).is_some()
+}
+
+/// Selects the lines of one program that [`check`] needs to find its first report.
+#[derive(Clone, Debug, Default)]
+pub struct Selector {
+    /// The number of further lines in which the body can start, or that belong to the report.
+    lines_left: usize,
+    /// Whether the latest header is that of Go's race detector.
+    is_go: bool,
+    has_report: bool,
+}
+
+impl Selector {
+    /// Returns whether to keep the program's next line.
+    pub fn keeps(&mut self, line: &str) -> bool {
+        let is_open = self.is_open();
+        self.lines_left = self.lines_left.saturating_sub(1);
+        if self.has_report {
+            return is_open;
+        }
+        match parse_header(line) {
+            Some(header) => (self.is_go, self.has_report) = (header.tool == GO, header.is_certain),
+            None if is_open && starts_body(line, self.is_go) => self.has_report = true,
+            None => return false,
+        }
+        self.lines_left = if self.has_report {
+            REPORT_LINES_MAX
+        } else {
+            BODY_DISTANCE_MAX
+        };
+        true
+    }
+
+    /// Whether the next line can matter even if it is no header.
+    pub fn is_open(&self) -> bool {
+        self.lines_left > 0
+    }
+}
+
+/// Whether `line` can start the body of a report: an access for Go, and else a stack or a summary.
+fn starts_body(line: &str, is_go: bool) -> bool {
+    static ACCESS: LazyLock<Regex> = LazyLock::new(|| {
+        compile(r"(?:[Rr]ead|[Ww]rite) at 0x[0-9a-f]+(?: by .*goroutine.*)?:\s*$")
+    });
+    static STACK: LazyLock<Regex> = LazyLock::new(|| compile(r"  #0 \S|SUMMARY: {tool}: "));
+    if is_go {
+        ACCESS.is_match(line)
+    } else {
+        STACK.is_match(line)
+    }
 }
 
 /// The reason why the program cannot be simulated, if `line` reports that a tool cannot work.
@@ -67,6 +139,8 @@ struct Header<'a> {
     kind: &'a str,
     /// The source location, if the line has one.
     place: Option<&'a str>,
+    /// Whether the line is a report even if no body follows.
+    is_certain: bool,
 }
 
 fn parse_header(line: &str) -> Option<Header<'_>> {
@@ -82,19 +156,35 @@ fn parse_header(line: &str) -> Option<Header<'_>> {
             r"/include/\S+:\d+:\d+|^<unknown>): runtime error: ([^:]+)",
         ))
     });
+    static EXACT: LazyLock<Regex> = LazyLock::new(|| {
+        compile(r"^==\d+== ?(?:ERROR|WARNING): {tool}|^WARNING: ThreadSanitizer: .*\(pid=\d+\)\s*$")
+    });
+    static KNOWN_KIND: LazyLock<Regex> =
+        LazyLock::new(|| compile(&format!("^(?:{UNDEFINED_KINDS})")));
+    // Matches the text up to the end of a location that is part of a sentence, or is quoted.
+    static PROSE: LazyLock<Regex> =
+        LazyLock::new(|| compile(r#"(?:^[^/]*(?:[a-z]|[a-z] [a-z]+:) |["'`])\S+$"#));
     if !may_be_mentioned(line) || failed_tool(line).is_some() {
         return None;
     }
-    let (tool, kind, place) = if line.trim_end().ends_with("WARNING: DATA RACE") {
-        ("Go's race detector", "data race", None)
+    let (tool, kind, place, is_certain) = if line.trim_end().ends_with("WARNING: DATA RACE") {
+        (GO, "data race", None, false)
     } else if let Some(found) = SANITIZER.captures(line) {
         let (_, [tool, kind]) = found.extract();
-        (tool, kind.trim_end(), None)
+        (tool, kind.trim_end(), None, EXACT.is_match(line))
     } else {
-        let (_, [place, kind]) = UNDEFINED.captures(line)?.extract();
-        ("UndefinedBehaviorSanitizer", kind, Some(place))
+        // By default, this tool prints no body.
+        let found = UNDEFINED.captures(line)?;
+        let (_, [place, kind]) = found.extract();
+        let is_certain = KNOWN_KIND.is_match(kind) && !PROSE.is_match(&line[..found.get(1)?.end()]);
+        ("UndefinedBehaviorSanitizer", kind, Some(place), is_certain)
     };
-    Some(Header { tool, kind, place })
+    Some(Header {
+        tool,
+        kind,
+        place,
+        is_certain,
+    })
 }
 
 /// The function of the innermost stack frame in `line`, if `line` is a frame outside the tool.
@@ -121,6 +211,12 @@ fn report_at(run: &Observed<'_>, index: usize) -> Option<(Time, Diagnosis)> {
     let header = parse_header(&first.text)?;
     let is_same_process = |it: &&Line| (it.instance, it.start) == (first.instance, first.start);
     let mut report = lines.filter(is_same_process).take(REPORT_LINES_MAX);
+    let has_body = (report.clone().take(BODY_DISTANCE_MAX))
+        .take_while(|line| !starts_report(&line.text))
+        .any(|line| starts_body(&line.text, header.tool == GO));
+    if !header.is_certain && !has_body {
+        return None;
+    }
     let place = (header.place).or_else(|| report.find_map(|line| function_of(&line.text)));
     let shown = |text: &str| short(text.escape_debug().to_string(), EXCERPT_CHARS_MAX);
     let (author, tool) = (run.author(first), header.tool);
@@ -179,7 +275,7 @@ mod tests {
                 "MemorySanitizer found a bug in app: use-of-uninitialized-value",
             ),
             (
-                "worker | ==7==ERROR: LeakSanitizer: detected memory leaks",
+                "worker | ==7==ERROR: LeakSanitizer: detected memory leaks\nworker |     #0 0x7f",
                 "LeakSanitizer found a bug in app: detected memory leaks",
             ),
             (

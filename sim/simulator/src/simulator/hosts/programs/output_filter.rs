@@ -78,8 +78,8 @@ pub(crate) struct OutputFilter {
     /// Whether pytest or JUnit runs the program, and reads its lines with `FRONT_END_PREFIX`.
     has_front_end: bool,
     recorded: Amount,
-    /// The number of lines that remain of a sanitizer's first report. `None` before that report.
-    report_lines_left: Option<usize>,
+    /// Selects the lines of a sanitizer's first report.
+    report: sanitizers::Selector,
     /// The number of lines that have been omitted since the last call of `take_omitted`.
     omitted: u64,
     /// The last omitted lines of stdout and the log files, and those of stderr.
@@ -133,7 +133,7 @@ impl OutputFilter {
             self.last_lines[usize::from(is_error)].clear();
         }
         let mut is_needed =
-            self.continues_report(plain) || has_effect || is_for_front_end || !self.is_selective();
+            self.report.keeps(plain) || has_effect || is_for_front_end || !self.is_selective();
         // The last lines are recorded late, which must not mislead a check.
         let mut may_be_late = !sanitizers::starts_report(plain);
         self.rules.retain_mut(|(pattern, needed)| {
@@ -155,19 +155,10 @@ impl OutputFilter {
         is_needed
     }
 
-    /// Returns whether `line` belongs to the first report of a sanitizer.
-    fn continues_report(&mut self, line: &str) -> bool {
-        if self.report_lines_left.is_none() && sanitizers::starts_report(line) {
-            self.report_lines_left = Some(1 + sanitizers::REPORT_LINES_MAX);
-        }
-        let left = self.report_lines_left.as_mut().filter(|left| **left > 0);
-        left.map(|left| *left -= 1).is_some()
-    }
-
     /// Returns `lines` as text if only the patterns can make one of them matter. Such lines may be
     /// passed to [`omit_unmatched`](Self::omit_unmatched), which is much faster than `admits`.
     pub(crate) fn as_ordinary<'a>(&self, lines: &'a [u8]) -> Option<&'a str> {
-        let is_in_report = self.report_lines_left.is_some_and(|left| left > 0);
+        let is_in_report = self.report.is_open();
         let text = (self.is_selective() && !is_in_report).then(|| str::from_utf8(lines).ok())??;
         let is_plain = matches!(without_escapes(text), Cow::Borrowed(_))
             && (text.is_ascii() || !text.contains('\u{feff}'));

@@ -21,6 +21,7 @@ pub(crate) struct ServerOutput {
     cause: Option<(Time, String)>,
     /// The lines of the first report of a sanitizer, each with its time.
     report: Vec<(Time, String)>,
+    selector: sanitizers::Selector,
 }
 
 /// An exception counts as the cause of a message for at most this many microseconds.
@@ -49,9 +50,7 @@ impl ServerOutput {
             }
         }
         let plain = without_escapes(line.trim_end());
-        if (1..=sanitizers::REPORT_LINES_MAX).contains(&self.report.len())
-            || self.report.is_empty() && sanitizers::starts_report(&plain)
-        {
+        if self.selector.keeps(&plain) {
             self.report.push((now, plain.into_owned()));
         }
         let line = line.trim();
