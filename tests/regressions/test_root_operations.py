@@ -30,18 +30,22 @@ def compare(native, simulated):
 
 
 @pytest.mark.parametrize("seeds", [20, pytest.param(120, marks=pytest.mark.slow)])
-@pytest.mark.parametrize("root", ["bind", "machine"])
+@pytest.mark.parametrize("root", ["bind", "machine", "tmp"])
 @pytest.mark.parametrize(
     "feature", ["plain", "slashes", "parents", "descriptors", "metadata", "at"]
 )
-def test_random_operations(project, tmp_path, feature, root, seeds):
+def test_random_operations(project, tmp_path, real_directory, feature, root, seeds):
     trees, script = tmp_path / "trees", (HERE / "file_operations.py").read_text()
+    if root == "tmp":
+        trees = real_directory("/tmp") / "trees"
     for seed in range(seeds):
         create_tree(trees / str(seed))
     before = snapshot(trees)
     command = [str(PYTHON), "-S", str(project.write("main.py", script))]
     if root == "bind":
         program = project.python(script, "/trees", feature, files={"/trees": {"copy": "trees"}})
+    elif root == "tmp":
+        program = without_image(job(run=[*command, str(trees), feature]))
     else:
         program = without_image(job(run=[*command, "{here}/trees", feature], copy_on_write=True))
     simulated = project.run(program)

@@ -86,10 +86,12 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
             let named = named.chain(moved.map(Path::to_owned));
             mounts.extend(named.map(|path| {
                 Mount {
-                    reports_writes: !options
-                        .shared_directories
-                        .iter()
-                        .any(|shared| path.starts_with(shared)),
+                    // Running zabsim in `/` or `/var` must not lift the protection.
+                    reports_writes: options.changes_directory.is_some()
+                        || !options
+                            .shared_directories
+                            .iter()
+                            .any(|shared| path.starts_with(shared)),
                     ..mount(&path, &path, false)
                 }
             }));
@@ -125,6 +127,19 @@ fn image_mounts(disk: &Path, options: &Options) -> Vec<Mount> {
         .chain(temporary)
         .chain([mount(disk, disk, true)])
         .collect()
+}
+
+/// Makes a shared directory copy-on-write if it is a whole temporary directory, as it is when zabsim
+/// runs in `/tmp`. Its named entries then need no mounts of their own.
+pub fn protect_whole_directories(mounts: &mut Vec<Mount>) {
+    for (directory, _) in TEMPORARY {
+        let is_shared = |it: &&mut Mount| !it.private && it.visible == directory.as_bytes();
+        if let Some(whole) = mounts.iter_mut().find(is_shared) {
+            whole.reports_writes = true;
+            let prefix = format!("{directory}/");
+            mounts.retain(|it| it.private || !it.visible.starts_with(prefix.as_bytes()));
+        }
+    }
 }
 
 /// Makes the machine's directories in `mounts` part of a copy-on-write root.

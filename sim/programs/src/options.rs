@@ -85,6 +85,11 @@ pub struct Options {
     /// The program's copy-on-write root. In an image, the command is a visible path or a name.
     #[doc(hidden)]
     pub root: Option<Root>,
+    /// The real directory for private copies of the machine's files. If it is set, the visible
+    /// entries of the real temporary directories are copied on write, even without `root`. The
+    /// first such copy creates the directory.
+    #[doc(hidden)]
+    pub changes_directory: Option<PathBuf>,
     /// The visible paths of an image's further temporary directories.
     #[doc(hidden)]
     pub temporary_directories: Vec<PathBuf>,

@@ -63,7 +63,8 @@ fn command_line() {
 
 #[test]
 fn races_on_real_files_and_writes_to_the_real_tmp_cause_warnings() {
-    let [here, other] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
+    let [here, other] =
+        [(); 2].map(|()| tempfile::tempdir_in("/tmp").expect("a temporary directory"));
     for (file, races, is_outside) in [
         ("{here}/{name}", false, false),
         ("{here}/log", true, false),
@@ -79,7 +80,8 @@ fn races_on_real_files_and_writes_to_the_real_tmp_cause_warnings() {
         );
         fs::write(here.path().join("files.toml"), scenario).expect("the directory is writable");
         let (code, out) = zabsim_with(here.path(), &[], "run files.toml --json");
-        let warnings = ["which app-2 also uses", "outlasts the run"].map(|part| out.contains(part));
+        let warnings =
+            ["which app-2 also uses", "changed a private copy"].map(|part| out.contains(part));
         assert_eq!((code, warnings), (0, [races, is_outside]), "{file}: {out}");
     }
 }

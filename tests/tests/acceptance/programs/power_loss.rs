@@ -107,15 +107,6 @@ fn an_fsync_error_outlasts_a_restart_and_fires_once() {
     assert_eq!(Outcome::passing(&scenario.concat()).printed("store"), "1|0");
 }
 
-#[test]
-fn a_result_can_be_renamed_out_of_the_simulation() {
-    let temp = tempfile::tempdir().unwrap();
-    let result = temp.path().join("result");
-    let script = format!("open('f', 'w').close(); os.rename('f', {result:?})");
-    Outcome::passing(&python("store", "", &script));
-    assert!(result.exists());
-}
-
 /// Runs the Python code `steps`, injects the fault `crash`, and returns the nonempty files with
 /// their contents. `steps` starts with two files:
 ///
@@ -172,21 +163,4 @@ fn a_rename_from_tmp_is_undone_by_a_kill_at_an_earlier_virtual_time() {
         let kill = fault(at, "crash = 'store', unsynced = 'kept'", None);
         assert_eq!(files_after(steps, &kill), after_restart);
     }
-}
-
-#[test]
-fn files_can_be_renamed_and_linked_to_and_from_the_real_file_system() {
-    let temp = tempfile::tempdir().unwrap();
-    let script = format!(
-        "os.chdir('/tmp'); out = {:?}; open('t', 'w').close()
-os.link('t', out + '/a'); os.replace('t', out + '/b')
-os.rename(out + '/a', '/host/a'); os.link('/host/a', out + '/c')",
-        temp.path()
-    );
-    let ran = super::run(temp.path(), &python("store", "", &script), &[]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    assert_eq!(
-        ["a", "b", "c"].map(|name| temp.path().join(name).exists()),
-        [false, true, true]
-    );
 }

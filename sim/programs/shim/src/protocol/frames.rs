@@ -71,6 +71,9 @@ pub struct Setup {
     pub preloaded_classes: Vec<(String, u32)>,
     /// The host's root file system. With `None`, the program uses the machine's files directly.
     pub root: Option<Root>,
+    /// The native directory for the host's copies of the machine's files, which is part of its
+    /// disk. With `None`, changes to the visible entries of the real `/tmp` are real.
+    pub changes: Option<Vec<u8>>,
     /// The commands that run alongside the program.
     pub probes: Vec<Probe>,
     /// Whether *neighbors*, which are separately started programs, have the same IP address. Local
@@ -80,7 +83,8 @@ pub struct Setup {
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
-    tapped_files pause_before preloaded_classes instruments relocation root probes has_neighbors
+    tapped_files pause_before preloaded_classes instruments relocation root changes probes
+    has_neighbors
 });
 
 impl Setup {

@@ -591,6 +591,13 @@ pub enum Event {
         /// The connection ID.
         connection: u32,
     },
+    /// The unsupported call that would explain a failure of the program has changed.
+    #[doc(hidden)]
+    Suspected {
+        /// The call, and the number of nanoseconds for which it stays suspected. `None` if the
+        /// program has continued without each of its unsupported calls.
+        call: Option<(String, u64)>,
+    },
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -626,4 +633,5 @@ encode_enum!(Event {
     45 Resources { threads descriptors }
     46 ClassLoaded { name bytes }
     47 LookedUp { path }
+    48 Suspected { call }
 });

@@ -7,7 +7,7 @@
 //!
 //! A host's processes can run ahead of the simulator's virtual time. If they are killed, their
 //! changes after the simulator's current time are rolled back. Files outside the host's directory
-//! are never changed.
+//! and its copies of the machine's files are never changed.
 //!
 //! Each change has a *sequence number*, which orders it among all changes to the disk.
 

@@ -6,9 +6,9 @@ use crate::environment::external::ProgramEnd;
 use crate::environment::host_event::WATCHDOG_HINT;
 use zabsim_programs::{End, Event, MEMORY_LIMIT};
 
-/// A failure within this many nanoseconds of an unsupported system call or a refused allocation is
-/// attributed to it. Many runtimes probe for optional calls and for memory at startup and continue
-/// without them, so a later failure is the program's own.
+/// A failure within this many nanoseconds of a refused allocation is attributed to it. Many
+/// runtimes probe for memory at startup and continue without it, so a later failure is the
+/// program's own.
 const ATTRIBUTION_WINDOW_NS: u64 = 1_000_000_000;
 
 /// The limitations of zabsim that may explain a program's failure.
@@ -16,7 +16,8 @@ const ATTRIBUTION_WINDOW_NS: u64 = 1_000_000_000;
 pub(super) struct Limitations {
     /// The fixed limit that most recently made a system call fail, if any.
     reached_limit: Option<String>,
-    /// The time in nanoseconds and the name of the most recent unsupported call, if any.
+    /// The time in nanoseconds until which an unsupported call would explain a failure, and its
+    /// name. `None` if the program has continued without all such calls.
     unsupported_call: Option<(u64, String)>,
     /// Whether the scenario sets the memory size. Exceeding it is then the program's own failure.
     has_chosen_memory: bool,
@@ -39,7 +40,9 @@ impl Limitations {
                 self.refused_allocation_ns = Some(at_ns).filter(|_| !self.has_chosen_memory);
             }
             Event::LimitReached { limit } => self.reached_limit = Some(limit.clone()),
-            Event::Unsupported { call } => self.unsupported_call = Some((at_ns, call.clone())),
+            Event::Suspected { call } => {
+                self.unsupported_call = call.clone().map(|(name, for_ns)| (at_ns + for_ns, name));
+            }
             _ => {}
         }
     }
@@ -60,15 +63,15 @@ pub(super) fn program_end(
     {
         return Err(format!("it failed after it reached {limit}"));
     }
-    let has_failed_soon_after = |cause_ns: u64| {
-        at_ns.saturating_sub(cause_ns) < ATTRIBUTION_WINDOW_NS
-            && matches!(end, End::Exited(1..) | End::Killed(_))
-    };
-    if (limitations.refused_allocation_ns).is_some_and(has_failed_soon_after) {
+    let has_failed_before =
+        |until_ns: u64| at_ns < until_ns && matches!(end, End::Exited(1..) | End::Killed(_));
+    if (limitations.refused_allocation_ns)
+        .is_some_and(|ns| has_failed_before(ns + ATTRIBUTION_WINDOW_NS))
+    {
         return Err(format!("it failed after it reached {MEMORY_LIMIT}"));
     }
-    if let Some((called_ns, call)) = &limitations.unsupported_call
-        && has_failed_soon_after(*called_ns)
+    if let Some((until_ns, call)) = &limitations.unsupported_call
+        && has_failed_before(*until_ns)
     {
         return Err(format!(
             "it failed immediately after it used {call}, which is not simulated"

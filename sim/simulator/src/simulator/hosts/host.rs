@@ -601,6 +601,7 @@ impl Host {
                         );
                     }
                 }
+                effects.retain(|(_, it)| !matches!(it, Effect::Event(Event::Suspected { .. })));
                 processes.has_communicated |=
                     effects.iter().any(|(_, effect)| uses_network(effect));
                 self.effects.extend(

@@ -64,7 +64,13 @@ pub(super) fn start_paused(
             |(_, report): &(_, _)| options.pause_before.is_some() || is_reusable(report);
         Ok(Some(run_without_input(&launch, options, start_date_us)?).filter(is_usable))
     };
-    let Some(ImageSlot(slot)) = slot else {
+    // Without a root, an image does not record which files the host has copied since.
+    let has_copies = options.root.is_none()
+        && options
+            .changes_directory
+            .as_ref()
+            .is_some_and(|it| it.exists());
+    let Some(ImageSlot(slot)) = slot.filter(|_| !has_copies) else {
         return run();
     };
     let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);

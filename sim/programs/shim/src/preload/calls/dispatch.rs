@@ -76,8 +76,12 @@ impl Task {
         if self.setup.has_simulator && self.may_be_irreversible(call, a) {
             self.await_simulator();
         }
-        if self.setup.root.is_some() {
+        if self.has_copies() {
             self.follow_copy(call, a)?;
+        }
+        // These do not return if they succeed.
+        if matches!((call, a[0]), (execve, _) | (exit_group, 0)) {
+            self.observe_fallback(call, a, 0);
         }
         let (caller, last_wait) = (self.tid, self.thread().wait_serial);
         let result = self.io_call(call, a, context);
@@ -86,6 +90,9 @@ impl Task {
             return result;
         }
         self.release_held_files();
+        if let Ok(value) = result {
+            self.observe_fallback(call, a, value);
+        }
         if self.thread().wait_serial != last_wait {
             self.pass_call_site(call, true);
         }
@@ -97,7 +104,7 @@ impl Task {
         } else if let Err(EFBIG) = result
             && !matches!(call, semop | semtimedop)
         {
-            if self.process().attributes.limits[RLIMIT_FSIZE][0] == self.setup.file_bytes {
+            if self.has_default_size_limit() {
                 self.report_fixed_limit("zabsim's limit on the size of a file");
             }
             self.raise(SIGXFSZ);
@@ -316,7 +323,11 @@ impl Task {
             sync_file_range => self.sync_file_range(fd, a[1] as u64, a[2] as u64, a[3]),
             // These are only hints.
             fadvise64 | readahead => self.native_file(fd, ESPIPE).and(Ok(0)),
-            fgetxattr | fsetxattr | flistxattr | fremovexattr => self
+            fsetxattr | fremovexattr => self
+                .native_file(fd, EOPNOTSUPP)
+                .and_then(|_| own(opened()))
+                .and_then(|_| arch::syscall(call, a)),
+            fgetxattr | flistxattr => self
                 .native_file(fd, EOPNOTSUPP)
                 .and_then(|_| arch::syscall(call, a)),
 

@@ -155,7 +155,7 @@ impl Task {
 
     /// Reports that an allocation has failed. Each failure has its own event, because a program may
     /// recover from one and fail after the next.
-    fn report_memory_limit(mut self) {
+    pub fn report_memory_limit(mut self) {
         let limits = self.process().attributes.limits;
         if limits[RLIMIT_DATA][0] < self.setup.memory_bytes || limits[RLIMIT_AS][0] < u64::MAX {
             return self.warn_of_limit(&format!("{MEMORY_LIMIT} or a `ulimit`"));

@@ -16,3 +16,4 @@ pub mod process;
 pub mod signal;
 mod system;
 pub mod time;
+pub mod unsupported;

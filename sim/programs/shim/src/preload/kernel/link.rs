@@ -158,13 +158,6 @@ impl Task {
         }
     }
 
-    /// Reports that the shim does not implement `call`, and fails with `error`. Pass the error that
-    /// Linux returns when the feature is unavailable.
-    pub fn unsupported<T>(self, call: &str, error: Errno) -> SysResult<T> {
-        self.queue_event_once(Event::Unsupported { call: call.into() });
-        Err(error)
-    }
-
     /// Limits the horizon to one round trip from now.
     fn expect_response(mut self) {
         self.link.horizon_ns = self

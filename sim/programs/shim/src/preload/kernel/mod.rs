@@ -13,6 +13,7 @@ use super::calls::ipc::Ipc;
 use super::calls::net::Network;
 use super::calls::process::exec::PendingExec;
 use super::calls::time::timers::SignalTimer;
+use super::calls::unsupported::Refusals;
 use super::checkpoint::Freezer;
 use super::entry::stall::{CountingLoop, Probe};
 use super::preemption::{Preemptions, Preloading};
@@ -58,6 +59,7 @@ pub struct Kernel {
     pub network: Network,
     pub fs: FileSystem,
     pub ipc: Ipc,
+    pub refusals: Refusals,
     /// The `execve` in progress, if any.
     pub exec: Option<PendingExec>,
     /// The search for a spin loop in the running thread, if one is in progress.
@@ -130,6 +132,7 @@ impl Task {
             preemptions: Preemptions::default(),
             preloading: Preloading::new(&setup),
             link: Default::default(),
+            refusals: Refusals::default(),
             network: Network::default(),
             fs: FileSystem::default(),
             ipc: Ipc::default(),

@@ -140,12 +140,22 @@ pub fn memory_file(contents: &[u8]) -> SysResult<OwnedFd> {
     let write = || native!(pwrite64, file.0, contents.as_ptr(), contents.len());
     if !contents.is_empty() && write() != Ok(contents.len()) {
         // The program's file size limit must not apply to the shim's own files.
-        let mut limit = [0u64; 2];
-        native!(getrlimit, RLIMIT_FSIZE, &raw mut limit)?;
-        let lifted = [limit[1]; 2];
-        native!(setrlimit, RLIMIT_FSIZE, &raw const lifted)?;
-        let result = write();
-        native!(setrlimit, RLIMIT_FSIZE, &raw const limit).and(result)?;
+        without_size_limit(write)?;
     }
     Ok(file)
+}
+
+/// Runs `action` without the soft limit on the size of files.
+pub fn without_size_limit(action: impl FnOnce() -> SysResult) -> SysResult {
+    let mut limit = [0u64; 2];
+    native!(getrlimit, RLIMIT_FSIZE, &raw mut limit)?;
+    let lifted = [limit[1]; 2];
+    native!(setrlimit, RLIMIT_FSIZE, &raw const lifted)?;
+    let result = action();
+    native!(setrlimit, RLIMIT_FSIZE, &raw const limit).and(result)
+}
+
+/// Whether a directory entry exists at a native path.
+pub fn exists(native: &[u8]) -> bool {
+    stat_at(AT_FDCWD, native, AT_SYMLINK_NOFOLLOW).is_ok()
 }

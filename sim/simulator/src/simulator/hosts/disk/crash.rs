@@ -145,7 +145,7 @@ impl Disk {
             }
         }
         let mut named = self.files.index()?;
-        named.retain(|_, path| path.starts_with(&self.files.directory));
+        named.retain(|_, path| self.files.contains(path));
         let undone = self.undo_contents(&progress, unsynced, &lost, &named)?;
         (loss.lost, loss.torn) = (loss.lost + undone.lost, undone.torn);
         for (inode, count) in writes.in_any_order() {

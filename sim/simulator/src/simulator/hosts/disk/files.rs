@@ -17,6 +17,9 @@ use zabsim_programs::files::FileEvent;
 pub(crate) struct Files {
     /// The directory that holds the disk's files.
     pub(crate) directory: PathBuf,
+    /// The directory that holds the host's copies of the machine's files, which are on the same
+    /// disk. It does not exist until the host has any.
+    pub(crate) changes: PathBuf,
     /// The directory that preserves removed and replaced files, so that they can be restored.
     pub(crate) preserved: PathBuf,
     /// The parent of the host's temporary directories, from which files can be renamed or linked
@@ -30,6 +33,33 @@ pub(super) fn path_of(path: &[u8]) -> &Path {
 }
 
 impl Files {
+    /// Whether a path without symbolic links is on this disk.
+    pub(super) fn contains(&self, path: &Path) -> bool {
+        path.starts_with(&self.directory) || path.starts_with(&self.changes)
+    }
+
+    /// Iterates over the directories that hold the files with a name on this disk.
+    fn trees(&self) -> impl Iterator<Item = &PathBuf> {
+        std::iter::once(&self.directory).chain(Some(&self.changes).filter(|it| it.exists()))
+    }
+
+    /// Returns the name of a file for messages: relative to the host's directory, or the path of
+    /// the machine's file of which it is a copy.
+    fn name_of(&self, path: &Path) -> String {
+        let Ok(copy) = path.strip_prefix(&self.changes) else {
+            return path
+                .strip_prefix(&self.directory)
+                .unwrap_or(path)
+                .display()
+                .to_string();
+        };
+        match copy.strip_prefix("root") {
+            Ok(original) => format!("/{}", original.display()),
+            // The name of a mount has `%` for each slash of its path.
+            Err(_) => copy.display().to_string().replace('%', "/"),
+        }
+    }
+
     /// Reverts changes in the given order, which must be newest first.
     pub(super) fn undo_all<'a>(
         &self,
@@ -60,7 +90,7 @@ impl Files {
         let is_on_disk = |path: &[u8]| {
             let mut parents = path_of(path).ancestors().skip(1);
             let parent = parents.find_map(|part| part.canonicalize().ok());
-            parent.is_some_and(|parent| parent.starts_with(&self.directory))
+            parent.is_some_and(|parent| self.contains(&parent))
         };
         match change {
             FileEvent::Linked { path, .. }
@@ -162,7 +192,7 @@ impl Files {
     /// `preserved` only if the file has no name on the disk.
     pub(super) fn index(&self) -> io::Result<Lookup<u64, PathBuf>> {
         let mut found: Lookup<u64, (PathBuf, u64)> = Lookup::new();
-        for directory in [&self.directory, &self.preserved] {
+        for directory in self.trees().chain([&self.preserved]) {
             visit_files(directory, &mut |path, metadata| {
                 let entry = found.entry(metadata.ino());
                 let (_, outside_links) = entry.or_insert((path, metadata.nlink()));
@@ -202,12 +232,14 @@ impl Files {
         stream: &mut Stream,
     ) -> io::Result<Option<(String, u64)>> {
         let (own, mut candidates) = (self.index()?, Vec::new());
-        visit_files(&self.directory, &mut |path, metadata| {
-            let name = path.file_name().unwrap_or_default().as_bytes();
-            if name.starts_with(prefix.as_bytes()) && own.contains_key(&metadata.ino()) {
-                candidates.push(path);
-            }
-        })?;
+        for tree in self.trees() {
+            visit_files(tree, &mut |path, metadata| {
+                let name = path.file_name().unwrap_or_default().as_bytes();
+                if name.starts_with(prefix.as_bytes()) && own.contains_key(&metadata.ino()) {
+                    candidates.push(path);
+                }
+            })?;
+        }
         candidates.compact_sort();
         stream.shuffle(&mut candidates);
         for path in candidates {
@@ -222,8 +254,7 @@ impl Files {
             file.write_all_at(&[byte[0] ^ 1 << stream.below(8)], offset)?;
             let times = FileTimes::new().set_accessed(before.accessed()?);
             file.set_times(times.set_modified(before.modified()?))?;
-            let relative = path.strip_prefix(&self.directory).unwrap_or(&path);
-            return Ok(Some((relative.display().to_string(), offset)));
+            return Ok(Some((self.name_of(&path), offset)));
         }
         Ok(None)
     }

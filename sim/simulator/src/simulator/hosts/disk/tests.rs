@@ -24,6 +24,7 @@ impl Fixture {
         }
         let files = Files {
             directory: data,
+            changes: directory.path().join("changes"),
             preserved,
             scratch,
         };

@@ -212,9 +212,7 @@ impl Simulator {
             }
         }
         if is_new && !has_image {
-            if unit.options.copy_on_write {
-                image::protect_machine(machine)?;
-            }
+            image::protect_machine(machine, unit.options.copy_on_write)?;
             let sources = provision(machine, settings, &placeholders)?;
             capture.update_activity(|activity| activity.files.extend(sources));
         }

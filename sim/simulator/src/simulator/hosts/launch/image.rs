@@ -201,13 +201,20 @@ pub(crate) fn wipe(directory: &Path) -> io::Result<()> {
     remove_directory(&directory.join("root")).and(remove_directory(&directory.join("volumes")))
 }
 
-/// Gives a host without an image a new copy-on-write view of the machine's files.
-pub(crate) fn protect_machine(host: &mut Host) -> io::Result<()> {
-    let changes = host.launch.folder.with_extension("changes");
-    host.options.root = Some(Root {
-        upper: bytes(&changes.join("root")),
-        directory: HOST_DIRECTORY.into(),
-        ..Root::default()
-    });
-    remove_directory(&changes).and_then(|()| fs::create_dir(changes))
+/// Discards the copies of the machine's files that a host without an image has made. With
+/// `copy_on_write`, also gives the host a root that protects all of the machine's files.
+pub(crate) fn protect_machine(host: &mut Host, copy_on_write: bool) -> io::Result<()> {
+    let Some(changes) = &host.options.changes_directory else {
+        return Ok(());
+    };
+    remove_directory(changes)?;
+    if copy_on_write {
+        fs::create_dir(changes)?;
+        host.options.root = Some(Root {
+            upper: bytes(&changes.join("root")),
+            directory: HOST_DIRECTORY.into(),
+            ..Root::default()
+        });
+    }
+    Ok(())
 }

@@ -48,7 +48,8 @@ pub(super) fn new_host(
     file_system: FileSystem,
 ) -> io::Result<Host> {
     // `kept` preserves removed and replaced files, so that a crash can restore them. `scratch`
-    // holds the temporary files of the host.
+    // holds the temporary files of the host, and `changes` its copies of the machine's files.
+    let changes = root.join(format!("{name}.changes"));
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
     let scratch = root.join(super::directory::scratch_name(name));
     super::directory::create_for_host(&directory)?;
@@ -77,11 +78,13 @@ pub(super) fn new_host(
     };
     options.visible_directory = Some(HOST_DIRECTORY.into());
     options.scratch_directory = Some(scratch.clone());
+    options.changes_directory = Some(changes.clone());
     let here = Some(plan.relocation.here()).filter(|here| here.is_absolute());
     options.shared_directories.extend(here);
     options.relocation = plan.relocation.for_programs();
     let files = Files {
         directory,
+        changes,
         preserved: kept,
         scratch,
     };

@@ -1,7 +1,7 @@
 //! Supplies the bytecode of the machine's Python modules whose `.pyc` file is missing or stale.
 //! Programs cannot write those files, so each start would otherwise compile the modules again.
 
-use super::path::{Area, Node, Path, file_name, join, parent};
+use super::path::{Node, Path, file_name, join, parent};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::protocol::Query;
@@ -43,6 +43,17 @@ fn is_current(cache: &Path, source: &fs::Stat) -> bool {
 }
 
 impl Task {
+    /// Whether creating `path` would add to a bytecode cache among the machine's files. Python never
+    /// syncs its caches, so a power loss could tear a private one and break a correct program.
+    pub(super) fn adds_machine_bytecode(self, path: &Path) -> bool {
+        // Python writes `NAME.pyc.NUMBER`, and then renames it.
+        let is_new_bytecode = || file_name(&path.visible).windows(5).any(|it| it == b".pyc.");
+        self.image().is_none()
+            && path.is_in_python_cache()
+            && (self.is_lower(path.area) || self.is_copy(path.native()))
+            && (!self.has_copies() || is_new_bytecode())
+    }
+
     /// Whether supplied bytecode might bypass one of the program's import hooks.
     fn has_import_hook(mut self) -> bool {
         for source in std::mem::take(&mut self.fs.python.unexamined) {
@@ -55,7 +66,6 @@ impl Task {
 
     /// Makes `path` a generated file if Python is opening it for bytecode that it would not find.
     pub(super) fn supply_bytecode(mut self, path: &mut Path) {
-        let is_outside = |area| matches!(area, Area::Shared | Area::Machine);
         let source = source_of(&path.visible);
         if source.is_none() && !path.visible.ends_with(b".py") {
             return;
@@ -73,17 +83,19 @@ impl Task {
             .python
             .unexamined
             .insert(source.clone().unwrap_or_else(|| path.visible.clone()));
-        let is_supplied =
-            path.node.is_none() && is_outside(path.area) && is_outside(self.area_of(&python));
+        let is_supplied = path.node.is_none()
+            && (path.area.is_outside() || self.is_copy(path.native()))
+            && self.area_of(&python).is_outside();
         let Some(source) = source.filter(|_| is_supplied) else {
             return;
         };
         let Ok(file) = self.resolve(AT_FDCWD, &source) else {
             return;
         };
-        if !self
-            .stat(&file, 0)
-            .is_ok_and(|stat| stat.is(S_IFREG) && !is_current(path, &stat))
+        if self.is_copy(file.native())
+            || !self
+                .stat(&file, 0)
+                .is_ok_and(|stat| stat.is(S_IFREG) && !is_current(path, &stat))
             || self.has_import_hook()
         {
             return;

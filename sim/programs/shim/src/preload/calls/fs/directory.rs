@@ -105,7 +105,7 @@ fn is_saved_run(parent: i32, entry: &Entry) -> bool {
 /// directory of its script, and each additional name changes the addresses of the objects that
 /// Python allocates later.
 fn hide_tool_files(fd: i32, area: Area, entries: &mut Vec<Entry>) {
-    if area == Area::Shared {
+    if area.is_users() {
         entries.retain(|entry| !TOOL_DIRECTORIES.contains(&&entry.name[..]));
         entries.retain(|entry| !is_saved_run(fd, entry));
     }
@@ -127,10 +127,7 @@ impl Task {
     /// Reports to the simulator that the program listed a directory of the real machine, because
     /// the run then depends on the names in that directory.
     fn report_listing(self, directory: &Identity, entries: &[Entry]) {
-        if self.setup.report_reads
-            && self.image().is_none()
-            && matches!(directory.area, Area::Shared | Area::Machine)
-        {
+        if self.setup.report_reads && self.image().is_none() && directory.area.is_outside() {
             let digest = entries.iter().fold(0, |digest, entry| {
                 Random::mix(digest, inode_number(&entry.name, 0))
             });
@@ -161,7 +158,7 @@ impl Task {
             _ => native_entries(fd)?,
         };
         hide_tool_files(fd, directory.area, &mut entries);
-        if self.setup.root.is_some() {
+        if self.has_copies() {
             for entry in entries.iter_mut().filter(|it| it.may_be_link()) {
                 if let Some(stat) = super::root::stat_of_stub(fd, &entry.name) {
                     (entry.inode, entry.kind) = (0, (stat.mode >> 12) as u8);

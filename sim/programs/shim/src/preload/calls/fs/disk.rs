@@ -351,7 +351,13 @@ impl Task {
         loop {
             let next = new_size.max(size.saturating_sub(TRUNCATION_CHUNK_BYTES));
             let old = old_contents(fd, next, size.saturating_sub(next));
-            native!(ftruncate, fd, next)?;
+            let truncate = || native!(ftruncate, fd, next);
+            // zabsim's limit protects the real disk. The size of a memfd, such as ZGC's heap, only
+            // reserves addresses.
+            match file.is_memfd() && self.has_default_size_limit() {
+                true => fs::without_size_limit(truncate)?,
+                false => truncate()?,
+            };
             if is_logged {
                 let freed_from = if next < size {
                     blocks(0, next).1
@@ -394,6 +400,16 @@ impl Task {
         }
         if self.descriptor(fd)?.flags & O_ACCMODE == O_RDONLY {
             return Err(EBADF);
+        }
+        if file.is_memfd() {
+            // ZGC returns unused memory by punching holes, and commits memory by allocating it.
+            if mode == FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE {
+                return native!(fallocate, fd, mode, offset, length);
+            }
+            if (offset + length) as u64 > self.setup.memory_bytes {
+                self.report_memory_limit();
+                return Err(ENOSPC);
+            }
         }
         if mode & !FALLOC_FL_KEEP_SIZE != 0 {
             return self.unsupported(&format!("fallocate mode {mode}"), EOPNOTSUPP);

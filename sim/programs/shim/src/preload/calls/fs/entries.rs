@@ -22,7 +22,13 @@ impl Task {
 
     /// Returns the native path of an entry, without symbolic links in its directory.
     pub(super) fn resolved_path(self, visible: &[u8]) -> Vec<u8> {
-        if self.setup.root.is_some() {
+        if self.has_copies() {
+            if let Some(mount) = self
+                .mounted_at(visible)
+                .filter(|it| self.is_copy(&it.native))
+            {
+                return mount.native;
+            }
             return join(&self.native_path(parent(visible)), file_name(visible));
         }
         let native = self.native_path(visible);
@@ -94,7 +100,7 @@ impl Task {
         let target = user::string(target)?;
         let target = fs::nul_terminated(&match self.setup.root {
             Some(_) => target,
-            None => self.native_path(&target),
+            None => self.lexical_path(&target),
         });
         self.create(path, || {
             native!(symlinkat, target.as_ptr(), path.directory, path.pointer())

@@ -48,6 +48,11 @@ impl Identity {
             file_type: stat.mode & S_IFMT,
         }
     }
+
+    /// Whether `memfd_create` created the file.
+    pub fn is_memfd(&self) -> bool {
+        self.area == Area::Temporary && self.path.starts_with(b"/memfd:")
+    }
 }
 
 /// The virtual metadata of a file. Times are seconds and nanoseconds, and the owner is a user and a
@@ -164,7 +169,7 @@ impl Task {
             *inode
         };
         let keeps_native_mtime =
-            (area == Area::Machine || area == Area::Shared && !is_image) && !native.is(S_IFDIR);
+            (area == Area::Machine || area.is_users() && !is_image) && !native.is(S_IFDIR);
         let modified = inode.modified.unwrap_or(if keeps_native_mtime {
             self.saved_time(path).unwrap_or(native.modified)
         } else {
@@ -179,7 +184,7 @@ impl Task {
         }
         let is_own = match area {
             // A project's files must look the same to every user who runs its scenario.
-            Area::Shared => true,
+            Area::Shared | Area::Protected => true,
             Area::Private | Area::Temporary => is_real_users,
             Area::Machine | Area::System => is_real_users && native.owner[0] != 0,
         };

@@ -23,7 +23,7 @@ impl Task {
     pub(super) fn look_up(self, path: &Path, flags: usize) -> SysResult<Target> {
         if flags & AT_SYMLINK_NOFOLLOW != 0
             || path.node.is_some()
-            || self.setup.root.is_some()
+            || self.has_copies()
             || path.native().starts_with(b"/proc/")
         {
             return Ok(Target::Native(path.stat(flags)));
@@ -51,7 +51,7 @@ impl Task {
 
     /// Returns the native path, without symbolic links, of the file that `path` opened as `fd`.
     pub(super) fn real_path(self, path: &Path, fd: i32) -> Vec<u8> {
-        let is_resolved = self.setup.root.is_some() && path.node.is_none();
+        let is_resolved = self.has_copies() && path.node.is_none();
         let found = (!is_resolved).then(|| fs::read_link(AT_FDCWD, &fs::descriptor_path(fd)).ok());
         found.flatten().unwrap_or_else(|| path.native().to_vec())
     }

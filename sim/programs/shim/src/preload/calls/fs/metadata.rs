@@ -143,7 +143,7 @@ impl Task {
             }
             Some(Node::Link(_)) => generated(S_IFDIR | 0o555),
             // Python's attempt to write a cache must fail in the same way in every checkout.
-            None if path.area == Area::Shared && path.visible.ends_with(b"/__pycache__") => {
+            None if path.area.is_users() && path.visible.ends_with(b"/__pycache__") => {
                 return Err(ENOENT);
             }
             None => {
@@ -231,8 +231,7 @@ impl Task {
             let access = native!(faccessat, path.directory, path.pointer(), mode & !W_OK);
             if access == Err(EACCES)
                 && mode & X_OK != 0
-                && (self.image().is_some()
-                    || !matches!(self.area_of(&path.visible), Area::Shared | Area::Machine))
+                && (self.image().is_some() || !self.area_of(&path.visible).is_outside())
             {
                 fs::abort_if_executable_is_noexec(path.open(O_PATH, 0));
             }

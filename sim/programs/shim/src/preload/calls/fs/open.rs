@@ -133,7 +133,7 @@ impl Task {
             return Err(EACCES);
         }
         if flags & O_CREAT != 0
-            && self.setup.root.is_some()
+            && self.has_copies()
             && let Some(entry) = path.native().strip_suffix(b"/")
         {
             return fs::stat_at(AT_FDCWD, &[parent(entry), b"/"].concat(), 0).and(Err(EISDIR));
@@ -173,7 +173,7 @@ impl Task {
         };
         let existing = match existing {
             // The file may be a copy now.
-            Some(_) if writes && self.setup.root.is_some() => Some(fs::fstat(fd.0)?),
+            Some(_) if writes && self.has_copies() => Some(fs::fstat(fd.0)?),
             same => same,
         };
         let mut identity = Identity::new(path, &existing.map_or_else(|| fs::fstat(fd.0), Ok)?);
@@ -206,7 +206,7 @@ impl Task {
                 let storage = self.storage_of(&native);
                 is_on_disk = storage == Storage::Disk;
                 // A symbolic link may have led out of the host's directories.
-                let has_left = is_own && storage == Storage::Machine && self.setup.root.is_none();
+                let has_left = is_own && storage == Storage::Machine && !self.has_copies();
                 outside = has_left.then(|| self.visible_path(&native));
             }
             let reads = flags & O_ACCMODE != O_WRONLY && flags & O_TRUNC == 0;

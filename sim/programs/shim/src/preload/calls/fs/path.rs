@@ -2,8 +2,8 @@
 //! machine.
 //!
 //! The translation is lexical and needs no mount namespace. Linux still resolves symbolic links, so
-//! their targets are translated when they are created and read. A copy-on-write root (`root`) has
-//! its own translation.
+//! their targets are translated when they are created and read. A host with copy-on-write files
+//! (`root`) has its own translation.
 
 use crate::preload::calls::io::terminal::TerminalEnd;
 use crate::preload::kernel::Kernel;
@@ -23,16 +23,31 @@ pub enum Area {
     Temporary,
     /// A directory of the machine that the program is expected to write to.
     Shared,
+    /// A visible entry of one of the machine's temporary directories. It looks like a shared
+    /// directory, but is copied before a change.
+    Protected,
     /// `/proc`, `/sys` and `/dev`.
     System,
     /// Any other directory of the real machine.
     Machine,
 }
 
+impl Area {
+    /// Whether the files are the user's, such as those of a project.
+    pub fn is_users(self) -> bool {
+        matches!(self, Area::Shared | Area::Protected)
+    }
+
+    /// Whether the files are ordinary ones of the real machine or of an image.
+    pub fn is_outside(self) -> bool {
+        self.is_users() || self == Area::Machine
+    }
+}
+
 /// Where a file is stored. Unlike [`Area`], it is determined after following symbolic links.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Storage {
-    /// The host's own directory, which a crash rolls back.
+    /// The host's own directory and its copies of the machine's files, which a crash rolls back.
     Disk,
     /// One of the host's private temporary directories, such as its `/tmp`.
     Temporary,
@@ -70,6 +85,9 @@ pub struct Path {
     pub area: Area,
     /// The generated file at this path, or `None` for a native file.
     pub node: Option<Node>,
+    /// The absolute path as the program spelled it, and the flags of the lookup, if the translation
+    /// was lexical. Symbolic links may then lead to another area.
+    pub(super) spelling: Option<(Vec<u8>, usize)>,
 }
 
 impl Path {
@@ -80,6 +98,7 @@ impl Path {
             native: fs::nul_terminated(native),
             area,
             node: None,
+            spelling: None,
         }
     }
 
@@ -104,6 +123,12 @@ impl Path {
             AT_FDCWD => self.native().to_vec(),
             fd => [&fs::descriptor_path(fd)[..], b"/", self.native()].concat(),
         }
+    }
+
+    pub(super) fn is_in_python_cache(&self) -> bool {
+        self.visible
+            .split(|byte| *byte == b'/')
+            .any(|name| name == b"__pycache__")
     }
 
     /// Returns the native metadata.
@@ -165,7 +190,7 @@ pub fn join(base: &[u8], relative: &[u8]) -> Vec<u8> {
 
 impl Kernel {
     /// Returns the most specific mount that contains a visible path.
-    fn mount_of(&self, visible: &[u8]) -> Option<&Mount> {
+    pub(super) fn mount_of(&self, visible: &[u8]) -> Option<&Mount> {
         self.setup
             .mounts
             .iter()
@@ -174,6 +199,9 @@ impl Kernel {
 
     /// Classifies a native path that contains no symbolic links.
     pub fn storage_of(&self, native: &[u8]) -> Storage {
+        if self.is_copy(native) {
+            return Storage::Disk;
+        }
         // The host's own directory is the only private one that is also visible at its native path.
         let is_own = |mount: &Mount| mount.visible == mount.native;
         let innermost = self
@@ -200,14 +228,20 @@ impl Kernel {
 
     /// Classifies a visible path, without following symbolic links.
     pub fn area_of(&self, visible: &[u8]) -> Area {
-        if self.setup.root.is_some() {
+        if self.has_copies() {
             return Task
                 .locate(visible, false)
                 .map_or(Area::System, |it| it.area);
         }
+        self.lexical_area(visible)
+    }
+
+    /// Classifies a visible path by the mount table alone.
+    pub(super) fn lexical_area(&self, visible: &[u8]) -> Area {
         match self.mount_of(visible) {
             Some(Mount { volatile: true, .. }) => Area::Temporary,
             Some(Mount { private: true, .. }) => Area::Private,
+            Some(mount) if mount.reports_writes && self.setup.changes.is_some() => Area::Protected,
             Some(_) => Area::Shared,
             None if strip_directory(visible, b"/proc")
                 .or(strip_directory(visible, b"/sys"))
@@ -229,14 +263,19 @@ impl Kernel {
         }
     }
 
-    /// Translates a visible path to a native one. Creates the host's temporary directories when the
-    /// first path inside them is translated, because many programs never need them.
+    /// Translates a visible path to a native one.
     pub fn native_path(&self, visible: &[u8]) -> Vec<u8> {
-        if self.setup.root.is_some() {
+        if self.has_copies() {
             return Task
                 .locate(visible, false)
                 .map_or(Vec::new(), |it| it.native);
         }
+        self.lexical_path(visible)
+    }
+
+    /// Translates a visible path by the mount table alone. Creates the host's temporary directories
+    /// when the first path inside them is translated, because many programs never need them.
+    pub(super) fn lexical_path(&self, visible: &[u8]) -> Vec<u8> {
         match self.mount_of(visible) {
             Some(mount) if mount.private => {
                 if mount.volatile && !self.fs.has_temporary_directories.replace(true) {
@@ -250,6 +289,9 @@ impl Kernel {
 
     /// Translates a native path to the one that the program sees.
     pub fn visible_path(&self, native: &[u8]) -> Vec<u8> {
+        if let Some(visible) = self.protected_original(native) {
+            return visible.to_vec();
+        }
         let layers = self
             .setup
             .root
@@ -318,6 +360,7 @@ impl Task {
             native: fs::nul_terminated(&fs::descriptor_path(fd)),
             area,
             node,
+            spelling: None,
         })
     }
 
@@ -339,7 +382,7 @@ impl Task {
                     .path
             }
         };
-        if self.setup.root.is_some() {
+        if self.has_copies() {
             return self.resolve_in_root(&base, name, flags);
         }
         let visible = join(&base, name);
@@ -380,10 +423,11 @@ impl Task {
             native,
             area,
             node: None,
+            spelling: Some(([&base[..], b"/", name].concat(), flags)),
         };
         if area == Area::System || path.visible.starts_with(b"/etc/") {
             path.node = self.generated_node(&mut path)?;
-        } else if matches!(area, Area::Shared | Area::Machine) {
+        } else if area.is_outside() {
             self.supply_saved_file(&mut path)?;
         }
         Ok(path)
@@ -400,7 +444,7 @@ impl Task {
     pub fn chdir(mut self, path: &Path) -> SysResult {
         let native = fs::nul_terminated(&path.standalone());
         native!(chdir, native.as_ptr())?;
-        if self.setup.root.is_some()
+        if self.has_copies()
             || path.visible.starts_with(b"/proc")
             || self.update_directory().is_err()
         {
@@ -410,7 +454,7 @@ impl Task {
     }
 
     pub fn getcwd(mut self, to: usize, capacity: usize) -> SysResult {
-        if self.setup.root.is_none() && !self.process().attributes.directory.starts_with(b"/proc") {
+        if !self.has_copies() && !self.process().attributes.directory.starts_with(b"/proc") {
             self.update_directory()?;
         }
         let path = fs::nul_terminated(&self.process().attributes.directory);
@@ -424,8 +468,7 @@ impl Task {
     /// Reports a read to the simulator if the file is outside the host's own directories, because
     /// the run then depends on that file.
     pub fn report_read(self, visible: &[u8]) {
-        if self.setup.report_reads && matches!(self.area_of(visible), Area::Shared | Area::Machine)
-        {
+        if self.setup.report_reads && self.area_of(visible).is_outside() {
             let path = match self.image() {
                 None => visible.to_vec(),
                 // The image is identified as a whole, so only the files that are bound count.
@@ -449,11 +492,6 @@ impl Task {
     pub fn modify<T>(self, path: &Path, operation: impl Fn() -> SysResult<T>) -> SysResult<T> {
         // Python must not write its bytecode cache, because a cache written by one run would change
         // the next run.
-        let is_cache = || {
-            path.visible
-                .split(|byte| *byte == b'/')
-                .any(|name| name == b"__pycache__")
-        };
         match (&path.node, path.area) {
             (Some(Node::Link(_)), _) if path.native().starts_with(b"/proc/") => {}
             (Some(_), _) => return Err(EACCES),
@@ -463,7 +501,7 @@ impl Task {
             {
                 return Err(EACCES);
             }
-            (_, Area::Shared | Area::Machine) if self.is_lower(path.area) || is_cache() => {
+            (_, area) if self.is_lower(area) || area.is_outside() && path.is_in_python_cache() => {
                 return Err(EROFS);
             }
             _ => {}

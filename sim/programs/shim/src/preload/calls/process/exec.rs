@@ -229,7 +229,7 @@ impl Task {
             .iter()
             .flat_map(|list| list.split(|byte| *byte == b':'));
         Ok(linker == LINKER.as_bytes()
-            && self.setup.root.is_none()
+            && !self.has_copies()
             && !is_privileged
             && paths.all(|path| self.native_path(path) == path))
     }
@@ -249,7 +249,7 @@ impl Task {
         let (executable, path) = self.find_executable(path, name.clone(), &mut arguments)?;
         let native_path = path.standalone();
         let canonical = match path.node {
-            None if self.setup.root.is_some() => path.visible,
+            None if self.has_copies() => path.visible,
             _ => self.visible_path(&fs::read_link(
                 AT_FDCWD,
                 &fs::descriptor_path(executable.file.0),

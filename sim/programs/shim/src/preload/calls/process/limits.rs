@@ -37,6 +37,11 @@ impl Task {
         }
     }
 
+    /// Whether the running process has zabsim's limit on the size of files, and not its own.
+    pub fn has_default_size_limit(mut self) -> bool {
+        self.process().attributes.limits[RLIMIT_FSIZE][0] == self.setup.file_bytes
+    }
+
     /// Sets the limits of the first process, and warns if the real machine's limits are lower.
     pub fn initialize_limits(mut self) {
         self.process().attributes.limits =

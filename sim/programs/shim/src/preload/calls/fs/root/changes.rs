@@ -1,5 +1,5 @@
-//! Prepares the paths of the calls that change files. Without a copy-on-write root, each method
-//! returns its path unchanged.
+//! Prepares the paths of the calls that change files. Each method returns its path unchanged unless
+//! it leads to a lower file.
 
 use super::super::inodes::is_stamped;
 use super::super::path::{Area, Node, Path, parent};
@@ -17,7 +17,9 @@ fn split_ending(path: &Path) -> (&[u8], &[u8]) {
 
 impl Task {
     fn is_in_root(self, path: &Path) -> bool {
-        self.setup.root.is_some() && path.node.is_none() && path.area != Area::System
+        (self.has_copies() || path.area == Area::Protected)
+            && path.node.is_none()
+            && path.area != Area::System
     }
 
     /// Returns the path of `place`, with the ending of `original`.
@@ -28,6 +30,7 @@ impl Task {
 
     /// Returns a path through which the existing file at `path` can be changed.
     pub fn changeable(self, path: Path) -> SysResult<Path> {
+        let path = self.detect_protected(path);
         if let Some(Node::Link(target)) = &path.node
             && self.is_lower(self.area_of(target))
         {
@@ -61,12 +64,18 @@ impl Task {
 
     /// Returns a path through which the entry at `path` can be removed or replaced.
     pub fn replaceable(self, path: Path) -> SysResult<Path> {
+        let path = self.detect_protected(path);
         let (entry, ending) = split_ending(&path);
         // Linux refuses to change `.` and `..`.
         if !self.is_in_root(&path) || ending.len() > 1 {
             return self.changeable(path);
         }
-        let mut mounts = self.setup.mounts.iter();
+        // An entry of the real `/tmp` is no mount point for the program.
+        let mut mounts = self
+            .setup
+            .mounts
+            .iter()
+            .filter(|it| it.private && !self.is_copy(&it.native));
         if path.visible == b"/" || mounts.any(|it| it.visible == path.visible) {
             return Err(EBUSY);
         }
@@ -81,11 +90,13 @@ impl Task {
 
     /// Returns a path through which a new entry can be created at `path`.
     pub fn creatable(self, path: Path) -> SysResult<Path> {
+        let path = self.detect_protected(path);
         if !self.is_in_root(&path) {
             return Ok(path);
         }
         match fs::stat_at(AT_FDCWD, split_ending(&path).0, AT_SYMLINK_NOFOLLOW) {
             Ok(_) => Err(EEXIST),
+            Err(ENOENT) if self.adds_machine_bytecode(&path) => Err(EROFS),
             Err(ENOENT) if self.is_lower(path.area) => {
                 self.moved_to(&path, self.upper_entry(&path.visible)?)
             }
@@ -96,6 +107,7 @@ impl Task {
 
     /// Returns the paths through which the first of `paths` can be renamed to the second.
     pub fn renamable(self, paths: [Path; 2]) -> SysResult<[Path; 2]> {
+        let paths = paths.map(|path| self.detect_protected(path));
         let in_root = || {
             paths
                 .iter()

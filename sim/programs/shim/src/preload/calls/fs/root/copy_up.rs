@@ -3,7 +3,7 @@
 
 use super::super::directory::visible_names;
 use super::super::inodes::stamp;
-use super::super::path::{Path, file_name, join, parent};
+use super::super::path::{Area, Path, file_name, join, parent};
 use super::walk::Place;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, nul_terminated};
@@ -131,7 +131,10 @@ impl Task {
     /// Copies up the directory of a visible path, and returns the place of the path's entry there.
     pub(super) fn upper_entry(self, visible: &[u8]) -> SysResult<Place> {
         if let Some(place) = self.mounted_at(visible) {
-            return Ok(place);
+            return match place.area {
+                Area::Protected => self.detach(&place),
+                _ => Ok(place),
+            };
         }
         let directory = self.copy_up(parent(visible))?;
         Ok(Place {

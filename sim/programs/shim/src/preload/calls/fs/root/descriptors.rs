@@ -1,6 +1,5 @@
 //! Keeps the descriptors of lower files consistent with the files' copies. The process that causes
 //! a copy reopens its descriptors immediately, and any other process at its next call.
-#![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
 
 use super::super::inodes::Identity;
 use super::super::open::NativeFile;
@@ -29,7 +28,7 @@ impl Task {
     /// Call this after an entry has been removed or replaced. Its path may then name another file.
     pub fn forget_entry(mut self, entry: &Identity) {
         self.fs.root.directories.clear();
-        if self.setup.root.is_some() {
+        if self.has_copies() {
             for (_, NativeFile { identity, .. }) in self.descriptions(entry.key) {
                 if identity.path == entry.path
                     && (entry.file_type == S_IFDIR || Task.is_lower(identity.area))
@@ -50,13 +49,12 @@ impl Task {
     /// If the first argument of a call is a descriptor of a lower file, points it at the file's
     /// copy. Also makes that copy if the call would otherwise affect other hosts.
     pub fn follow_copy(mut self, call: usize, [fd, command, ..]: [usize; 6]) -> SysResult<()> {
-        use nr::{fcntl, fremovexattr, fsetxattr};
         let file = match self.descriptor(fd as i32).map(|it| &it.kind) {
             Ok(Kind::Native(file)) if Task.is_lower(file.identity.area) => &file.identity,
             _ => return Ok(()),
         };
         let locks = matches!(command, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW);
-        if matches!(call, fsetxattr | fremovexattr) || call == fcntl && locks {
+        if call == nr::fcntl && locks {
             Task.copy_up(&file.path)?;
         }
         if Task.fs.root.copied.contains(&file.key)
@@ -83,7 +81,7 @@ impl Task {
                 && matches!(self.storage_of(&it.native), Storage::Volume(_))
         });
         if self.setup.root.is_none() || is_in_volume {
-            if self.is_lower(file.area) {
+            if self.has_copies() && self.is_lower(file.area) {
                 self.copy_up(&file.path)?;
             }
             return native!(flock, fd, operation | LOCK_NB);

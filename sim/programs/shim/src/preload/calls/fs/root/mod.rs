@@ -6,10 +6,13 @@
 //! an ordinary change to a directory, which crashes and checkpoints already handle.
 //!
 //! The shim follows all symbolic links itself, so a native path never contains one.
+//!
+//! A host without a root uses the same mechanism for the real `/tmp` only (`protected.rs`).
 
 mod changes;
 mod copy_up;
 mod descriptors;
+mod protected;
 mod provision;
 mod walk;
 
@@ -18,6 +21,7 @@ use crate::preload::kernel::Kernel;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey, Stat};
 use crate::protocol::{Root, STUB_PREFIX};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of the root that is not stored in its files.
@@ -27,6 +31,8 @@ pub struct RootState {
     pub(super) directories: BTreeMap<Vec<u8>, walk::Place>,
     /// The files that were copied up since the program started.
     copied: BTreeSet<InodeKey>,
+    /// The cached result of [`Kernel::has_copies`] for a host without a root.
+    has_copies: OnceCell<bool>,
 }
 
 /// Returns the metadata of the lower file for which the entry `name` of `directory` is a stub.
@@ -43,7 +49,18 @@ impl Kernel {
 
     /// Whether the files of `area` must be copied up before a change.
     pub(super) fn is_lower(&self, area: Area) -> bool {
-        self.setup.root.is_some() && matches!(area, Area::Shared | Area::Machine)
+        area == Area::Protected || self.setup.root.is_some() && area.is_outside()
+    }
+
+    /// Whether the host may have copies and stubs, so that the shim must resolve paths itself.
+    pub fn has_copies(&self) -> bool {
+        let has_changes = || self.setup.changes.as_deref().is_some_and(fs::exists);
+        self.setup.root.is_some() || *self.fs.root.has_copies.get_or_init(has_changes)
+    }
+
+    /// Whether a native path is among the host's copies of the machine's files.
+    pub(super) fn is_copy(&self, native: &[u8]) -> bool {
+        (self.setup.changes.iter()).any(|changes| strip_directory(native, changes).is_some())
     }
 
     /// Returns the owner that the image gives to a file, or `None` if the file is not in an image.

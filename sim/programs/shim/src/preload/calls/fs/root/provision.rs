@@ -8,7 +8,7 @@ use super::stat_of_stub;
 use super::walk::Place;
 use crate::preload::calls::process::credentials::Credentials;
 use crate::preload::prelude::*;
-use crate::preload::sys::fs::{self, nul_terminated};
+use crate::preload::sys::fs::{self, exists, nul_terminated};
 use crate::protocol::{Mount, Root};
 
 /// An error number, and a description of the step that failed.
@@ -21,10 +21,6 @@ fn failed_to<'a>(action: &'a str, path: &'a [u8]) -> impl Fn(Errno) -> Failure +
             format!("cannot {action} {:?}", String::from_utf8_lossy(path)),
         )
     }
-}
-
-fn exists(native: &[u8]) -> bool {
-    fs::stat_at(AT_FDCWD, native, AT_SYMLINK_NOFOLLOW).is_ok()
 }
 
 fn is_directory(native: &[u8]) -> bool {

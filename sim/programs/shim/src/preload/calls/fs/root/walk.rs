@@ -50,7 +50,11 @@ impl Task {
         } else if has_slash {
             place.native.push(b'/');
         }
-        self.path_of(place)
+        let mut path = self.path_of(place)?;
+        if self.setup.root.is_none() && path.area.is_outside() {
+            self.supply_saved_file(&mut path)?;
+        }
+        Ok(path)
     }
 
     pub(super) fn path_of(self, place: Place) -> SysResult<Path> {
@@ -67,10 +71,14 @@ impl Task {
         let place = match self.fs.root.directories.get(directory) {
             Some(place) => place.clone(),
             None => {
+                let (native, area) = match &self.setup.root {
+                    Some(root) => (root.upper.clone(), Area::Private),
+                    None => (b"/".to_vec(), Area::Machine),
+                };
                 let mut place = Place {
                     visible: b"/".to_vec(),
-                    native: self.setup.root.as_ref().ok_or(EINVAL)?.upper.clone(),
-                    area: Area::Private,
+                    native,
+                    area,
                 };
                 for name in directory.split(|byte| *byte == b'/') {
                     place = self.step(place, name, true, walk)?;
@@ -137,6 +145,7 @@ impl Task {
                     self.report_lookup(lower);
                 }
                 _ if follows && !self.generates_in_etc(&place.visible) => {
+                    let target = self.visible_target(&place, target);
                     return self.follow(&directory.visible, &target, walk);
                 }
                 _ => {}
@@ -148,7 +157,10 @@ impl Task {
     }
 
     /// Returns the place of the mount at exactly this visible path. It may be a stub.
-    pub(super) fn mounted_at(self, visible: &[u8]) -> Option<Place> {
+    pub fn mounted_at(self, visible: &[u8]) -> Option<Place> {
+        if self.setup.root.is_none() {
+            return self.mounted_without_root(visible);
+        }
         let mount = self
             .setup
             .mounts
@@ -189,6 +201,7 @@ impl Task {
         let is_in = |directory: &[u8]| strip_directory(native, directory).is_some();
         let mut binds = self.setup.root.iter().flat_map(|root| &root.binds);
         match self.image() {
+            None if self.setup.root.is_none() => Area::Protected,
             Some(image) if is_in(&image.lower) => Area::Machine,
             None if !binds.any(|(_, bound)| is_in(bound)) => Area::Machine,
             _ => Area::Shared,
