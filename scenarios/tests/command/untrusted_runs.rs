@@ -45,6 +45,7 @@ impl Saved {
         });
         let output = Command::new(env!("CARGO_BIN_EXE_zabsim"))
             .args(words)
+            .current_dir(self.0.path())
             .output()
             .expect("zabsim starts");
         Ran {

@@ -129,8 +129,8 @@ fn image_mounts(disk: &Path, options: &Options) -> Vec<Mount> {
         .collect()
 }
 
-/// Makes a shared directory copy-on-write if it is a whole temporary directory, as it is when zabsim
-/// runs in `/tmp`. Its named entries then need no mounts of their own.
+/// Makes a shared directory copy-on-write if it is a whole temporary directory, as it is when
+/// zabsim runs in `/tmp`. Its named entries then need no mounts of their own.
 pub fn protect_whole_directories(mounts: &mut Vec<Mount>) {
     for (directory, _) in TEMPORARY {
         let is_shared = |it: &&mut Mount| !it.private && it.visible == directory.as_bytes();

@@ -30,7 +30,11 @@ fn write_executable(path: &Path, contents: &str) {
 
 /// Runs zabsim in a child process, in `dir` and with only these environment variables. `arguments`
 /// is separated by spaces. Returns the exit code and the output.
-fn zabsim_with(dir: &Path, variables: &[(&str, &str)], arguments: &str) -> (i32, String) {
+pub(super) fn zabsim_with(
+    dir: &Path,
+    variables: &[(&str, &str)],
+    arguments: &str,
+) -> (i32, String) {
     let output = Command::new(env::current_exe().expect("this program has a path"))
         .args([
             "programs::commands::command_line",

@@ -1,7 +1,7 @@
 //! A run ends soon after it has failed, and only then.
 
 use super::cluster::{Outcome, shell};
-use super::{path_str, run};
+use super::commands::zabsim_with;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::run_scenario;
 
@@ -77,16 +77,11 @@ fn a_run_that_may_meet_its_expectations_is_complete() {
 fn saving_a_failure_executes_it_once() {
     let temp = tempfile::tempdir().unwrap();
     let (starts, saved) = (temp.path().join("starts"), temp.path().join("saved"));
-    let idle = shell(
-        "idle",
-        "",
-        &format!("echo >>{}; sleep 99", path_str(&starts)),
-    );
-    run(
-        temp.path(),
-        &(idle + &shell("app", "", "sleep 1; exit 3")),
-        &["--out", path_str(&saved)],
-    );
+    let idle = shell("idle", "", "echo >>{here}/starts; sleep 99");
+    let app = shell("app", "", "sleep 1; exit 3");
+    let scenario = format!("name = 'once'\nduration = '10s'\n{idle}{app}");
+    std::fs::write(temp.path().join("once.toml"), scenario).unwrap();
+    zabsim_with(temp.path(), &[], "run once.toml --out saved");
     let read = |path| std::fs::read_to_string(path).unwrap();
     assert_eq!(read(starts), "\n");
     assert!(read(saved.join("hosts/_stacks.txt")).contains("nanosleep"));

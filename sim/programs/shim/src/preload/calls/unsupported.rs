@@ -1,5 +1,5 @@
-//! Refuses the calls that the shim does not implement, and decides whether one of them would explain
-//! a failure of the program.
+//! Refuses the calls that the shim does not implement, and decides whether one of them would
+//! explain a failure of the program.
 //!
 //! A refused call is *suspected* for a second after its first use. Runtimes also *probe* for
 //! optional calls, as libuv does for io_uring, so the suspicion ends when the calling thread shows

@@ -43,8 +43,9 @@ fn is_current(cache: &Path, source: &fs::Stat) -> bool {
 }
 
 impl Task {
-    /// Whether creating `path` would add to a bytecode cache among the machine's files. Python never
-    /// syncs its caches, so a power loss could tear a private one and break a correct program.
+    /// Whether creating `path` would add to a bytecode cache among the machine's files. Python
+    /// never syncs its caches, so a power loss could tear a private one and break a correct
+    /// program.
     pub(super) fn adds_machine_bytecode(self, path: &Path) -> bool {
         // Python writes `NAME.pyc.NUMBER`, and then renames it.
         let is_new_bytecode = || file_name(&path.visible).windows(5).any(|it| it == b".pyc.");

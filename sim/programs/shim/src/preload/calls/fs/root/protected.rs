@@ -1,11 +1,12 @@
 //! Keeps a host without a root from changing the machine's temporary directories.
 //!
-//! The host sees the entries of the real `/tmp` that its command, its environment or a symbolic link
-//! names. Each is a *protected* mount, whose files are lower files. Paths are translated lexically
-//! until the first change to one, so a program that only reads them runs as it would elsewhere.
+//! The host sees the entries of the real `/tmp` that its command, its environment or a symbolic
+//! link names. Each is a *protected* mount, whose files are lower files. Paths are translated
+//! lexically until the first change to one, so a program that only reads them runs as it would
+//! elsewhere.
 //!
-//! That change *detaches* the mount. Below `Setup::changes`, the mount's entry is then in `root`, at
-//! its visible path. A marker records the detachment, because the program can remove the entry.
+//! That change *detaches* the mount. Below `Setup::changes`, the mount's entry is then in `root`,
+//! at its visible path. A marker records the detachment, because the program can remove the entry.
 
 use super::super::path::{Area, Path, join, parent, strip_directory};
 use super::copy_up::create_stub;
@@ -59,7 +60,8 @@ impl Task {
             return path;
         }
         let is_protected = |it: &Path| it.area == Area::Protected;
-        // Linux follows a link to `/tmp` itself into the real directory, so the shim must take over.
+        // Linux follows a link to `/tmp` itself into the real directory, so the shim must take
+        // over.
         let enters_tmp = |it: &Path| {
             it.area == Area::Temporary && path.area.is_outside() && self.start_copying().is_ok()
         };
@@ -113,7 +115,8 @@ impl Task {
         create_directories(&self.below_changes(MARKERS, &mount.visible))?;
         self.start_copying()?;
         let message = format!(
-            "changed a private copy of {}; write to {{here}} to keep files, or to `volumes` to share them",
+            "changed a private copy of {}; write to {{here}} to keep files, or to `volumes` to \
+             share them",
             String::from_utf8_lossy(&mount.visible)
         );
         self.queue_event_once(Event::Warning { message });
