@@ -38,14 +38,23 @@ use_current_go() {
     export GOROOT=$target/$release PATH=$target/$release/bin:$PATH
 }
 
+# Ends the current step, and shows it in the summary as skipped for the reason $1.
+skip() {
+    echo "$1" >"$logs/$current_step.skipped"
+    [[ -z ${GITHUB_ACTIONS:-} ]] || echo "::warning::skipped $current_step: $1"
+    exit 0
+}
+
 # Runs a step, and writes its row of the summary to NAME.result in $logs.
 run_step() {
-    local name=$1 TIMEFORMAT='%0R %0U %0S' code wall user system result=ok
+    local name=$1 current_step=$1 TIMEFORMAT='%0R %0U %0S' code wall user system result=ok
+    rm -f "$logs/$name.skipped"
     # Bash ignores `set -e` inside a condition, so the subshell must not be part of one.
     set +e
     { time { (set -e; "step_${name//-/_}") 2>&3 3>&-; }; } 3>&2 2>"$logs/$name.time"
     code=$?
     set -e
+    [[ ! -e $logs/$name.skipped ]] || result="SKIPPED: $(<"$logs/$name.skipped")"
     ((code == 0)) || result="FAILED with exit code $code"
     read -r wall user system < <(tail -1 "$logs/$name.time")
     printf '%-18s %5d s wall %5d s CPU  %s\n' "$name" "$wall" $((user + system)) "$result" \
@@ -53,7 +62,7 @@ run_step() {
     echo "<== $(<"$logs/$name.result")"
 }
 
-passed() { grep --quiet --no-messages ' ok$' "$logs/$1.result"; }
+passed_or_skipped() { grep --quiet --no-messages -e ' ok$' -e ' SKIPPED: ' "$logs/$1.result"; }
 
 # Runs the given steps concurrently, and prints each one's output when it ends.
 run_concurrently() {
@@ -109,7 +118,7 @@ run_steps() {
             run_concurrently "${selected[@]}"
         fi
         for name in "${selected[@]}"; do
-            passed "$name" && continue
+            passed_or_skipped "$name" && continue
             failed=1
             [[ " ${PREREQUISITES[*]} " != *" $name "* ]] || blocked=1
         done

@@ -1,11 +1,14 @@
 # The checks for every change, followed by a short campaign.
 name: ci
 on: [push, pull_request]
+permissions:
+  contents: read
 jobs:
   run:
     runs-on: ubuntu-latest
     # Tests use Debian 12's ZooKeeper. Programs are deterministic only if zabsim can disable ASLR.
-    container: { image: "rust:bookworm", options: --security-opt seccomp=unconfined }
+    # Without --init, orphaned processes remain as zombies.
+    container: { image: "rust:bookworm", options: --init --security-opt seccomp=unconfined }
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4
@@ -13,7 +16,10 @@ jobs:
       - uses: dtolnay/rust-toolchain@1.95.0
         with:
           components: rustfmt, clippy
+      # The action would keep only parts of the tools that the steps install below target/.
       - uses: Swatinem/rust-cache@v2
+        with:
+          cache-targets: false
       - run: .ci/run
       - uses: actions/upload-artifact@v4
         if: always()
@@ -26,12 +32,12 @@ jobs:
   # links.
   examples:
     runs-on: ubuntu-latest
-    container: { image: "rust:bookworm", options: --security-opt seccomp=unconfined }
+    container: { image: "rust:bookworm", options: --init --security-opt seccomp=unconfined }
     steps:
-      - run: apt-get update && apt-get install --yes gdb python3-pip python3-venv && git config --global safe.directory '*'
+      - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
       - uses: Swatinem/rust-cache@v2
-      - run: cargo xtask servers --install && cargo xtask examples
-      - run: cargo xtask live-ensemble --zabsim target/release/zabsim
-      - run: RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --workspace
+        with:
+          cache-targets: false
+      - run: .ci/nightly install build live-ensemble rustdoc manual

@@ -11,29 +11,38 @@ on:
         default: 5h
 permissions:
   contents: read
-  issues: write
 jobs:
   # The checks that are too slow for every change, and all examples in the manual.
   long:
     runs-on: ubuntu-latest
     timeout-minutes: 355
-    # As in ci.yml.
-    container: { image: "rust:bookworm", options: --security-opt seccomp=unconfined }
+    # The first two options are as in ci.yml. The others let steps create namespaces and mount /proc.
+    container:
+      image: rust:bookworm
+      options: >-
+        --init --security-opt seccomp=unconfined --security-opt apparmor=unconfined
+        --security-opt systempaths=unconfined --cap-add SYS_ADMIN
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
+        with:
+          components: llvm-tools
       - uses: Swatinem/rust-cache@v2
+        with:
+          cache-targets: false
+      # Steps use it to install Gradle, Python 3.8 and other versions of Rust.
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/nightly
 
-  # These steps mount disk images and create namespaces, which the container above does not allow.
+  # This step mounts disk images, which the container above does not allow.
   linux:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly build crash-states sockets dist
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly build crash-states
 
   shard:
     runs-on: ubuntu-latest
@@ -72,10 +81,14 @@ jobs:
           name: shard-${{ matrix.shard }}
           path: night
           if-no-files-found: error
+          overwrite: true
   merge:
     runs-on: ubuntu-latest
     needs: shard
     if: always()
+    permissions:
+      contents: read
+      issues: write
     steps:
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
@@ -90,12 +103,17 @@ jobs:
           path: last
           key: night-${{ github.run_id }}
           restore-keys: night-
+      # A missing or unfinished shard fails this step, so the previous baseline stays.
       - run: |
           code=0
-          target/night/zabsim merge shards/* $(test -d last && echo --after last --allow-known) --out night || code=$?
+          if test -d last; then set -- --after last --allow-known; fi
+          target/night/zabsim merge shards/* --require-complete "$@" --out night || code=$?
+          # Indented, so that the output of programs is not rendered as Markdown.
+          sed 's/^/    /' night/summary.txt >> "$GITHUB_STEP_SUMMARY"
           case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
           echo "$code" > exit-code
-          mkdir -p last && cp night/summary.json last/
+          mkdir -p last
+          cp night/summary.json last/
       - uses: actions/cache/save@v4
         with:
           path: last
@@ -105,20 +123,19 @@ jobs:
           path: corpus
           key: corpus-${{ github.run_id }}
           restore-keys: corpus-
-      - run: mkdir -p corpus night/discoveries && cp -rn night/discoveries/. corpus/
+      - run: mkdir -p corpus night/discoveries && cp -r night/discoveries/. corpus/
       - uses: actions/cache/save@v4
         with:
           path: corpus
           key: corpus-${{ github.run_id }}
       - run: target/night/zabsim report night
-      # Indented, so that the output of programs is not rendered as Markdown.
-      - run: sed 's/^/    /' night/summary.txt >> "$GITHUB_STEP_SUMMARY"
       - uses: actions/upload-artifact@v4
         if: always()
         with:
           name: night
           path: night
           if-no-files-found: error
+          overwrite: true
       - run: cargo xtask open-issues night
         env:
           GH_TOKEN: ${{ github.token }}

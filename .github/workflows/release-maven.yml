@@ -39,6 +39,8 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           path: sim/integrations/java/binaries
+      # Artifacts lose their file modes.
+      - run: chmod +x sim/integrations/java/binaries/*/zabsim
       - uses: actions/setup-java@v4
         with:
           distribution: temurin

@@ -15,12 +15,13 @@ jobs:
           - { runner: ubuntu-24.04, arch: x86_64 }
           - { runner: ubuntu-24.04-arm, arch: aarch64 }
     runs-on: ${{ matrix.runner }}
-    # The ARM64 binary needs at most this image's glibc, 2.36. The seccomp option is as in ci.yml.
+    # The ARM64 binary needs at most this image's glibc, 2.36. --init and seccomp are as in ci.yml.
     # The other options let the image's test mount /proc and /dev.
     container:
       image: rust:bookworm
       options: >-
         --security-opt seccomp=unconfined --security-opt apparmor=unconfined --cap-add SYS_ADMIN
+        --init
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4

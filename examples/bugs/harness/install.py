@@ -26,12 +26,19 @@ def find_python(release: Release) -> str | Path:
     file = release.sources / "python-version"
     if not file.exists():
         return "/usr/bin/python3"
-    name = f"python{file.read_text().strip()}"
+    version = file.read_text().strip()
+    name = f"python{version}"
     # pyenv's shims in PATH fail unless their version is selected.
     pyenv = Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv"))
     if found := max(pyenv.glob(f"versions/*/bin/{name}"), default=None) or shutil.which(name):
         return found
-    raise CheckError(f"cannot find {name}\nhint: add it to PATH, or install it with pyenv")
+    prefix = ROOT / "target/examples" / name
+    if not (prefix / "bin" / name).exists():
+        if not shutil.which("micromamba"):
+            raise CheckError(f"cannot find {name}\nhint: add it or micromamba to PATH")
+        execute("micromamba", "create", "--yes", "--quiet", "--prefix", prefix,
+                "--channel", "conda-forge", f"python={version}")
+    return prefix / "bin" / name
 
 
 def install_python(release: Release, directory: Path) -> None:

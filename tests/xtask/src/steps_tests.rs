@@ -12,7 +12,8 @@ const PIPELINE: &str = r#"
     for step in build one two last; do
         eval "step_$step() { echo $step starts; [[ $step != $failing ]]; echo $step ends; }"
     done
-    STAGES=(build "one two" last) PREREQUISITES=(build)
+    step_optional() { skip "no device"; echo optional ends; }
+    STAGES=(build "one two optional" last) PREREQUISITES=(build)
     run_steps
 "#;
 
@@ -38,6 +39,13 @@ fn a_pipeline_passes_if_all_steps_do() {
         (Some(0), 4),
         "{text}"
     );
+}
+
+#[test]
+fn a_skipped_step_is_not_shown_as_passed() {
+    let (_, text) = run("none");
+    let row = text.lines().rfind(|row| row.starts_with("optional"));
+    assert!(row.unwrap().ends_with("CPU  SKIPPED: no device"), "{text}");
 }
 
 #[test]
