@@ -1,6 +1,4 @@
-"""Compare the Rust API with that of a release. Used by the `semver` script.
-
-Usage: released_api.py RELEASED_RUSTDOC_JSON_DIRECTORY CURRENT_RUSTDOC_JSON_DIRECTORY
+"""Describe the Rust API from rustdoc's JSON output. Used by the `semver` script.
 
 Every released item, field, variant, method and trait implementation must still exist with the same
 type. Re-exports and type aliases are followed across crates. A type that callers can construct or
@@ -8,8 +6,7 @@ match exhaustively must have no new members.
 """
 
 import json
-import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -27,11 +24,8 @@ UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin
 class Api:
     """The rustdoc output of all crates of one commit."""
 
-    def __init__(self, directory: Path) -> None:
-        files = sorted(directory.glob("*.json"))
+    def __init__(self, files: Iterable[Path]) -> None:
         self.crates: dict[str, Json] = {file.stem: json.loads(file.read_text()) for file in files}
-        if "zabsim" not in self.crates:
-            sys.exit(f"error: no rustdoc JSON for zabsim in {directory}")
         self.definitions: dict[tuple[str, ...], Located] = {
             (summary["kind"], *summary["path"]): (crate, crate["index"][key])
             for crate in self.crates.values()
@@ -136,6 +130,13 @@ class Describer:
             yield f"required members of {path}", ", ".join(sorted(it["name"] for it in required))
         elif not has_private_members and "non_exhaustive" not in item["attrs"]:
             yield f"all members of {path}", ", ".join(sorted(it["name"] for it in members))
+        if inner.get("is_dyn_compatible"):
+            yield f"dyn {path}", ""
+        if kind == "enum" and all(it["inner"]["variant"]["kind"] == "plain" for it in members):
+            # Callers can cast these variants to integers.
+            for at, variant in enumerate(members):
+                explicit = variant["inner"]["variant"]["discriminant"] or {}
+                yield f"position of {path}::{variant['name']}", explicit.get("value", str(at))
         for impl_id in inner.get("impls", []):
             impl = crate["index"][str(impl_id)]["inner"]["impl"]
             if impl["trait"] is None:
@@ -150,7 +151,8 @@ class Describer:
         if trait.rpartition("::")[2] in UNSTABLE_TRAITS:
             return
         name = f"<{self.render(crate, impl['for'], owner)} as {trait}>"
-        yield f"impl {name}", ""
+        bounds = None if impl["is_synthetic"] else impl["generics"]
+        yield f"impl {name}", self.render(crate, bounds, owner)
         for item in (crate["index"][str(it)] for it in impl["items"]):
             if "assoc_type" in item["inner"]:
                 yield from self.describe(f"{name}::{item['name']}", crate, item, owner)
@@ -175,22 +177,3 @@ def member_ids(inner: Json) -> tuple[list[int], bool]:
     if isinstance(fields, list):
         return [it for it in fields if it is not None], None in fields
     return fields["fields"], fields["has_stripped_fields"]
-
-
-def main() -> None:
-    released, current = (Api(Path(directory)) for directory in sys.argv[1:])
-    paths = {path for path, _ in released.items()}
-    before, now = (set(Describer(api, paths).facts()) for api in (released, current))
-    descriptions = dict(now)
-    for name, text in sorted(before - now):
-        if name in descriptions:
-            print(f"error: changed: {name}\n  was: {text}\n  now: {descriptions[name]}")
-        else:
-            print(f"error: missing: {name}")
-    print(f"checked {len(before)} declarations of {len(released.crates)} crates")
-    if before - now:
-        sys.exit("hint: keep the released item, and give the engine its own (see ARCHITECTURE.md)")
-
-
-if __name__ == "__main__":
-    main()

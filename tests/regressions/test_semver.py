@@ -1,0 +1,67 @@
+"""`cargo xtask semver` reports each kind of break in a small workspace, and allows additions."""
+
+import os
+import shutil
+import subprocess
+
+from images import HERE
+
+ROOT = HERE.parents[1]
+LIBRARY = """
+pub mod internal { pub struct Input; pub fn helper() {} }
+pub struct Input;
+pub trait Run { fn inputs(&self) -> &[Input]; }
+pub struct Setup { pub seed: u64 }
+pub enum Report { Started, Exited { code: u8 } }
+pub enum Level { Low, High }
+#[derive(Clone)] pub struct Plan(u8);
+#[non_exhaustive] pub struct Options { pub jobs: u8 }
+#[doc(hidden)] pub fn old_name() {}
+"""
+MANIFEST = '[package]\nname = "demo"\nedition = "2024"\n[features]\nextra = []\n'
+RUST, PACKAGES = "src/lib.rs", "sim/integrations"
+ADDITIONS = [
+    (RUST, "pub jobs: u8", "pub jobs: u8, pub more: u8"),
+    (RUST, "fn helper()", "fn other()"),
+    (RUST, "pub struct Setup", "pub use Start as Setup; pub struct Start"),
+]
+BREAKS = {
+    "function demo::Run::inputs": (RUST, "&[Input]", "&[internal::Input]"),
+    "required members of demo::Run": (RUST, "trait Run {", "trait Run { fn stop(&self);"),
+    "all members of demo::Setup": (RUST, "seed: u64", "seed: u64, pub date: u64"),
+    "all members of demo::Report": (RUST, "Started,", "Started, Stopped,"),
+    "struct_field demo::Report::Exited::code": (RUST, "code: u8", "code: i32"),
+    "position of demo::Level::Low": (RUST, "Low, High", "High, Low"),
+    "<demo::Plan as core::clone::Clone>": (RUST, "#[derive(Clone)]", ""),
+    "<demo::Plan as core::marker::Send>": (RUST, "Plan(u8)", "Plan(*const u8)"),
+    "path demo::old_name": (RUST, "old_name", "new_name"),
+    "feature demo/extra": ("Cargo.toml", "extra", "other"),
+    "zabsim.simulate(copies)": (f"{PACKAGES}/python/zabsim/simulation.py", "copies", "count"),
+    "int seeds()": (f"{PACKAGES}/java/src/main/java/zabsim/ZabsimTest.java", "int s", "long s"),
+    "go Options.Seeds": (f"{PACKAGES}/go/simulate.go", "Seeds int", "Seeds uint"),
+}
+
+
+def test_only_breaking_changes_are_reported(project):
+    sources = project.directory
+    project.write("Cargo.toml", MANIFEST)
+    project.write(RUST, LIBRARY)
+    shutil.copytree(ROOT / PACKAGES, sources / PACKAGES)
+    subprocess.run(["cargo", "generate-lockfile"], cwd=sources, check=True)
+
+    def semver(edits, option="--against", code=0):
+        for file, old, new in edits:
+            text = (sources / file).read_text()
+            assert old in text
+            project.write(file, text.replace(old, new))
+        done = subprocess.run(
+            [ROOT / "tests/xtask/scripts/semver", "--sources", sources, option, sources / "api"],
+            env=os.environ | {"CARGO_TARGET_DIR": "target"}, capture_output=True, text=True,
+        )
+        assert done.returncode == code, done.stdout + done.stderr
+        return done.stdout
+
+    semver([], "--record")
+    semver(ADDITIONS)
+    errors = semver(BREAKS.values(), code=1)
+    assert [name for name in BREAKS if name not in errors] == [], errors
