@@ -159,7 +159,7 @@ def test_references_resolve_as_in_compose(project):
 @pytest.mark.parametrize(
     ("expectation", "code"),
     [
-        ({"prints": "^login qz[a-z]+$$"}, 0),
+        ({"prints": "^login qz[a-z+]+$$"}, 0),
         ({"never_prints": "[*]"}, 0),
         ({"never_prints": "^login qz"}, 1),
         ({"never_prints": "login"}, 1),
@@ -167,7 +167,7 @@ def test_references_resolve_as_in_compose(project):
     ],
 )
 def test_masking_changes_no_verdict(project, expectation, code):
-    project.variables["PASSWORD"] = PASSWORD + "long" * 60
+    project.variables["PASSWORD"] = PASSWORD + "+" + "long" * 60
     extension = {"x-zabsim": {"expect": [expectation]}}
     compose(project, command="sh -c 'echo login $PASSWORD'", **extension)
     save(project, "compose.yaml", code=code)
@@ -201,6 +201,37 @@ def test_a_literal_credential_is_masked_in_the_output(project):
     project.zabsim("report", "saved")
     files = (project.directory / "saved").iterdir()
     assert containing(MARKER, files) == ["run.json", "scenario.toml"]
+    project.scenario(program | {"run": ["sh", "-c", "exit 1"]}, seed=1)
+    project.command = ["/bin/sh", "-c", '"$0" "$@" 2>&1', *project.command]
+    assert "contains the values of: API_KEY" in project.zabsim("adopt", "app.toml")
+
+
+def test_the_settings_in_files_are_masked(project):
+    project.write("app.env", f"PASSWORD={MARKER}1\n")
+    project.write("jaas.conf", f'Server {{ DigestLoginModule required user_a="{MARKER}2"; }};')
+    project.write("declared", f'{{"value": "{MARKER}3"}}')
+    project.write("template", "login {variable:TOKEN}\n")
+    project.variables["TOKEN"] = f"{MARKER}4"
+    files = {f"/{name}": {"copy": name} for name in ["app.env", "jaas.conf", "declared"]}
+    files["/rendered"] = {"template": "template"}
+    variables = {"TOKEN": {}, "WHOLE": {"file": "declared", "secret": True}}
+    program = job(f"grep -ho 'qz[a-z0-9]*' {' '.join(files)}", files=files)
+    names = ["PASSWORD", "user_a", "WHOLE", "TOKEN"]
+    assert project.run(program, variables=variables) == [f"***{name}***" for name in names]
+
+
+def test_campaigns_with_different_settings_do_not_mix(project):
+    compose(project, command="sh -c 'exit $CODE' $PASSWORD")
+    campaign = ["campaign", "compose.yaml", "--seeds", "1..2", "--no-shrink", "--out"]
+    project.variables = {"CODE": "0", "PASSWORD": PASSWORD}
+    project.zabsim(*campaign, "first", "--for", "1ms", "--jobs", "1")
+    resume = ["campaign", "--resume", "--for", "1h", "--out", "first"]
+    project.variables["CODE"] = "1"
+    assert "CODE has changed" in project.zabsim(*resume, code=2)
+    project.zabsim(*campaign, "second", code=5)
+    project.variables = {"CODE": "0", "PASSWORD": "rotated"}
+    project.zabsim(*resume)
+    assert "2 crashed, 2 pass" in project.zabsim("merge", "first", "second", code=5)
 
 
 def kazoo(project, script, **keys):

@@ -58,8 +58,18 @@ pub struct CampaignScenario {
     pub toml: String,
 }
 
-/// Parses a campaign's scenario.
+/// Parses a campaign's scenario for its runs. These are not tied to the values of its variables.
 pub fn parse_scenario(stored: &CampaignScenario) -> Result<Scenario, String> {
+    let mut scenario = parse_pinned(stored)?;
+    scenario
+        .variables
+        .values_mut()
+        .for_each(|it| it.checksum = None);
+    Ok(scenario)
+}
+
+/// Parses a campaign's scenario with the checksums of its variables.
+fn parse_pinned(stored: &CampaignScenario) -> Result<Scenario, String> {
     Scenario::parse_saved(&stored.location(), &stored.toml).map_err(|error| error.to_string())
 }
 
@@ -72,10 +82,11 @@ impl CampaignScenario {
 
 impl CampaignSpec {
     /// Verifies that the scenarios' programs exist. Otherwise every seed would be recorded as
-    /// crashed.
+    /// crashed. Also verifies that their variables are unchanged.
     pub(super) fn check_programs(&self) -> Result<(), String> {
-        let mut scenarios = self.scenarios.iter().flat_map(parse_scenario);
-        scenarios.try_for_each(|scenario| {
+        let mut scenarios = self.scenarios.iter().flat_map(parse_pinned);
+        scenarios.try_for_each(|mut scenario| {
+            scenario.pin_variables()?;
             scenario.check_resolved(|it| {
                 zabsim_simulator::internal::ProgramSpec::check_all(&it.programs)
             })

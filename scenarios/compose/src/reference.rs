@@ -22,6 +22,8 @@ pub struct Variable {
     pub files: EnvFiles,
     /// Whether the value is a secret, whatever its name.
     pub is_secret: bool,
+    /// The checksum of the value with which a campaign started. `None` elsewhere, and for a secret.
+    pub checksum: Option<u16>,
 }
 
 /// The places in which a [`Variable`] is looked up.

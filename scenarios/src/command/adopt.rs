@@ -2,6 +2,7 @@
 //! scenario, which must pass once the bug is fixed.
 
 use super::saved_run::{Execution, SavedRun, reject_campaign};
+use super::scenario_setup::warn_of_credentials;
 use super::{MEMORY_MIB, Output, require_directory};
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
@@ -143,6 +144,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     } else {
         replace(&target, &regression)?;
     }
+    warn_of_credentials(&scenario, &shell_word(&target), output);
     output.print(&format!(
         "Adopted    {}\n\
          Failure    {}\n\

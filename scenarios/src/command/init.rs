@@ -7,13 +7,14 @@ mod observations;
 mod starter;
 
 use super::Output;
+use super::scenario_setup::warn_of_credentials;
 use configuration::Configuration;
 use observations::Observations;
 use starter::{COPIES, DURATION};
 use std::path::{Path, PathBuf};
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::{Finished, run_scenario, shell_word};
-use zabsim_simulator::internal::ProgramSpec;
+use zabsim_simulator::internal::{ProgramSpec, machine};
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::quoted;
 
@@ -137,13 +138,9 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
             output.note(&format!("Git ignores {template}, because {path} may be private; other checkouts need their own copy"));
         }
     }
-    for (name, value) in &arguments.environment {
-        if command_line::has_secret(name, value)
-            && !program.contains(&format!("{{variable:{name}}}"))
-        {
-            output.warning(&format!("{file} contains the value of {name}\nhint: to store only its name, export it before `zabsim init`"));
-        }
-    }
+    // The trial has the templates inline, but the scenario only names them.
+    finished.generated.programs[0].host.files.clear();
+    warn_of_credentials(&finished.generated, &file, output);
     if finished.report.verdict == Verdict::Pass {
         output.print(&format!(
             "Next       review it, then: zabsim run {file} --seeds 1..20\n"
@@ -186,5 +183,9 @@ fn run_trial(name: &str, program: &str, files: &[Configuration]) -> Result<Finis
     let trial = trial + &String::from_iter(files.iter().map(Configuration::inline_entry));
     let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
     trial.check_resolved(|it| ProgramSpec::check_all(&it.programs))?;
-    Ok(run_scenario(&trial, name, 1, false))
+    let finished = run_scenario(&trial, name, 1, false);
+    match machine::problem_of(&finished.report) {
+        Some(problem) => Err(problem.into()),
+        None => Ok(finished),
+    }
 }

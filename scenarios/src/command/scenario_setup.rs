@@ -42,6 +42,7 @@ impl WorkerSetup<'_> {
             output.warning(warning);
         }
         remarks(&scenario).for_each(|remark| output.note(&format!("{name}: {remark}")));
+        scenario.pin_variables()?;
         let toml = scenario.to_toml();
         Ok(CampaignScenario { name, toml })
     }
@@ -84,6 +85,17 @@ pub(super) fn select_servers(
     })
 }
 
+/// Warns if `scenario`, which has been written to `file` for version control, has credentials.
+pub(super) fn warn_of_credentials(scenario: &Scenario, file: &str, output: &mut Output<'_>) {
+    let names = Vec::from_iter(scenario.stored_credentials().names()).join(", ");
+    if !names.is_empty() {
+        output.warning(&format!(
+            "{file} contains the values of: {names}\n\
+             hint: if they are real, replace them with references (docs/guides/secrets.md)"
+        ));
+    }
+}
+
 /// Returns warnings about the scenario that do not prevent it from running.
 pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
     let all = [
@@ -91,6 +103,7 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
         client_crash_duration_warning,
         ignored_settings_warning,
         late_branch_warning,
+        undeclared_variable_warning,
     ]
     .map(|remark| remark(scenario));
     let loaded = scenario.load_tree().ok().flatten();
@@ -102,6 +115,14 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
         .concat()
     });
     all.into_iter().flatten().chain(tree_warnings)
+}
+
+/// Warns about a reference in a scenario without `[variables]`, where it is ordinary text.
+fn undeclared_variable_warning(scenario: &Scenario) -> Option<String> {
+    (scenario.variables.is_empty()
+        && scenario.has_processes()
+        && scenario.to_toml().contains("{variable:"))
+    .then(|| "{variable:…} is passed on literally\nhint: list its name in [variables]".into())
 }
 
 /// Warns if the last branch point (`[[branch]]`) is at or after the end of `duration`. A run

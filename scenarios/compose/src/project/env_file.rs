@@ -59,7 +59,7 @@ pub fn read(entries: &[Node], source: Source, lookup: Lookup, inputs: &Inputs) -
             name: name.into(),
             source,
             files,
-            is_secret: false,
+            ..Variable::default()
         };
         inputs.sources.mark(value, variable);
     }

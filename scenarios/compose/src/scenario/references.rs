@@ -49,7 +49,7 @@ fn declared_secrets(project: &Project) -> BTreeSet<String> {
                     paths: vec![path.into()],
                     ..EnvFiles::default()
                 },
-                is_secret: true,
+                ..Variable::default()
             }));
         } else if let Some(content) = definition.get("content") {
             keys.extend(

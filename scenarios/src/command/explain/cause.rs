@@ -14,7 +14,7 @@ use zabsim_campaign::ShrinkRuns;
 use zabsim_runner::internal::cause::{
     Analysis, BUDGET_MAX, BUDGET_MIN, Request, analyze, default_budget,
 };
-use zabsim_runner::internal::run::{Finished, RunSettings, shell_word};
+use zabsim_runner::internal::run::{Finished, RunSettings, run_scenario, shell_word};
 use zabsim_runner::internal::shrink::{Runner, Threads};
 use zabsim_support::atomic_file;
 
@@ -58,8 +58,12 @@ pub(super) fn explain(
     options: &SearchOptions,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
-    let run = reproduce(saved)?;
+    let mut run = reproduce(saved)?;
     let scenario = saved.pinned_scenario();
+    // The branches mask their secrets, which can change the fingerprint of an earlier release's run.
+    if !saved.is_from_this_build() && !scenario.resolve()?.1.is_empty() {
+        *run = run_scenario(&scenario, &saved.report.scenario, saved.seed, false);
+    }
     let jobs = options.jobs.map_or_else(cores, usize::from);
     let stop = output.stop()?;
     let (workers, threads) = (

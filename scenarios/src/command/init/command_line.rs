@@ -73,7 +73,7 @@ pub(super) fn program_table(
 }
 
 /// Whether a variable is a credential, or contains one.
-pub(super) fn has_secret(name: &str, value: &str) -> bool {
+fn has_secret(name: &str, value: &str) -> bool {
     let mut secrets = Secrets::default();
     secrets.examine(name, value);
     !secrets.into_mask(&[], None).is_empty()

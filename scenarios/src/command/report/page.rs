@@ -9,7 +9,6 @@ use zabsim_reports::internal::{RunPage, facts, run_page_with_warnings, trim_to_w
 use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_simulator::internal::spec::limits::StepWindow;
-use zabsim_simulator::internal::spec::secrets::Secrets;
 use zabsim_types::Time;
 
 /// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
@@ -51,9 +50,7 @@ pub(super) fn without_credentials(toml: String) -> String {
     let Ok(scenario) = Scenario::parse_saved("", &toml) else {
         return toml;
     };
-    let servers = scenario.plan.ensemble.real_servers.as_ref();
-    let mask = Secrets::default().into_mask(&scenario.programs, servers);
-    mask.apply(&toml).into_owned()
+    scenario.stored_credentials().apply(&toml).into_owned()
 }
 
 /// Frees the history, the log, and the part of the recording that is outside `window`.

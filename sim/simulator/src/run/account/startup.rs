@@ -13,6 +13,15 @@ use zabsim_types::internal::run::{RunReport, Verdict};
 /// The time that a program may need to load, in microseconds.
 const STARTUP_US: u64 = 2_000_000;
 
+/// The checks that a program can fail without having done any work.
+const FAIL_WITHOUT_WORK: [&str; 5] = [
+    "prints",
+    "never-prints",
+    "no-holder",
+    "expectation",
+    "not-exercised",
+];
+
 const SIGKILL: i32 = 9;
 
 /// Whether a program never became ready, got stuck before anything happened, or failed in its first
@@ -30,11 +39,15 @@ pub fn has_failed_at_startup(
     let check = report.violation.as_ref().map_or("", |it| &it.check);
     // `never_prints` examines even an error message, and `prints` only what follows the faults.
     let mut examined = activity.examined.iter();
-    let has_examined = report.verdict == Verdict::Fail && !check.starts_with("prints:")
+    let (kind, has_failed) = (
+        check.split(':').next().unwrap_or(check),
+        report.verdict == Verdict::Fail,
+    );
+    let has_examined = has_failed && !FAIL_WITHOUT_WORK.contains(&kind)
         || examined.any(|(name, count)| *count > 0 && !name.contains("prints:"))
         || programs.iter().any(|it| has_expected_output(it, &events));
     let has_crashed = report.verdict == Verdict::Crashed && check == "program";
-    if !has_crashed && !has_examined && activity.connected.is_empty() {
+    if !has_crashed && kind != "never-prints" && !has_examined && activity.connected.is_empty() {
         return true;
     }
     let (mut started, mut stopped) = (BTreeMap::new(), BTreeSet::new());
@@ -59,7 +72,8 @@ pub fn has_failed_at_startup(
                 activity.connected.contains(copy.name),
                 has_examined,
             ];
-            !matches!(end, ProgramEnd::Exited(0) | ProgramEnd::Killed(SIGKILL))
+            let may_exit = copy.program.host.kind != Some(ProgramKind::Service);
+            !(*end == ProgramEnd::Killed(SIGKILL) || *end == ProgramEnd::Exited(0) && may_exit)
                 && signs.iter().filter(|it| **it).count() < 2
         }
         _ => false,

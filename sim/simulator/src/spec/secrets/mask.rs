@@ -65,6 +65,15 @@ impl Mask {
         self.0.is_none()
     }
 
+    /// Returns the names of the secrets.
+    pub fn names(&self) -> BTreeSet<&str> {
+        self.0
+            .iter()
+            .flat_map(|it| &it.names)
+            .map(String::as_str)
+            .collect()
+    }
+
     /// Iterates over the occurrences of secrets, which may overlap, each with the secret's name.
     fn find<'a>(&'a self, bytes: &'a [u8]) -> impl Iterator<Item = (Range<usize>, &'a str)> {
         self.0.iter().flat_map(move |all| {

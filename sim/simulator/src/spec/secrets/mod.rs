@@ -48,6 +48,7 @@ impl Secrets {
                 .filter_map(|it| it.rsplit([':', ' ']).next());
             items.for_each(|item| add(item, PART_BYTES_MIN));
         }
+        recognize::embedded(value, true).for_each(|(_, setting)| add(setting, PART_BYTES_MIN));
         self.scan(value);
     }
 
@@ -62,7 +63,9 @@ impl Secrets {
 
     /// Adds the credentials in a configuration file or a command line.
     pub fn scan(&mut self, text: &str) {
-        for (name, value) in recognize::embedded(text).filter(|it| it.1.len() >= VALUE_BYTES_MIN) {
+        for (name, value) in
+            recognize::embedded(text, false).filter(|it| it.1.len() >= VALUE_BYTES_MIN)
+        {
             self.names
                 .entry(value.into())
                 .or_insert_with(|| name.into());

@@ -12,7 +12,9 @@ const WORDS: &str =
 const LAST_WORDS: &str = "key keys auth authorization cookie dsn pat psk salt";
 /// A name that ends with one of these words only describes a credential.
 const DESCRIPTIONS: &str = "file path dir location url uri endpoint name type class provider \
-    encryption algorithm policy enabled length ttl timeout ms seconds";
+    encryption algorithm policy enabled length ttl timeout ms seconds pattern regex";
+/// A key with one of these words before it identifies data.
+const DATA_KEYS: &str = "lock leader election partition shard routing cache sort public";
 
 /// Whether the name of a variable, option or setting suggests that its value is a credential.
 pub fn is_credential(name: &str) -> bool {
@@ -30,6 +32,7 @@ pub fn is_credential(name: &str) -> bool {
     let last = words.last().copied().unwrap_or_default();
     name != "PWD"
         && !is_in(DESCRIPTIONS, last)
+        && !matches!(words[..], [.., kind, "key" | "keys"] if is_in(DATA_KEYS, kind))
         && (is_in(LAST_WORDS, last)
             || words.iter().any(|word| is_in(WORDS, word))
             || ANYWHERE.iter().any(|it| separated.contains(it)))
@@ -44,8 +47,9 @@ pub(super) fn is_setting(value: &str) -> bool {
 }
 
 /// Iterates over the names and values of the credentials in `text`: the passwords of URLs, and
-/// settings such as `password="x"`, `<password>x<` and `--password x`.
-pub(super) fn embedded(text: &str) -> impl Iterator<Item = (&str, &str)> {
+/// settings such as `password="x"`, `<password>x<` and `--password x`. If the whole text `is_secret`,
+/// every setting counts.
+pub(super) fn embedded(text: &str, is_secret: bool) -> impl Iterator<Item = (&str, &str)> {
     static PATTERNS: LazyLock<[Regex; 3]> = LazyLock::new(|| {
         [
             r"://[^ \n/:@]*:([^ \n/]+)@",
@@ -59,13 +63,18 @@ pub(super) fn embedded(text: &str) -> impl Iterator<Item = (&str, &str)> {
     }
     /// Bounds the search for a value, so that the time stays linear in the text's length.
     const VALUE_CHARS_MAX: usize = 4_096;
+    let is_jaas = text.contains("LoginModule");
     let [url, name, value] = &*PATTERNS;
     let in_urls = url
         .captures_iter(text)
         .filter_map(|it| Some(("password", group(&it)?)));
     let in_settings = name.captures_iter(text).filter_map(move |found| {
         // In scripts and configuration files, a bare `key` is rarely a credential.
-        let name = group(&found).filter(|it| is_credential(it) && !["key", "keys"].contains(it))?;
+        let name = group(&found).filter(|it| {
+            is_secret
+                || is_credential(it) && !["key", "keys"].contains(it)
+                || is_jaas && it.starts_with("user_")
+        })?;
         let rest = &text[found.get(0)?.end()..];
         let end = rest
             .char_indices()

@@ -16,7 +16,9 @@ fn names_suggest_credentials() {
     {
         assert!(is_credential(name), "{name}");
     }
-    for name in "PWD BYPASS PASSWORD_FILE KEY_SERIALIZER TOKEN_TTL TOKENIZER AUTHOR _".split(' ') {
+    for name in
+        "PWD LOCK_KEY BYPASS PASSWORD_FILE KEY_SERIALIZER TOKEN_TTL TOKENIZER AUTHOR _".split(' ')
+    {
         assert!(!is_credential(name), "{name}");
     }
 }

@@ -82,6 +82,7 @@ fn variable() -> Value {
         ("dotenv env_file file raw", one_or_more(text())),
         ("with", map(text())),
         ("secret", flag()),
+        ("checksum", integer()),
     ]);
     table(&[], keys)
 }

@@ -21,7 +21,7 @@ pub(super) enum Syntax {
     Plain,
     /// The text has other placeholders, so the braces in a value are escaped.
     Placeholders,
-    /// A regular expression, in which a reference is `\{variable:NAME\}`.
+    /// A regular expression, in which a reference is `\{variable:NAME\}` and matches literally.
     Pattern,
 }
 
@@ -67,10 +67,10 @@ impl<'a> Lookup<'a> {
                 ));
             }
             out += before;
-            out += &if syntax == Syntax::Placeholders {
-                escape_braces(&value)
-            } else {
-                value
+            out += &match syntax {
+                Syntax::Plain => value,
+                Syntax::Placeholders => escape_braces(&value),
+                Syntax::Pattern => regex_syntax::escape(&value),
             };
             text = rest;
         }
@@ -84,6 +84,7 @@ impl<'a> Lookup<'a> {
             source,
             files,
             is_secret,
+            ..
         } = self.variables.get(key).ok_or_else(|| {
             format!("unknown variable in {{variable:{key}}}\nhint: add it to [variables]")
         })?;

@@ -46,6 +46,10 @@ fn read_entry(key: &str, value: &Value<'_>) -> Result<Variable, FormatError> {
     let mut variable = Variable {
         name: table.get("name").map_or(Ok(key), |it| it.str())?.into(),
         is_secret: table.get("secret").map_or(Ok(false), |it| it.bool())?,
+        checksum: table
+            .get("checksum")
+            .map(|it| it.int(0, u16::MAX.into()))
+            .transpose()?,
         ..Variable::default()
     };
     let mut sources = Source::ALL
@@ -83,6 +87,7 @@ pub(super) fn write(variables: &Variables) -> String {
             source,
             files,
             is_secret,
+            checksum,
         },
     ) in variables
     {
@@ -98,6 +103,7 @@ pub(super) fn write(variables: &Variables) -> String {
             pairs.push(format!("with.{} = {}", quoted(name), quoted(text)));
         }
         pairs.extend(is_secret.then(|| "secret = true".into()));
+        pairs.extend(checksum.map(|it| format!("checksum = {it}")));
         out += &format!("{} = {{ {} }}\n", quoted(key), pairs.join(", "));
     }
     out

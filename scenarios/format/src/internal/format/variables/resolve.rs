@@ -5,7 +5,7 @@ use crate::internal::format::Scenario;
 use crate::internal::format::compose::Machine;
 use std::collections::BTreeSet;
 use zabsim_compose::internal::{WORDS, split_command};
-use zabsim_simulator::internal::spec::secrets::Mask;
+use zabsim_simulator::internal::spec::secrets::{Mask, Secrets};
 use zabsim_simulator::internal::spec::{
     Expectation, FileSource, Layers, PollSource, Readiness, Relocation, ServerProgram,
 };
@@ -66,6 +66,35 @@ impl Scenario {
         check(&resolved).map_err(|error| mask.apply(&error.to_string()).into_owned())
     }
 
+    /// Returns the mask for the credentials that are written in the scenario itself. Reads no
+    /// variable or file.
+    pub fn stored_credentials(&self) -> Mask {
+        Secrets::default().into_mask(&self.programs, self.plan.ensemble.real_servers.as_ref())
+    }
+
+    /// Stores a checksum of each variable that has no secret, so that campaigns with different
+    /// settings have different scenarios. A checksum is too short to identify a value.
+    ///
+    /// # Errors
+    /// If a variable is missing, or no longer has its stored checksum.
+    pub fn pin_variables(&mut self) -> Result<(), String> {
+        let ((_, mask), variables) = (self.resolve()?, self.variables.clone());
+        let mut lookup = Lookup::new(&variables);
+        for (key, variable) in self.variables.iter_mut().filter(|(_, it)| !it.is_secret) {
+            let value = lookup.value(key).ok().filter(|it| mask.apply(it) == *it);
+            let current = value.map(|it| xxhash_rust::xxh3::xxh3_64(it.as_bytes()) as u16);
+            if variable.checksum.is_some() && variable.checksum != current {
+                return Err(format!(
+                    "the variable {} has changed since the campaign started\n\
+                     hint: restore its value, or start a new campaign",
+                    variable.name
+                ));
+            }
+            variable.checksum = current;
+        }
+        Ok(())
+    }
+
     /// Points the files of a saved scenario's variables at the current checkout.
     pub fn relocate_variables(&mut self, relocation: &Relocation) {
         for files in self.variables.values_mut().map(|it| &mut it.files) {
@@ -74,6 +103,15 @@ impl Scenario {
             }
         }
     }
+}
+
+/// Whether a file's name suggests settings, as opposed to code or data.
+fn is_configuration(path: &str) -> bool {
+    const EXTENSIONS: &str = "cfg cnf conf config env ini json properties toml xml yaml yml";
+    let name = path.rsplit('/').next().unwrap_or(path).to_ascii_lowercase();
+    name.split('.')
+        .skip(1)
+        .any(|part| EXTENSIONS.split(' ').any(|it| it == part))
 }
 
 /// Visits the texts that can refer to variables.
@@ -132,11 +170,21 @@ impl Resolver<'_> {
         for (_, source) in files {
             match source {
                 FileSource::Text(text) => self.text(text, Syntax::Placeholders),
-                // The host reports a template that it cannot read.
-                FileSource::Template(path) => self
-                    .lookup
-                    .secrets
-                    .scan(&read_file(path).unwrap_or_default()),
+                FileSource::Template(path) => {
+                    // The host reports a file that it cannot read.
+                    let written = read_file(path).unwrap_or_default();
+                    let mut text = written.clone();
+                    self.text(&mut text, Syntax::Placeholders);
+                    self.lookup.secrets.scan(&text);
+                    if text != written {
+                        *source = FileSource::Text(text);
+                    }
+                }
+                FileSource::Copy(path) if is_configuration(path) => {
+                    self.lookup
+                        .secrets
+                        .scan(&read_file(path).unwrap_or_default());
+                }
                 _ => {}
             }
         }
