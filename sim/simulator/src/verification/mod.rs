@@ -13,6 +13,7 @@ pub use situation::{Condition, ObservedRun, Situation, situation_of_failure};
 pub use variation::{Original, Variation};
 
 use crate::run::programs::NOT_EXERCISED;
+use crate::spec::secrets::may_stand_for;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::{RunReport, Verdict};
 use zabsim_types::internal::symptom::essential;
@@ -121,14 +122,15 @@ impl Verifier {
             .failures()
             .into_iter()
             .map(|(_, it)| essential(it.cause));
-        // A cause of an earlier release may lack fields.
+        // A cause of an earlier release may lack fields, and its secrets are not masked.
         self.cause.clone().map(essential).is_none_or(|known| {
             found.any(|it| {
                 known.code == it.code
-                    && known
-                        .fields
-                        .iter()
-                        .all(|(name, value)| it.fields.get(name) == Some(value))
+                    && known.fields.iter().all(|(name, value)| {
+                        it.fields
+                            .get(name)
+                            .is_some_and(|it| may_stand_for(it, value))
+                    })
             })
         })
     }

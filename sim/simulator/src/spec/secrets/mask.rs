@@ -130,6 +130,22 @@ impl Mask {
     }
 }
 
+/// Whether `masked` equals `original`, or could have resulted from masking it.
+pub(crate) fn may_stand_for(masked: &str, original: &str) -> bool {
+    let pieces = Vec::from_iter(masked.split("***"));
+    let visible = Vec::from_iter(pieces.iter().step_by(2).map(|it| regex::escape(it)));
+    let pattern = || regex::Regex::new(&format!("^{}$", visible.join(".+")));
+    // Text such as "*** fatal error ***" is not the name of a secret.
+    let has_names = pieces.len() % 2 == 1
+        && pieces
+            .iter()
+            .skip(1)
+            .step_by(2)
+            .all(|it| !it.is_empty() && !it.contains(' '));
+    masked == original
+        || has_names && !original.contains("***") && pattern().is_ok_and(|it| it.is_match(original))
+}
+
 /// Returns `value` as it is, and as it appears in quotes, URLs, XML, hexadecimal and Base64.
 fn encodings(value: &str) -> Vec<String> {
     let json = serde_json::Value::from(value).to_string();

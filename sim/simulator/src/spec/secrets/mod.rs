@@ -8,6 +8,7 @@ mod recognize;
 mod tests;
 
 pub use mask::Mask;
+pub(crate) use mask::may_stand_for;
 pub use recognize::is_credential;
 
 use super::programs::ProgramSpec;

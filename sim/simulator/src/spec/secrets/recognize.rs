@@ -75,6 +75,10 @@ pub(super) fn embedded(text: &str, is_secret: bool) -> impl Iterator<Item = (&st
                 || is_credential(it) && !["key", "keys"].contains(it)
                 || is_jaas && it.starts_with("user_")
         })?;
+        // `${secret:NAME}` is another system's reference.
+        if text[..found.get(0)?.start()].ends_with('{') && found[0].ends_with(':') {
+            return None;
+        }
         let rest = &text[found.get(0)?.end()..];
         let end = rest
             .char_indices()

@@ -61,6 +61,13 @@ fn overlapping_and_shortened_secrets_leave_no_part() {
 }
 
 #[test]
+fn a_masked_text_stands_only_for_texts_with_the_same_rest() {
+    assert!(may_stand_for("bad ***PW*** (1)", "bad horse (1)"));
+    assert!(!may_stand_for("bad ***PW*** (1)", "bad horse (2)"));
+    assert!(!may_stand_for("*** fatal error ***", "timeout"));
+}
+
+#[test]
 fn the_keywords_of_test_frameworks_survive() {
     let mask = mask(&[("PW", "test")]);
     assert_eq!(mask.apply("zabsim: test failed"), "zabsim: test failed");
