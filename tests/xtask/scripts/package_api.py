@@ -37,6 +37,10 @@ def python(package: Path) -> Iterator[Fact]:
     exported = {name for node in nodes
                 if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__"
                 for name in ast.literal_eval(node.value)}
+    # A name in `__all__` works only if the package also imports or defines it.
+    top = ast.walk(ast.parse((package / "__init__.py").read_bytes()))
+    exported &= {it.name for it in top
+                 if isinstance(it, ast.alias | ast.ClassDef | ast.FunctionDef)}
     for node in nodes:
         if not isinstance(node, ast.ClassDef | ast.FunctionDef):
             continue
@@ -53,6 +57,9 @@ def java(file: Path) -> Iterator[Fact]:
         return
     declarations = re.findall(r"(?m)^ *public ([^{;=]+)", source)
     elements = re.findall(r"(?m)^ +(\S+ \w+\(\) default) ", source)
+    # The methods of an interface are public without a modifier.
+    for _, body in re.findall(r"(?ms)^( *)public interface (.*?)^\1\}", source):
+        elements += re.findall(r"(?m)^ +((?!return |throw )\w\S* \w+\(.*);$", body)
     for text in declarations + elements:
         without_names = re.sub(r" \w+(?=[,)])|synchronized ", "", " ".join(text.split()))
         yield f"java {file.parent.name}.{file.stem}: {without_names}", ""
@@ -68,7 +75,8 @@ def go(file: Path) -> Iterator[Fact]:
 
 
 def facts(integrations: Path) -> Iterator[Fact]:
-    yield from python(integrations / "python/zabsim")
+    for top in integrations.glob("python/zabsim/__init__.py"):
+        yield from python(top.parent)
     for file in integrations.glob("java/**/*.java"):
         yield from java(file)
     for file in integrations.glob("go/*.go"):
