@@ -12,7 +12,7 @@ QUOTES = [
     "WARNING: MemorySanitizer: disabled",
     "ignoring WARNING: ThreadSanitizer: data race (pid=7)",
     "pattern 3 is ERROR: HWAddressSanitizer: tag-mismatch",
-    f"this release fixes {OVERFLOW}",
+    f"this release fixes `{OVERFLOW}`",
     f'message="{OVERFLOW}"',
     "src/main.rs:10:5: runtime error: connection refused",
 ]
@@ -22,7 +22,8 @@ REPORTS = [
     "==1==ERROR: AddressSanitizer: heap-use-after-free on address 0x60",
     "WARNING: ThreadSanitizer: data race (pid=7)",
     f"worker | {OVERFLOW}",
-    f"/my project/{OVERFLOW}",
+    f"checking totals {OVERFLOW}",
+    f"my project/{OVERFLOW}",
 ]
 
 

@@ -162,9 +162,6 @@ fn parse_header(line: &str) -> Option<Header<'_>> {
     });
     static KNOWN_KIND: LazyLock<Regex> =
         LazyLock::new(|| compile(&format!("^(?:{UNDEFINED_KINDS})")));
-    // Matches the text up to the end of a location that is part of a sentence, or is quoted.
-    static PROSE: LazyLock<Regex> =
-        LazyLock::new(|| compile(r#"(?:^[^/]*(?:[a-z]|[a-z] [a-z]+:) |["'`])\S+$"#));
     if !may_be_mentioned(line) || failed_tool(line).is_some() {
         return None;
     }
@@ -177,7 +174,8 @@ fn parse_header(line: &str) -> Option<Header<'_>> {
         // By default, this tool prints no body.
         let found = UNDEFINED.captures(line)?;
         let (_, [place, kind]) = found.extract();
-        let is_certain = KNOWN_KIND.is_match(kind) && !PROSE.is_match(&line[..found.get(1)?.end()]);
+        // A report can continue the program's unfinished line, so only quotes rule it out.
+        let is_certain = KNOWN_KIND.is_match(kind) && !place.contains(['"', '\'', '`']);
         ("UndefinedBehaviorSanitizer", kind, Some(place), is_certain)
     };
     Some(Header {
