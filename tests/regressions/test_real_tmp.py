@@ -88,3 +88,8 @@ os.link('/tmp/zabsim-t', 'a'); os.rename('/tmp/zabsim-t', 'b')
 os.rename('a', '/host/a'); os.link('/host/a', 'c'); os.rename('/host/a', 'd')"""
     project.run(without_image(job(run=["python3", "-Sc", script])))
     assert sorted(it.name for it in project.directory.glob("?")) == ["b", "c", "d"]
+
+
+def test_a_directory_that_moves_to_the_project_has_real_files(project, data):
+    project.run(without_image(job(f"mv {data} {{here}}/kept")))
+    assert (project.directory / "kept/a").read_text() == "old\n"

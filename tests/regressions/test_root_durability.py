@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from images import KILL, POWER_LOSS, fault, service, snapshot, without_image
+from images import KILL, POWER_LOSS, fault, job, service, snapshot, without_image
 
 STATE = "echo $(grep -rH . * | busybox sort)"
 ORIGINAL = "a:old sub/b:nested"
@@ -133,3 +133,8 @@ def test_python_leaves_no_bytecode_that_a_power_loss_could_tear(project):
     project.write("module.py", "print('imported')")
     script = "cd {here}; touch log; python3 -Sc 'import module'; find . -name 'module*.pyc'"
     assert project.run(without_image(service(script, copy_on_write=True))) == ["imported"]
+
+
+def test_python_can_compile_explicitly(project):
+    project.write("module.py", "")
+    project.run(without_image(job("python3 -Sm py_compile {here}/module.py", copy_on_write=True)))

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 import pytest
-from images import fault, job
+from images import fault, job, without_image
 from raw_scenarios import run_app, script, servers, slow
 
 OPENSSL = shutil.which("openssl")
@@ -161,3 +161,8 @@ def test_init_accepts_a_certificate_that_was_just_issued(project):
     project.zabsim("init", "--out", "new.toml", "--", *verify)
     assert 'kind = "job"' in (project.directory / "new.toml").read_text()
     assert project.run_file("new.toml")[-1].endswith("OK")
+
+
+def test_initial_files_have_the_starting_date(project):
+    program = without_image(job("stat -c %y own /etc/hosts /tmp", files={"own": "text"}))
+    assert [it[:10] for it in project.run(program, start_date="2031-05-06")] == ["2031-05-06"] * 3

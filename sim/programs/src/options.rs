@@ -61,6 +61,8 @@ pub struct Options {
     pub pause_before: Option<PathBuf>,
     /// The IP versions that the program can use to reach other hosts.
     pub ip_family: IpFamily,
+    /// The time of the files that exist at the start, in seconds since 1970. `None` means 2026.
+    pub initial_time_s: Option<u64>,
     /// The DNS server in the program's `/etc/resolv.conf`. Queries reach the caller as
     /// [`Event::Datagram`](crate::Event::Datagram). With `None`, the shim responds to them from
     /// [`Launch::names`](crate::Launch::names).

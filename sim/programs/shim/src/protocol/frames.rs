@@ -79,12 +79,14 @@ pub struct Setup {
     /// Whether *neighbors*, which are separately started programs, have the same IP address. Local
     /// traffic without a receiver then goes to the simulator.
     pub has_neighbors: bool,
+    /// The time of the files that exist at the start, in seconds since 1970. `None` means 2026.
+    pub initial_time_s: Option<u64>,
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
-    has_neighbors
+    has_neighbors initial_time_s
 });
 
 impl Setup {

@@ -71,6 +71,7 @@ pub(super) fn new_host(
     options.hostname = (machine != name).then(|| machine.to_string());
     options.machine_id = identity.machine_id;
     options.name_server = (plan.deployment.has_dns()).then_some(*name_server::ADDRESS.ip());
+    options.initial_time_s = plan.start_date.map(|date| date.0 / 1_000_000);
     options.ip_family = match plan.deployment.ip_family.as_str() {
         "ipv6" => IpFamily::Ipv6,
         "dual" => IpFamily::Dual,

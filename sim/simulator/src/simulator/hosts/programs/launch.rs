@@ -50,6 +50,10 @@ pub(crate) fn program_host(
     // not vary with the seed.
     let hash_seed = 1_000_000_000 + stream.below(3_000_000_000);
     set(launch, "PYTHONHASHSEED".to_string(), hash_seed.to_string());
+    if options.copy_on_write && !options.layers.has_image() {
+        // Python never syncs its caches, so a power loss could tear one and break a correct program.
+        set(launch, "PYTHONDONTWRITEBYTECODE".into(), "1".into());
+    }
     host.options.user = Some(DEFAULT_USER);
     if options.protected || options.kind == Some(ProgramKind::Check) {
         host.exempt_from_preemptions();

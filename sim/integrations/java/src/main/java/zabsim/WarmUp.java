@@ -1,6 +1,7 @@
 package zabsim;
 
 import java.io.DataInputStream;
+import java.io.File;
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -25,8 +26,8 @@ final class WarmUp {
     /** A host that has not communicated runs up to 100 ms ahead, and would miss the new seed. */
     private static final int WAIT_MILLIS = MILLIS + 110;
     private static final int JITTER_NANOS_MAX = 10_000_000;
-    /** Two seconds into a run, on the wall clock. A JVM that starts later has been restarted. */
-    private static final long FIRST_START_MILLIS_MAX = 1_767_225_602_000L;
+    /** A JVM that starts later than this into a run has been restarted. */
+    private static final long FIRST_START_MILLIS_MAX = 2_000;
     /** More distant classes are rarely used, so loading them costs more than it saves. */
     private static final int CLASSES_MAX = 1000;
 
@@ -38,7 +39,9 @@ final class WarmUp {
         if (test == null) {
             return;
         }
-        if (System.currentTimeMillis() < FIRST_START_MILLIS_MAX) {
+        // A generated file has the run's starting date.
+        long runStartMillis = new File("/etc/hosts").lastModified() / 1000 * 1000;
+        if (System.currentTimeMillis() - runStartMillis < FIRST_START_MILLIS_MAX) {
             HostLauncher.rehearse("[engine:junit-jupiter]/[class:zabsim.WarmUp]/[method:empty()]");
             preload(test);
         }

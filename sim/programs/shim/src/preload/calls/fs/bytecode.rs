@@ -45,11 +45,11 @@ fn is_current(cache: &Path, source: &fs::Stat) -> bool {
 impl Task {
     /// Whether creating `path` would add to a bytecode cache among the machine's files. Python
     /// never syncs its caches, so a power loss could tear a private one and break a correct
-    /// program.
+    /// program. A host with its own root may compile explicitly, so this does not apply there.
     pub(super) fn adds_machine_bytecode(self, path: &Path) -> bool {
         // Python writes `NAME.pyc.NUMBER`, and then renames it.
         let is_new_bytecode = || file_name(&path.visible).windows(5).any(|it| it == b".pyc.");
-        self.image().is_none()
+        self.setup.root.is_none()
             && path.is_in_python_cache()
             && (self.is_lower(path.area) || self.is_copy(path.native()))
             && (!self.has_copies() || is_new_bytecode())

@@ -21,9 +21,6 @@ use crate::protocol::EPOCH_NS;
 pub const DEVICE: u64 = 0x801;
 /// The block size that every file reports, in bytes.
 pub const BLOCK_SIZE: u64 = 4096;
-/// The timestamp, as seconds and nanoseconds, of files that exist before the run and have no
-/// meaningful time of their own.
-pub const INITIAL_TIME: [i64; 2] = [(EPOCH_NS / SECOND) as i64, 0];
 /// The seconds of a stamp's `atime` for root. The user ID and half of the group ID are added. The
 /// result is at most early in 2038, which every file system can store.
 const STAMP_SECONDS: i64 = (1 << 31) - (1 << 24);
@@ -173,7 +170,7 @@ impl Task {
         let modified = inode.modified.unwrap_or(if keeps_native_mtime {
             self.saved_time(path).unwrap_or(native.modified)
         } else {
-            INITIAL_TIME
+            self.initial_time()
         });
         let is_real_users = native.owner[0] == self.fs.native_owner[0];
         if let Some(owner) = self.setup.relocation.owner
@@ -213,6 +210,15 @@ impl Task {
         }
     }
 
+    /// Returns the timestamp, as seconds and nanoseconds, of files that exist before the run and
+    /// have no meaningful time of their own.
+    pub fn initial_time(self) -> [i64; 2] {
+        [
+            self.setup.initial_time_s.unwrap_or(EPOCH_NS / SECOND) as i64,
+            0,
+        ]
+    }
+
     /// Sets a file's change time and applies `change` to its virtual inode. Then stamps the native
     /// file if it belongs to the host, using `fd` if the file is open.
     pub fn update_inode(
@@ -221,6 +227,7 @@ impl Task {
         fd: Option<i32>,
         change: impl FnOnce(&mut Inode),
     ) {
+        let initial_time = self.initial_time();
         let (now, default_owner) = (self.file_time(), self.default_owner());
         let inode = self.inode(file.key, &file.path);
         inode.changed = Some(now);
@@ -230,7 +237,7 @@ impl Task {
         }
         let times = stamp(
             inode.owner.unwrap_or(default_owner),
-            inode.modified.unwrap_or(INITIAL_TIME),
+            inode.modified.unwrap_or(initial_time),
         );
         let _ = match fd {
             Some(fd) => native!(utimensat, fd, 0, times.as_ptr()),

@@ -2,7 +2,7 @@
 //! `utimensat`. The program sees virtual inode numbers, timestamps and owners, which are the same
 //! in every run.
 
-use super::inodes::{BLOCK_SIZE, DEVICE, INITIAL_TIME, Identity, Inode, inode_number};
+use super::inodes::{BLOCK_SIZE, DEVICE, Identity, Inode, inode_number};
 use super::links::Target;
 use super::path::{Area, Node, Path};
 use crate::preload::calls::io::terminal::TerminalEnd;
@@ -86,9 +86,9 @@ impl Task {
             owner: self.owner(),
             special_device: if mode & S_IFMT == S_IFCHR { inode } else { 0 },
             block_size: BLOCK_SIZE,
-            accessed: INITIAL_TIME,
-            modified: INITIAL_TIME,
-            changed: INITIAL_TIME,
+            accessed: self.initial_time(),
+            modified: self.initial_time(),
+            changed: self.initial_time(),
             ..Stat::default()
         }
     }
@@ -123,7 +123,10 @@ impl Task {
             Some(Node::Contents(bytes)) => {
                 // Derive the modification time from the contents, because resolvers cache
                 // `/etc/hosts` until that time changes.
-                let modified = [INITIAL_TIME[0], (inode_number(bytes, 0) % SECOND) as i64];
+                let modified = [
+                    self.initial_time()[0],
+                    (inode_number(bytes, 0) % SECOND) as i64,
+                ];
                 Stat {
                     size: bytes.len() as u64,
                     modified,

@@ -125,6 +125,14 @@ impl Task {
             b"" => self.replaceable(self.changeable(from)?)?,
             _ => self.changeable(self.replaceable(from)?)?,
         };
-        Ok([from, self.replaceable(to)?])
+        let to = self.replaceable(to)?;
+        // A copied directory has stubs, which mean nothing on the real machine.
+        if self.is_copy(from.native())
+            && to.area.is_outside()
+            && from.stat(AT_SYMLINK_NOFOLLOW)?.is(S_IFDIR)
+        {
+            return Err(EXDEV);
+        }
+        Ok([from, to])
     }
 }

@@ -1,7 +1,7 @@
 //! Prepares a copy-on-write root before the program starts, as a container runtime would.
 
 use super::super::directory::visible_names;
-use super::super::inodes::{INITIAL_TIME, stamp};
+use super::super::inodes::stamp;
 use super::super::path::{Area, join, parent};
 use super::copy_up::{create_stub, replace_entry};
 use super::stat_of_stub;
@@ -27,9 +27,9 @@ fn is_directory(native: &[u8]) -> bool {
     exists(&[native, b"/"].concat())
 }
 
-/// Creates an empty native directory.
-fn create_directory(native: &[u8], owner: [u32; 2]) -> SysResult {
-    let (path, times) = (nul_terminated(native), stamp(owner, INITIAL_TIME));
+/// Creates an empty native directory that belongs to root.
+fn create_directory(native: &[u8], modified: [i64; 2]) -> SysResult {
+    let (path, times) = (nul_terminated(native), stamp([0, 0], modified));
     native!(mkdir, path.as_ptr(), 0o755)?;
     native!(utimensat, AT_FDCWD, path.as_ptr(), times.as_ptr())
 }
@@ -102,7 +102,7 @@ impl Task {
         for name in ["dev", "etc", "proc", "sys"] {
             let native = join(&root.upper, name.as_bytes());
             if !exists(&native) {
-                replace_entry(&native, || create_directory(&native, [0, 0]))?;
+                replace_entry(&native, || create_directory(&native, self.initial_time()))?;
             }
         }
         Ok(())
@@ -142,7 +142,9 @@ impl Task {
         }
         self.create_directories(parent(&place.visible))?;
         let place = self.upper_entry(&place.visible)?;
-        replace_entry(&place.native, || create_directory(&place.native, [0, 0]))?;
+        replace_entry(&place.native, || {
+            create_directory(&place.native, self.initial_time())
+        })?;
         Ok(place)
     }
 
