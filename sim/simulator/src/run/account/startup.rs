@@ -70,7 +70,10 @@ pub fn has_failed_at_startup(
                     .get(&copy.index)
                     .is_some_and(|at| copy.at.since(*at) >= STARTUP_US),
                 activity.connected.contains(copy.name),
-                has_examined,
+                // The program's own forbidden line may be the error with which it ended.
+                has_examined
+                    || kind == "never-prints"
+                        && check.split(':').nth(1) != Some(&copy.program.name),
             ];
             let may_exit = copy.program.host.kind != Some(ProgramKind::Service);
             !(*end == ProgramEnd::Killed(SIGKILL) || *end == ProgramEnd::Exited(0) && may_exit)
