@@ -12,7 +12,7 @@
 //! | `zookeeper` | Recognizes ZooKeeper services and reads their configuration |
 //! | `project` | Parses, interpolates and merges the files |
 //! | `node` | The tree of values, each with its file and line |
-//! | `reference` | References to values from outside the Compose files |
+//! | `reference` | References to values from the shell and env files |
 
 mod deferred;
 mod node;

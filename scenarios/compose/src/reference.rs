@@ -1,4 +1,4 @@
-//! References to values from outside the Compose files, which a scenario stores instead of the
+//! References to values from the shell and env files, which a scenario stores instead of the
 //! values because they may be secrets.
 
 use std::collections::BTreeMap;

@@ -109,7 +109,7 @@ pub struct RunOutcome {
     /// The tree that precedes `log`. `None` if the servers started empty. Servers that lose all
     /// their data start from this tree again.
     pub starting_tree: Option<Arc<InitialTree>>,
-    /// What was removed from `inputs`.
+    /// The secrets that were removed from `inputs`.
     pub(crate) redaction: Redaction,
 }
 

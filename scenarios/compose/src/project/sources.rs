@@ -1,4 +1,4 @@
-//! Remembers where each value from outside the Compose files came from.
+//! Records the source of each value from the shell or an env file.
 
 use crate::node::Node;
 use crate::reference::{Piece, Variable};

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use zabsim_types::authentication::VERIFIED_DIGEST;
 use zabsim_types::{ClientFrame, Op};
 
-/// What a run has removed from its record. The default removes nothing.
+/// The secrets that a run has removed from its record. The default removes nothing.
 #[derive(Clone, Default)]
 pub(crate) struct Redaction {
     is_enabled: bool,

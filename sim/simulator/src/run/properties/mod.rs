@@ -162,7 +162,7 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     mark_failed_command(report);
 }
 
-/// What the properties and assertions add to a report.
+/// The results that the properties and assertions add to a report.
 struct Findings {
     /// The name and the result of each check.
     results: Vec<(String, Evaluation)>,
