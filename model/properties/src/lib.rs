@@ -12,6 +12,7 @@ pub mod history;
 #[doc(hidden)]
 pub mod internal;
 mod observed;
+mod sanitizers;
 mod spec;
 #[cfg(test)]
 mod tests;

@@ -13,6 +13,7 @@ pub mod cause;
 mod claim;
 mod compat;
 pub mod discovery;
+mod engine;
 mod error;
 mod fault_labels;
 pub mod fingerprint;

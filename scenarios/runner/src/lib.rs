@@ -3,8 +3,9 @@
 //! ([`cause`]).
 
 mod compat;
+mod engine;
 #[doc(hidden)]
 pub mod internal;
 
 pub use compat::{cause, divergence, host_files, run, shrink, stored};
-pub use internal::version;
+pub use engine::version;

@@ -10,6 +10,7 @@ mod compat;
 mod connection;
 mod control;
 pub mod control_sockets;
+mod engine;
 mod four_letter_words;
 pub mod http;
 #[doc(hidden)]

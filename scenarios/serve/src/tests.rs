@@ -5,7 +5,7 @@ mod four_letter_words;
 mod reset;
 
 use super::http;
-use crate::internal::served::{Served, serve_in_steps};
+use crate::engine::served::{Served, serve_in_steps};
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::TcpStream;

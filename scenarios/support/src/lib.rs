@@ -2,6 +2,7 @@
 
 pub mod atomic_file;
 pub mod clock;
+mod containment;
 #[doc(hidden)]
 pub mod internal;
 pub mod nonblocking;

@@ -23,6 +23,7 @@ mod applications;
 mod cache_listener;
 mod caches;
 mod claims;
+mod client_programs;
 mod compat;
 mod coordination;
 mod data;

@@ -1,13 +1,4 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
 pub use crate::api_log::SharedLog;
-
-use crate::Port;
-use crate::api_log::LogWriter;
-use zabsim_types::{CallId, ProcessId};
-
-/// Makes the client of `port` append to `log` as `process`. The history's ID of each of its
-/// requests must be `request_base` plus the port's ID.
-pub fn attach_log(port: &Port, log: &SharedLog, process: ProcessId, request_base: CallId) {
-    port.lock().log = Some(LogWriter::new(log.clone(), process, request_base));
-}
+pub use crate::log_attachment::attach_log;

@@ -7,6 +7,6 @@ use zabsim_types::run::CheckReport;
 impl Checks {
     /// Each check's verdict, in the order of [`STEP_CHECKS`](crate::STEP_CHECKS).
     pub fn reports(&self) -> Vec<CheckReport> {
-        Released::from_engine(&crate::internal::check_reports(self))
+        Released::from_engine(&crate::verdicts::check_reports(self))
     }
 }

@@ -1,9 +1,3 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
-use crate::Checks;
-use zabsim_types::internal::run::CheckReport;
-
-/// Returns each check's verdict, in the order of [`STEP_CHECKS`](crate::STEP_CHECKS).
-pub fn check_reports(checks: &Checks) -> Vec<CheckReport> {
-    checks.check_log.reports()
-}
+pub use crate::verdicts::check_reports;

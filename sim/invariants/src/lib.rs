@@ -124,6 +124,7 @@ mod session_timeout;
 mod session_upgrades;
 mod sweeps;
 mod total_order;
+mod verdicts;
 
 #[cfg(test)]
 mod test_ensemble;

@@ -1,6 +1,6 @@
 //! Errors in starting or stepping a program.
 
-use crate::internal::machine_problem;
+use crate::machine_problem;
 use std::path::Path;
 use std::{fmt, io};
 

@@ -5,7 +5,7 @@
 //! it. A thread that is blocked in Linux uses no CPU time, so the watchdog instead counts the
 //! consecutive checks that find the thread blocked.
 
-use crate::internal::machine_problem;
+use crate::machine_problem;
 use crate::step::End;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};

@@ -1,7 +1,7 @@
 //! The released [`CheckReport`], which stores a violation's cause as a suffix of its detail.
 
 use crate::cause::Cause;
-use crate::internal::released::Released;
+use crate::engine::released::Released;
 use crate::report as engine;
 use crate::report_cause::SEPARATOR;
 use serde::{Deserialize, Serialize};

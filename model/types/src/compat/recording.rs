@@ -1,6 +1,6 @@
 //! The released method of [`Recording`] that searches a message for zxids.
 
-use crate::internal::facts::{Facts, Untyped, writes_at};
+use crate::engine::facts::{Facts, Untyped, writes_at};
 use crate::recording::{Place, Recording};
 
 impl Recording {

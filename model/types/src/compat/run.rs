@@ -10,9 +10,9 @@ pub use crate::report::{
 
 use crate::Time;
 use crate::cause::{Cause, Diagnosis};
+use crate::engine::released::Released;
 use crate::fault_labels::implies_generated;
 use crate::fingerprint::Fingerprint;
-use crate::internal::released::Released;
 use crate::report as engine;
 use serde::{Deserialize, Serialize};
 

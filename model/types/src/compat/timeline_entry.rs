@@ -1,7 +1,7 @@
 //! The released [`TimelineEntry`], which stores its event as a suffix of its text.
 
 use crate::Time;
-use crate::internal::released::{Released, all_to_engine};
+use crate::engine::released::{Released, all_to_engine};
 use crate::report as engine;
 use crate::report::stored::{StoredEntry, frozen_text, is_output};
 use crate::report::timeline::TimelineEvent;

@@ -1,6 +1,6 @@
 //! A directory of scenarios that reached new coverage, which later seeds mutate.
 
-pub use crate::internal::corpus::{Corpus, undo_additions};
+pub use crate::engine::corpus::{Corpus, undo_additions};
 
 use super::scenario::Scenario;
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ impl Corpus {
 
 /// Adds a generated scenario and the marks that it reached to the corpus in `dir`.
 pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(), String> {
-    crate::internal::corpus::add(dir, &generated.to_engine(), reached)
+    crate::engine::corpus::add(dir, &generated.to_engine(), reached)
 }
 
 // Former names, kept for compatibility.

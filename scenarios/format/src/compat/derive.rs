@@ -1,7 +1,7 @@
 //! Derives a new scenario from a run that reached an interesting state.
 
 use super::scenario::Scenario;
-use crate::internal::derive as engine;
+use crate::engine::derive as engine;
 use std::borrow::Cow;
 use zabsim_simulator::internal::guide::StepFault;
 use zabsim_simulator::plan::limits::Landmark;

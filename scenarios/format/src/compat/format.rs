@@ -8,13 +8,13 @@
 //! written out too.
 
 pub use super::scenario::Scenario;
-pub use crate::internal::format::{
+pub use crate::engine::format::{
     ACTIONS, Allowed, BYTES_MAX, CLIENTS_MAX, Expect, ExpectedNode, FaultOutcome, FormatError,
     HoldOutcome, LoadedTree, OPS, OUTCOMES, RequiredHolder, SERVERS_MAX, TARGETS, duration_text,
     is_expressible, not_toml, parse_time_us, spelling, time_span_us,
 };
 
-use crate::internal::format as engine;
+use crate::engine::format as engine;
 use zabsim_simulator::internal::spec;
 use zabsim_simulator::plan::{Action, Ensemble, Plan};
 use zabsim_types::HistoryEvent;

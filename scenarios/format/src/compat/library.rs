@@ -1,11 +1,11 @@
 //! The built-in scenarios, and the lookup of a scenario by name or path.
 
 #[doc(hidden)]
-pub use crate::internal::library::BUG_SCRIPTS;
-pub use crate::internal::library::{Entry, GENERATOR, LIBRARY, has_extension, read_bounded, text};
+pub use crate::engine::library::BUG_SCRIPTS;
+pub use crate::engine::library::{Entry, GENERATOR, LIBRARY, has_extension, read_bounded, text};
 
 use super::scenario::Scenario;
-use crate::internal::format::FormatError;
+use crate::engine::format::FormatError;
 use std::ffi::OsStr;
 
 impl Entry {

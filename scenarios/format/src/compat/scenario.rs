@@ -1,8 +1,8 @@
 //! The released [`Scenario`]. It has no field for the `tree` key, so it stores that path in its
 //! plan's `Rules::first_configuration`.
 
-use crate::internal::Family;
-use crate::internal::format::{self as engine, Dialect, Expect, FormatError, LoadedTree};
+use crate::engine::Family;
+use crate::engine::format::{self as engine, Dialect, Expect, FormatError, LoadedTree};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use zabsim_simulator::ProgramSpec;

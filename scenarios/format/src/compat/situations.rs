@@ -1,7 +1,7 @@
 //! Hand-written scenarios that reach rare states, from which generated scenarios can start.
 
 use super::scenario::Scenario;
-use crate::internal::situations as engine;
+use crate::engine::situations as engine;
 use std::sync::LazyLock;
 use zabsim_types::internal::released::{Released, expect_exactly};
 

@@ -1,12 +1,12 @@
 //! Finds when a failure became likely, by running branches of the failed run.
 
-pub use crate::internal::cause::{
+pub use crate::engine::cause::{
     BUDGET_MAX, BUDGET_MIN, Counts, Curve, Moment, NotAnalyzed, Rise, Trend,
 };
 
 use super::run::Finished;
 use super::shrink::runner::{Adapter, Runner};
-use crate::internal::cause as engine;
+use crate::engine::cause as engine;
 use zabsim_format::format::Scenario;
 use zabsim_types::Time;
 use zabsim_types::internal::released::{Released, expect_exactly};

@@ -1,7 +1,7 @@
 //! Saves and reads `hosts.json`, a record of what the real processes of a run did and which files
 //! they read. Comparing it with a replay explains why the run did not reproduce.
 
-pub use crate::internal::divergence::{FILE, explain};
+pub use crate::engine::divergence::{FILE, explain};
 
 use super::run::Finished;
 use zabsim_simulator::divergence::to_json;

@@ -1,9 +1,9 @@
 //! Saves the files and thread stacks of a failed run's hosts.
 
-pub use crate::internal::host_files::{DIRECTORY, Summary, copy_saved};
+pub use crate::engine::host_files::{DIRECTORY, Summary, copy_saved};
 
 use super::run::Finished;
-use crate::internal::host_files as engine;
+use crate::engine::host_files as engine;
 use std::path::{Path, PathBuf};
 use zabsim_simulator::debugging as released;
 use zabsim_simulator::internal::debugger::{Debugger, HostState, StoppedRun};
@@ -51,7 +51,7 @@ pub fn save_stacks(
     finished: &Finished,
     run_again: impl FnOnce() -> Finished,
 ) -> Result<Option<PathBuf>, String> {
-    let finished: crate::internal::run::Finished = finished.into();
+    let finished: crate::engine::run::Finished = finished.into();
     if !finished.generated.has_processes() || !engine::stacks::needs_stacks(&finished.report) {
         return Ok(None);
     }

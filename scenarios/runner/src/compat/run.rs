@@ -6,14 +6,14 @@ pub mod inputs;
 pub mod subjects;
 pub mod warnings;
 
-pub use crate::internal::run::{display_seed, fingerprint, reproduce, shell_word};
+pub use crate::engine::run::{display_seed, fingerprint, reproduce, shell_word};
 
 /// Reconstructs the history of each znode from the committed log.
 pub mod znodes {
-    pub use crate::internal::run::znodes::znodes;
+    pub use crate::engine::run::znodes::znodes;
 }
 
-use crate::internal::run as engine;
+use crate::engine::run as engine;
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_format::corpus::Corpus;

@@ -2,13 +2,13 @@
 
 pub(super) mod runner;
 
-pub use crate::internal::shrink::{
+pub use crate::engine::shrink::{
     BUDGET, CAUSE_REMARK, NotShrunk, Origin, SEEDS, State, Threads, comment, header_fingerprint,
     is_final, is_minimal, remarks,
 };
 pub use runner::{Attempt, FailingRun, Runner, attempt};
 
-use crate::internal::shrink as engine;
+use crate::engine::shrink as engine;
 use engine::output_file::ExistingFile;
 use runner::Adapter;
 use std::path::{Path, PathBuf};

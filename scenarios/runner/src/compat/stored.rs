@@ -1,10 +1,8 @@
 //! Derives causes and fingerprints for failures that earlier releases stored.
 
-pub use crate::internal::stored::{
-    PROGRAM, cause, fingerprint_of_message, legacy_header_describes,
-};
+pub use crate::engine::stored::{PROGRAM, cause, fingerprint_of_message, legacy_header_describes};
 
-use crate::internal::stored as engine;
+use crate::engine::stored as engine;
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::internal::released::Released;
 use zabsim_types::run::RunReport;

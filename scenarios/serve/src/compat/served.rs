@@ -1,6 +1,6 @@
 //! Serves an ensemble over TCP with virtual time that advances only on request.
 
-pub use crate::internal::served::Served;
+pub use crate::engine::served::Served;
 
 use zabsim_runner::run::Finished;
 use zabsim_simulator::internal::spec;
@@ -19,6 +19,6 @@ pub fn serve_in_steps<T>(
         change(&mut released);
         *plan = released.to_engine();
     };
-    let (result, finished) = crate::internal::served::serve_in_steps(change, seed, client)?;
+    let (result, finished) = crate::engine::served::serve_in_steps(change, seed, client)?;
     Ok((result, finished.into()))
 }

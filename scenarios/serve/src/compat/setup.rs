@@ -1,6 +1,6 @@
 //! Builds the scenario for `zabsim serve` by filling in defaults for unset keys.
 
-pub use crate::internal::setup::Overrides;
+pub use crate::engine::setup::Overrides;
 
 use std::ffi::OsStr;
 use zabsim_format::format::Scenario;
@@ -17,7 +17,7 @@ pub struct Setup {
 
 /// Loads the named scenario, or the default one if `name` is `None`, and fills in the defaults.
 pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String> {
-    let mut setup = crate::internal::setup::read(name, overrides)?;
+    let mut setup = crate::engine::setup::read(name, overrides)?;
     // A released fault has the origin that its label implies.
     for fault in &mut setup.scenario.plan.faults {
         fault.generated = implies_generated(&fault.label);

@@ -4,7 +4,7 @@
 //! function of the interpreter and the source, so caching it cannot change a run.
 
 use super::Program;
-use crate::internal::machine_problem;
+use crate::machine_problem;
 use crate::{End, Launch, Options, Output, Root, cache, platform, remove_directory};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;

@@ -93,7 +93,7 @@ fn no_run_parameter_is_a_thread_local() {
             // Whether a panic is being caught.
             "sim/invariants/src/panics",
             // The problem of the machine that has disturbed the current run.
-            "sim/programs/src/internal/machine_problem",
+            "sim/programs/src/machine_problem",
             // A cache of decoded transactions.
             "sim/server/src/encoding/txn/recent",
             // The released `during` methods.

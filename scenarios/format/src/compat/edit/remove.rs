@@ -1,7 +1,7 @@
 //! Removes parts of a scenario, with everything that refers to them.
 
 use crate::compat::scenario::Scenario;
-use crate::internal::edit::remove as engine;
+use crate::engine::edit::remove as engine;
 use std::ops::Range;
 use zabsim_simulator::plan::Plan;
 use zabsim_types::internal::released::{Released, expect_exactly};

@@ -1,7 +1,7 @@
 //! Visits the targets, clients, times and durations of a scenario, for editing.
 
 use crate::compat::scenario::Scenario;
-use crate::internal::edit::visit as engine;
+use crate::engine::edit::visit as engine;
 use zabsim_simulator::plan::{Action, EventPattern, Fault, Target};
 use zabsim_types::internal::released::Released;
 

@@ -1,9 +1,9 @@
 //! Saves and reads `commands.json`, which records the executables that a run started and the
 //! environment that selected them. A replay uses the file to start the same executables.
 
-pub use crate::internal::run::commands::FILE;
+pub use crate::engine::run::commands::FILE;
 
-use crate::internal::run::commands as engine;
+use crate::engine::run::commands as engine;
 use std::path::Path;
 use zabsim_format::format::Scenario;
 use zabsim_simulator::{ResolvedCommands, SetupError};

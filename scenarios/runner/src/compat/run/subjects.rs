@@ -1,8 +1,8 @@
 //! The parts of a scenario that its runs should exercise.
 
-pub use crate::internal::run::subjects::Subject;
+pub use crate::engine::run::subjects::Subject;
 
-use crate::internal::run::subjects as engine;
+use crate::engine::run::subjects as engine;
 use zabsim_format::format::Scenario;
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::released::Released;

@@ -1,6 +1,6 @@
 //! The released [`Runner`], and its adapter to the engine's trait.
 
-use crate::internal::shrink::{self as engine, Threads};
+use crate::engine::shrink::{self as engine, Threads};
 use serde::{Deserialize, Serialize};
 use zabsim_format::format::Scenario;
 use zabsim_format::internal::format::Scenario as EngineScenario;

@@ -1,0 +1,11 @@
+//! Types that the engine's crates share, and that no release has frozen.
+
+pub mod access;
+pub mod api_log;
+pub mod committed_log;
+pub mod facts;
+pub mod fault_coverage;
+pub mod insights;
+pub mod released;
+pub mod symptom;
+pub mod write_error;

@@ -1,0 +1,12 @@
+//! Items that are public only for zabsim's other crates. Any release can change them.
+
+pub use crate::cause::normalization::normalized;
+pub use crate::engine::{
+    access, api_log, committed_log, facts, fault_coverage, insights, released, symptom, write_error,
+};
+pub use crate::fault_labels::{RANDOM_PREFIX, implies_generated};
+
+/// The engine's report of a run.
+pub mod run {
+    pub use crate::report::*;
+}

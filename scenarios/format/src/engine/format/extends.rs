@@ -1,0 +1,112 @@
+//! Reads `extends`, which starts a scenario from other scenarios or from Compose files.
+//!
+//! Tables merge key by key, and programs merge by name. Any other value replaces the earlier one.
+
+use super::reader::{Base, FormatError, Source, Table};
+use super::{BYTES_MAX, compose};
+use crate::engine::text_file::read_bounded;
+use std::path::{Path, PathBuf};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+/// The maximum number of files that a scenario extends, directly or not.
+const FILES_MAX: usize = 16;
+
+/// The keys whose tables are alternatives, and so are replaced as a whole.
+const WHOLE_TABLES: [&str; 3] = ["ready", "poll", "history"];
+
+/// Reads the files that `document` extends, in the order in which they apply.
+pub(super) fn load(source: &Source<'_>, document: &DeTable<'_>) -> Result<Vec<Base>, FormatError> {
+    let mut bases = Vec::new();
+    add_bases(source, document, &mut 0, &mut bases)?;
+    let mut end = source.text.len();
+    for base in &mut bases {
+        base.offset = end + 1;
+        base.text.insert_str(0, &" ".repeat(base.offset));
+        end = base.text.len();
+    }
+    Ok(bases)
+}
+
+fn add_bases(
+    source: &Source<'_>,
+    document: &DeTable<'_>,
+    count: &mut usize,
+    bases: &mut Vec<Base>,
+) -> Result<(), FormatError> {
+    let Some(value) = Table::new(source, document, 0..0, "the scenario").get("extends") else {
+        return Ok(());
+    };
+    let directory = Path::new(source.file).parent().unwrap_or(Path::new(""));
+    let paths: Vec<PathBuf> = value.one_or_more(|it| Ok(directory.join(it.str()?)))?;
+    *count += paths.len();
+    if *count > FILES_MAX {
+        return Err(value.error(format!(
+            "`extends` leads to more than {FILES_MAX} files\nhint: check that no file extends itself"
+        )));
+    }
+    // Consecutive Compose files form one project, as with `docker compose -f A -f B`.
+    for group in paths.chunk_by(|a, b| compose::is_compose_file(a) && compose::is_compose_file(b)) {
+        if compose::is_compose_file(&group[0]) {
+            bases.push(compose::translate(group, bases.len())?);
+            continue;
+        }
+        let file = group[0].display().to_string();
+        let text = read_bounded(&group[0], BYTES_MAX, "scenario").map_err(|reason| {
+            value.error(format!(
+                "{file}: {reason}\nhint: `extends` is relative to its own file"
+            ))
+        })?;
+        let source = Source::new(&file, &text);
+        add_bases(&source, &source.parse(&text)?, count, bases)?;
+        bases.push(Base {
+            file,
+            text,
+            offset: 0,
+            origins: Vec::new(),
+            warnings: Vec::new(),
+        });
+    }
+    Ok(())
+}
+
+/// Returns the bases of `source` with its `own` keys on top.
+pub(super) fn merge<'a>(source: &Source<'a>, own: DeTable<'a>) -> Result<DeTable<'a>, FormatError> {
+    let mut merged = DeTable::new();
+    for base in source.bases {
+        merge_tables(&mut merged, source.parse(&base.text)?, "");
+    }
+    merge_tables(&mut merged, own, "");
+    Ok(merged)
+}
+
+/// Adds `changes` to `table`, which is the value of `parent`.
+fn merge_tables<'a>(table: &mut DeTable<'a>, changes: DeTable<'a>, parent: &str) {
+    for (key, value) in changes {
+        let (name, span) = (&**key.get_ref(), value.span());
+        let is_whole = parent == "files" || WHOLE_TABLES.contains(&name);
+        match (
+            table.get_mut(name).map(Spanned::get_mut),
+            value.into_inner(),
+        ) {
+            (Some(DeValue::Table(old)), DeValue::Table(new)) if !is_whole => {
+                merge_tables(old, new, name)
+            }
+            (Some(DeValue::Array(old)), DeValue::Array(new)) if name == "program" => {
+                let name_of = |it: &Spanned<DeValue<'_>>| {
+                    Some(it.get_ref().get("name")?.get_ref().as_str()?.to_string())
+                };
+                for program in new {
+                    let same = old.iter_mut().find(|it| name_of(it) == name_of(&program));
+                    match (same.map(Spanned::get_mut), program.get_ref()) {
+                        (Some(DeValue::Table(old)), DeValue::Table(new)) => {
+                            merge_tables(old, new.clone(), name)
+                        }
+                        _ => old.push(program),
+                    }
+                }
+            }
+            (_, value) => _ = table.insert(key, Spanned::new(span, value)),
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! The runner in the engine's types, which `compat` converts to the released ones.
+
+pub mod cause;
+pub mod divergence;
+mod header;
+pub mod host_files;
+pub mod run;
+pub mod saved_recording;
+pub mod shrink;
+pub mod stored;
+pub mod verify;
+pub mod version;

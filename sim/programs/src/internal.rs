@@ -1,0 +1,6 @@
+//! The interface for zabsim's other crates. Any release can change it.
+
+/// Problems of the real machine.
+pub mod machine_problem {
+    pub use crate::machine_problem::*;
+}
