@@ -10,6 +10,10 @@ use zabsim_campaign::internal::parse_scenario;
 /// Upper limit for `--jobs`. A larger value is probably a typo.
 const JOBS_MAX: usize = 1_024;
 
+/// The default time limit of a run with real processes. These have their own watchdog, so only a
+/// defect of zabsim can reach this limit.
+pub(super) const PROCESSES_WATCHDOG: Duration = Duration::from_secs(30 * 60);
+
 #[derive(clap::Args)]
 pub(super) struct WorkerArguments {
     /// Start this number of worker processes [default: one per core]
@@ -49,14 +53,12 @@ impl WorkerArguments {
 
     /// Returns the wall-clock limit of one run of any of `scenarios`.
     pub(super) fn watchdog(&self, scenarios: &[CampaignScenario]) -> Result<Duration, String> {
-        // The processes have their own watchdog, so only a defect of zabsim can reach this limit.
         let mut parsed = scenarios.iter().flat_map(parse_scenario);
-        let default = if parsed.any(|it| it.has_processes()) {
-            "30m"
-        } else {
-            "60s"
-        };
-        positive_duration("--watchdog", self.watchdog.as_deref().unwrap_or(default))
+        match &self.watchdog {
+            Some(text) => positive_duration("--watchdog", text),
+            None if parsed.any(|it| it.has_processes()) => Ok(PROCESSES_WATCHDOG),
+            None => Ok(Duration::from_secs(60)),
+        }
     }
 
     /// Returns the total time limit for shrinking, which is zero with `--no-shrink`.

@@ -8,10 +8,10 @@ use super::statistics::Counts;
 use crate::engine::run::fingerprint::Fingerprint;
 use crate::engine::shrink::{Attempt, Runner};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::ops::ControlFlow;
+use zabsim_driver::internal::{Job, in_order};
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::spec::BranchPoint;
-use zabsim_support::parallel::spread;
 use zabsim_types::internal::symptom::has_same_first_failure;
 
 /// Returns a scenario whose runs equal the run of `scenario` with `seed` until `at_us`, and then
@@ -141,32 +141,23 @@ impl<'a> Branches<'a> {
     /// Executes `jobs`, each an index into `scenarios` and a seed. Returns their outcomes in the
     /// same order, or `None` unless all of them finished.
     fn execute(&self, scenarios: &[Scenario], jobs: &[(usize, u64)]) -> Option<Vec<Counts>> {
-        let (runner, fingerprint, next) = (self.runner, self.fingerprint, AtomicUsize::new(0));
-        let work = |worker: &usize| {
-            let mut done: Vec<(usize, Counts)> = Vec::new();
-            while !runner.is_over() {
-                let job = next.fetch_add(1, Ordering::Relaxed);
-                let Some(&(moment, seed)) = jobs.get(job) else {
-                    break;
-                };
-                let outcome = match runner.attempt(*worker, &scenarios[moment], seed, None) {
-                    Attempt::Shows(run)
-                        if has_same_first_failure(&run.fingerprint, fingerprint) =>
-                    {
-                        Counts::new(1, 1, 0)
-                    }
-                    Attempt::Shows(_) => Counts::new(1, 0, 1),
-                    Attempt::Otherwise(_) => Counts::new(1, 0, 0),
-                    Attempt::NoRun => break,
-                };
-                done.push((job, outcome));
-            }
-            done
-        };
-        let workers: Vec<usize> = (0..runner.count().min(jobs.len())).collect();
-        let mut done = spread(&workers, workers.len(), work).concat();
-        done.sort_by_key(|(job, _)| *job);
-        let outcomes: Vec<Counts> = done.into_iter().map(|(_, outcome)| outcome).collect();
+        let (runner, wanted) = (self.runner, self.fingerprint);
+        let pending = jobs.iter().take_while(|_| !runner.is_over());
+        let mut pending = pending.map(|&(moment, seed)| -> Job<'_, Attempt> {
+            Box::new(move |worker| runner.attempt(worker.index(), &scenarios[moment], seed, None))
+        });
+        let mut outcomes = Vec::new();
+        in_order(runner.count(), &mut pending, &mut |attempt| {
+            outcomes.push(match attempt {
+                Attempt::Shows(run) if has_same_first_failure(&run.fingerprint, wanted) => {
+                    Counts::new(1, 1, 0)
+                }
+                Attempt::Shows(_) => Counts::new(1, 0, 1),
+                Attempt::Otherwise(_) => Counts::new(1, 0, 0),
+                Attempt::NoRun => return ControlFlow::Break(()),
+            });
+            ControlFlow::Continue(())
+        });
         (outcomes.len() == jobs.len()).then_some(outcomes)
     }
 }

@@ -3,6 +3,7 @@
 
 use super::Finished;
 use super::subjects::{Subject, missed_subjects, subjects_of, test_setup};
+use zabsim_driver::internal::RunResult;
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::account::{
     Account, Activity, Conclusion, Gap, Goal, Rule, Warning, missed_goals, warnings_of,
@@ -61,6 +62,15 @@ impl Checklist {
         let gaps = missed.map(|index| self.gaps[index].clone()).collect();
         Account::of_run(&finished.report, activity.as_ref(), gaps)
             .with_coverage(&finished.captured.fault_coverage)
+    }
+
+    /// Evaluates the run of `seed` for its set. See [`RunResult::of`].
+    pub fn result(&self, seed: u64, finished: &Finished, hosts_report_progress: bool) -> RunResult {
+        let inputs = finished.inputs.as_ref();
+        let mut result = RunResult::of(seed, &finished.report, inputs, hosts_report_progress);
+        result.warnings = warnings(finished);
+        result.account = self.account(finished);
+        result
     }
 
     /// Returns the rule for a set of runs. See [`Rule::has_all_seeds`].

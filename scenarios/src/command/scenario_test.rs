@@ -1,0 +1,136 @@
+//! A scenario as a test of the driver: executes its seeds, and saves a run.
+
+use super::saved_run::excerpt;
+use std::path::{Path, PathBuf};
+use zabsim_driver::internal::{Error, Job, Options, Purpose, RunResult, Test};
+use zabsim_format::internal::corpus::Corpus;
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::checklist::Checklist;
+use zabsim_runner::internal::run::{Finished, RunSettings, run_as};
+use zabsim_runner::internal::{divergence, host_files, saved_recording};
+use zabsim_simulator::internal::{RunContext, machine, on_one_cpu};
+use zabsim_types::Time;
+
+/// A scenario and the settings of its runs.
+#[derive(Clone)]
+pub(super) struct ScenarioTest {
+    pub(super) scenario: Scenario,
+    /// The library name or path that the user gave.
+    pub(super) name: String,
+    pub(super) checklist: Checklist,
+    pub(super) corpus: Option<Corpus>,
+    /// The maximum number of concurrent runs.
+    pub(super) threads: usize,
+    pub(super) keeps_trace: bool,
+    /// Whether every run has a recording, for a verbose timeline.
+    pub(super) always_records: bool,
+    /// See [`RunResult::of`].
+    pub(super) hosts_report_progress: bool,
+}
+
+impl ScenarioTest {
+    pub(super) fn new(scenario: Scenario, name: String, threads: usize) -> ScenarioTest {
+        ScenarioTest {
+            checklist: Checklist::of(&scenario),
+            scenario,
+            name,
+            corpus: None,
+            threads,
+            keeps_trace: false,
+            always_records: false,
+            hosts_report_progress: false,
+        }
+    }
+
+    /// Returns the options of a set that runs all of its seeds and saves nothing.
+    pub(super) fn options(&self) -> Options {
+        Options {
+            threads: self.threads,
+            keeps_going: true,
+            saves_failures: false,
+            is_strict: self.scenario.strict,
+        }
+    }
+
+    /// Executes one seed without a checkpoint.
+    pub(super) fn run_cold(&self, seed: u64, purpose: Purpose) -> Finished {
+        // The verbose timeline needs only the servers' roles and states from the recording, and none
+        // of their individual steps. Keep one step, which is the minimum.
+        let mut capture = excerpt::trace_file().steps(1, Time::ZERO);
+        if purpose == Purpose::Search {
+            return self.run(seed, false, RunContext::default().capturing(capture));
+        }
+        let record = saved_recording::is_needed(&self.scenario);
+        if record {
+            capture = saved_recording::bounded(capture);
+        }
+        divergence::record(capture.host_directories(), |context| {
+            self.run(seed, record, context)
+        })
+    }
+
+    fn run(&self, seed: u64, record: bool, context: RunContext) -> Finished {
+        let settings = RunSettings {
+            context,
+            keep_trace: self.keeps_trace,
+            record: record || self.always_records,
+            corpus: self.corpus.as_ref(),
+            ..RunSettings::default()
+        };
+        run_as(&self.scenario, &self.name, seed, settings)
+    }
+}
+
+impl Test for ScenarioTest {
+    type Run = Finished;
+
+    fn prepare(&self, seed: u64, purpose: Purpose) -> Job<'_, (RunResult, Finished)> {
+        // One CPU is cheaper, but a cold run ends sooner if its hosts start in parallel.
+        let prefers_one_cpu = self.scenario.has_processes()
+            && (self.threads > 1 || !self.scenario.plan.branching.is_empty());
+        Box::new(move |worker| {
+            let search = || worker.execute(|context| self.run(seed, false, context));
+            let finished = match purpose {
+                Purpose::Report => self.run_cold(seed, purpose),
+                Purpose::Search if prefers_one_cpu => on_one_cpu(search),
+                Purpose::Search => search(),
+            };
+            (
+                self.checklist
+                    .result(seed, &finished, self.hosts_report_progress),
+                finished,
+            )
+        })
+    }
+}
+
+/// The optional parts of a saved run.
+#[derive(Default)]
+pub(super) struct Kept {
+    pub(super) host_files: Option<host_files::Summary>,
+    pub(super) stacks: Option<PathBuf>,
+    /// The reasons why parts are missing.
+    pub(super) warnings: Vec<String>,
+}
+
+/// Saves a run for [`Purpose::Report`] to `dir`, with the files and stacks of its hosts.
+pub(super) fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, String> {
+    // A saved run is checked again when it is opened, and would then get a verdict.
+    if let Some(problem) = machine::problem_of(&finished.report) {
+        return Err(Error::Machine(problem.into()).to_string());
+    }
+    saved_recording::add(finished);
+    finished.save(dir).map_err(|error| error.to_string())?;
+    let (hosts, mut kept) = (finished.captured.host_directories.take(), Kept::default());
+    let stacks = host_files::save(dir, &finished.report, hosts.clone()).and_then(|files| {
+        kept.host_files = files;
+        host_files::save_stacks(dir, &finished.report, hosts)
+    });
+    match stacks {
+        Ok(stacks) => kept.stacks = stacks,
+        Err(reason) => kept.warnings.push(reason),
+    }
+    kept.warnings
+        .extend(kept.host_files.as_ref().and_then(|it| it.warning.clone()));
+    Ok(kept)
+}

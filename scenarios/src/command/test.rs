@@ -1,0 +1,193 @@
+//! `zabsim test`: runs one pytest, JUnit or Go test, and prints events for its adapter.
+
+mod events;
+mod search;
+mod seeds;
+
+use super::scenario_setup::{remarks, select_servers};
+use super::scenario_test::ScenarioTest;
+use super::{Output, cores};
+use events::{Message, Problem, Status, TestResult, VERSION};
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+use std::{io, thread};
+use zabsim_campaign::stop::Stop;
+use zabsim_driver::internal::{Seeds, Variables};
+use zabsim_format::internal::library;
+use zabsim_simulator::internal::remove_own_run_directories;
+use zabsim_support::USAGE;
+use zabsim_types::internal::run::Verdict;
+
+/// The longest time for which an interruption goes unnoticed.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The stack size of the thread that runs the seeds. It is the usual size of a main thread.
+const STACK_BYTES: usize = 8 << 20;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// Run this scenario file
+    scenario: PathBuf,
+    /// Print this version of the event stream
+    #[arg(long, value_name = "VERSION")]
+    events: u32,
+    /// Run these seeds, as in 1..20,42, unless ZABSIM_SEED or ZABSIM_SEEDS is set
+    #[arg(long, value_name = "LIST", allow_hyphen_values = true)]
+    seeds: String,
+    /// Save a failure or a campaign below this directory
+    #[arg(long, value_name = "DIR")]
+    out: PathBuf,
+    /// Execute this number of runs in parallel [default: one per core]
+    #[arg(long, value_name = "N")]
+    jobs: Option<NonZeroUsize>,
+    /// Repeat the seeds with this scenario, whose hosts measure code coverage
+    #[arg(long, value_name = "FILE")]
+    coverage: Option<PathBuf>,
+    /// Fail a run unless its hosts report that the test started
+    #[arg(long)]
+    hosts_report_progress: bool,
+}
+
+pub(super) fn test(arguments: &Arguments, output: &mut Output<'_>) -> u8 {
+    let stop = stop_with_the_adapter(output);
+    let mut send = |message: Message| {
+        output.print_json(&serde_json::to_string(&message).expect("an event is valid JSON"));
+    };
+    let result = stop.and_then(|stop| run(arguments, &stop, &mut send));
+    let result = result.unwrap_or_else(|problem| {
+        send(Message::Error(problem));
+        TestResult::default()
+    });
+    let code = match result.outcome {
+        Status::Passed | Status::Skipped | Status::ExpectedFailure => 0,
+        Status::Failed => 1,
+        Status::Error => USAGE,
+        Status::Interrupted => Verdict::Undecided.exit_code(),
+    };
+    send(Message::Result(result));
+    code
+}
+
+/// Returns the flag that a signal or the end of stdin sets. Stdin ends even if the adapter is killed.
+fn stop_with_the_adapter(output: &Output<'_>) -> Result<Stop, Problem> {
+    let stop = output.stop().map_err(|it| Problem::Machine(it.into()))?;
+    if output.is_binary {
+        thread::spawn(|| {
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            // A campaign has its own flag, which only a signal sets. It may not exist yet.
+            while signal_hook::low_level::raise(signal_hook::consts::SIGTERM).is_ok() {
+                thread::sleep(Duration::from_secs(1));
+            }
+        });
+    }
+    Ok(stop)
+}
+
+fn run(
+    arguments: &Arguments,
+    stop: &Stop,
+    send: &mut dyn FnMut(Message),
+) -> Result<TestResult, Problem> {
+    let zabsim = env!("CARGO_PKG_VERSION");
+    if arguments.events != VERSION {
+        let text = format!(
+            "the test's zabsim package needs version {} of the event stream, but the command \
+             {zabsim} has version {VERSION}\n\
+             hint: upgrade the zabsim command to the version of the package",
+            arguments.events
+        );
+        return Err(Problem::Version(text.into()));
+    }
+    let variables = Variables::read();
+    let time_limit = variables.as_ref().ok().and_then(|it| it.time_limit);
+    let time_limit_ms = time_limit.map(|it| it.as_millis() as u64);
+    send(Message::Start {
+        version: VERSION,
+        zabsim,
+        time_limit_ms,
+    });
+    let variables = variables?;
+    let declared = Seeds::parse(&arguments.seeds).map_err(|it| Problem::Usage(it.into()))?;
+    let mut selection = variables.select(|| declared.clone());
+    let is_guided = variables.is_guided() && time_limit.is_some();
+    if is_guided && let Some(range) = &variables.seeds {
+        // The first seeds of an open range take the place of the declared ones.
+        selection.seeds = range.clone().zip(declared.iter()).map(|it| it.0).collect();
+    }
+    let test = load(arguments, &arguments.scenario)?;
+    let coverage = arguments
+        .coverage
+        .as_ref()
+        .map(|it| load(arguments, it))
+        .transpose()?;
+    let warnings = test.scenario.warnings.0.iter().cloned();
+    warnings
+        .chain(remarks(&test.scenario))
+        .for_each(|it| send(Message::warning(it)));
+    let mut result = until_stopped(stop, send, {
+        let (test, selection, out) = (test.clone(), selection.clone(), arguments.out.clone());
+        move |send| seeds::run(&test, coverage.as_ref(), &selection, &out, send)
+    })?;
+    if is_guided
+        && result.outcome == Status::Passed
+        && let Some(left) = selection.deadline.left().filter(|it| it.as_millis() > 0)
+    {
+        let first = selection
+            .seeds
+            .iter()
+            .max()
+            .map_or(1, |it| it.wrapping_add(1));
+        let searched = search::run(&test, first, left, &arguments.out.join("campaign"), send);
+        let (outcome, runs) = searched.map_err(|it| Problem::Machine(it.into()))?;
+        (result.outcome, result.runs) = (outcome, result.runs + runs);
+    }
+    Ok(result)
+}
+
+fn load(arguments: &Arguments, file: &Path) -> Result<ScenarioTest, Problem> {
+    let found = library::find_named(file.as_os_str());
+    let mut scenario = found.map_err(|it| Problem::Usage(it.to_string().into()))?;
+    select_servers(&mut scenario, None).map_err(|it| Problem::Usage(it.into()))?;
+    let threads = arguments.jobs.map_or_else(cores, NonZeroUsize::get);
+    Ok(ScenarioTest {
+        hosts_report_progress: arguments.hosts_report_progress,
+        ..ScenarioTest::new(scenario, file.display().to_string(), threads)
+    })
+}
+
+/// Calls `work` on another thread, and forwards its events. A run cannot be canceled, so an
+/// interruption abandons that thread, whose processes end with this one.
+fn until_stopped(
+    stop: &Stop,
+    send: &mut dyn FnMut(Message),
+    work: impl FnOnce(&dyn Fn(Message)) -> Result<TestResult, Problem> + Send + 'static,
+) -> Result<TestResult, Problem> {
+    let ((sender, messages), mut runs) = (channel(), 0);
+    let builder = thread::Builder::new().stack_size(STACK_BYTES);
+    let spawned = builder.spawn(move || work(&|it| _ = sender.send(it)));
+    let worker =
+        spawned.map_err(|it| Problem::Machine(format!("cannot start a thread: {it}").into()))?;
+    loop {
+        match messages.recv_timeout(POLL_INTERVAL) {
+            _ if stop.is_set() => {
+                remove_own_run_directories();
+                return Ok(TestResult {
+                    outcome: Status::Interrupted,
+                    runs,
+                    ..TestResult::default()
+                });
+            }
+            Ok(message) => {
+                runs += u64::from(matches!(message, Message::Run { .. }));
+                send(message);
+            }
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => {
+                let text = "zabsim panicked\nhint: report this bug, with the command's stderr";
+                return worker.join().map_err(|_| Problem::Internal(text.into()))?;
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Spends the rest of `ZABSIM_FOR` on a guided campaign of a test.
+
+use super::events::{FailedRun, Message, Status};
+use crate::command::saved_run::{Execution, SavedRun};
+use crate::command::scenario_setup::WorkerSetup;
+use crate::command::scenario_test::ScenarioTest;
+use crate::command::worker_options::PROCESSES_WATCHDOG;
+use crate::command::{MEMORY_MIB, Output};
+use std::io::sink;
+use std::path::Path;
+use std::time::Duration;
+use zabsim_campaign::{CampaignOptions, Seeds};
+use zabsim_driver::internal::{Reason, RunResult};
+use zabsim_simulator::internal::NOT_EXERCISED;
+use zabsim_types::campaign::Failure;
+
+/// Searches from the seed `first` for `duration`, or until a run fails. Replaces the directory
+/// `out` with the campaign. Returns its outcome and its number of runs.
+pub(super) fn run(
+    test: &ScenarioTest,
+    first: u64,
+    duration: Duration,
+    out: &Path,
+    send: &mut dyn FnMut(Message),
+) -> Result<(Status, u64), String> {
+    // The scenario's remarks have already been sent.
+    let setup = WorkerSetup {
+        bugs: &[],
+        zookeeper: None,
+        warm_up_note: Some(""),
+    };
+    let scenario = setup.load(
+        test.name.as_ref(),
+        &mut Output::new(&mut sink(), &mut sink()),
+    )?;
+    // The campaign reports any problem with the directory.
+    let _ = std::fs::remove_dir_all(out);
+    let options = CampaignOptions {
+        scenarios: Some(vec![scenario]),
+        seeds: Some(Seeds {
+            first,
+            last: u64::MAX,
+        }),
+        shard: None,
+        recheck_per_mille: None,
+        corpus: None,
+        duration: Some(duration),
+        jobs: test.threads,
+        out: Some(out.into()),
+        resume: false,
+        fail_fast: true,
+        watchdog: PROCESSES_WATCHDOG,
+        memory_mib: MEMORY_MIB,
+        shrink_for: Duration::ZERO,
+        plants: Vec::new(),
+    };
+    let ended = zabsim_campaign::run(&options, &mut sink())?;
+    let summary = &ended.summary;
+    // The test's own seeds decide what was exercised.
+    let outcome = match summary.failures.iter().find(|it| it.check != NOT_EXERCISED) {
+        Some(failure) => {
+            send(Message::Failure(describe(failure, out)));
+            Status::Failed
+        }
+        None if summary.cut_short.is_some() && summary.failures.is_empty() => Status::Interrupted,
+        None => Status::Passed,
+    };
+    ended.broken.map_or(Ok((outcome, summary.runs)), Err)
+}
+
+/// Describes a failure of the campaign in `out`. A run that hung or diverged has only a message.
+fn describe(failure: &Failure, out: &Path) -> FailedRun {
+    let from_saved_run = failure.saved.as_ref().and_then(|name| {
+        let saved = SavedRun::read(&out.join(name), Execution::FORBIDDEN).ok()?;
+        let result = RunResult::of(saved.seed, &saved.report, saved.inputs.as_ref(), false);
+        Some(FailedRun::new(
+            result.failure()?,
+            &saved.report,
+            Some(out.join(name)),
+        ))
+    });
+    from_saved_run.unwrap_or_else(|| {
+        let Failure { check, message, .. } = failure;
+        let file = out.join("summary.txt");
+        FailedRun {
+            reason: Reason::Violation.code(),
+            summary: format!("{check}: {message}\nsee {}", file.display()).into(),
+            ..FailedRun::default()
+        }
+    })
+}
