@@ -190,12 +190,15 @@ impl Rule {
         let what = self.what.clone().or_else(|| group(WHAT).map(Into::into))?;
         *self.held.entry(what.clone()).or_default() += 1;
         let mut events = Vec::from_iter(self.change_event(&what, true, group(TOKEN)));
+        let before = &line[..found.get(0)?.start()];
+        let own_grace_us = stated_grace_us(before).filter(|_| self.options.framework);
         events.push(ProgramEvent::Claims {
             what,
             line: line.into(),
             grace_us: self
                 .may_overlap
                 .then_some(UNLIMITED_GRACE_US)
+                .or(own_grace_us)
                 .or(self.grace_us),
             lapse: self.lapse,
         });
@@ -216,6 +219,12 @@ impl Rule {
             .into()
         })
     }
+}
+
+/// Reads the grace period that a test framework prints `before` a claim, as in `[grace 1200ms] `.
+fn stated_grace_us(before: &str) -> Option<u64> {
+    let (_, ms) = before.strip_suffix("ms] ")?.rsplit_once("[grace ")?;
+    Some(u64::from(ms.parse::<u32>().ok()?) * 1000)
 }
 
 #[cfg(test)]
