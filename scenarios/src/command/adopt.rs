@@ -105,6 +105,8 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     if let Some(about) = &arguments.about {
         scenario.plan.about.clone_from(about);
     }
+    let original = scenario.to_toml();
+    super::toolchain::make_portable(&mut scenario);
     let mut body = scenario.to_toml();
     if remark(&remarks, SITUATION_REMARK).is_none() {
         body.insert_str(0, &situation_comment(&situation));
@@ -134,7 +136,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         // Compare the parsed scenarios, because an earlier release may have formatted the file
         // differently.
         let kept = Scenario::parse("", &existing).map(|kept| kept.to_toml());
-        if kept.ok() != Some(scenario.to_toml()) {
+        if !kept.is_ok_and(|kept| kept == original || kept == scenario.to_toml()) {
             return Err(format!(
                 "{} already exists and contains another regression\n\
                  hint: choose a different name with --name",

@@ -88,6 +88,7 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             if let Some(fixed) = &fixed {
                 failure.scenario = failure.scenario.with_processes_of(fixed)?;
             }
+            super::toolchain::use_current(&mut failure.scenario)?;
             failure.scenario.check_resolved(commands::resolve)?;
             failure.scenario.load_tree()?;
             failures.push((path, failure));
