@@ -1,0 +1,97 @@
+"""One table of cases, which the command, Cargo, pytest, JUnit and Go must all decide alike."""
+
+import re
+import shutil
+import signal
+import time
+from pathlib import Path
+
+import pytest
+from front_ends import Cargo, Command, Go, JUnit, Pytest
+from machine import descendants, wait_for
+
+ENDLESS = "1..1000000000"
+COMMIT = "000000000000002a" + "f" * 24
+FORTY_TWO = r"(?i)seed[ =]+42\b"
+
+# The behavior, the ZABSIM_ variables, the outcome, and a pattern of the output. Each behavior
+# declares three seeds. The error of Untested has the number of runs.
+CASES = {
+    "decimal seed": ("Fails", {"SEED": "42"}, "failed", FORTY_TWO),
+    "hexadecimal seed": ("Fails", {"SEED": " 0x2a\n"}, "failed", FORTY_TWO),
+    "commit as seed": ("Fails", {"SEED": COMMIT}, "failed", FORTY_TWO),
+    "largest seed": ("Fails", {"SEED": str(2**64 - 1)}, "failed", "0xffffffffffffffff"),
+    "seed before range": ("Fails", {"SEED": "42", "SEEDS": "1..2"}, "failed", FORTY_TWO),
+    "invalid seed": ("Passes", {"SEED": "4x"}, "failed", 'invalid seed "4x"'),
+    "range": ("Untested", {"SEEDS": "5..8"}, "failed", "in all 4 runs"),
+    "Rust range": ("Untested", {"SEEDS": "0x1..=2"}, "failed", "in all 2 runs"),
+    "empty range": ("Passes", {"SEEDS": "9..1"}, "failed", "9..1 is empty"),
+    "empty variables": ("Untested", {"SEED": "", "FOR": ""}, "failed", "in all 3 runs"),
+    "Go duration": ("Untested", {"SEEDS": "1..2", "FOR": "1h30m"}, "failed", "in all 2 runs"),
+    "deadline ends a range": ("Passes", {"SEEDS": ENDLESS, "FOR": "1ms"}, "passed", ""),
+    "deadline ends a search": ("Passes", {"FOR": "1.5s"}, "passed", ""),
+    "first seed always runs": ("Fails", {"SEEDS": "42..", "FOR": "1ms"}, "failed", FORTY_TWO),
+    "invalid deadline": ("Passes", {"FOR": "90"}, "failed", 'invalid duration "90"'),
+    "all skipped": ("Skips", {}, "skipped", "no GPU"),
+    "some skipped": ("MaySkip", {"SEEDS": "1..12"}, "passed", r"skipped \d+ of 12 seeds: .*no GPU"),
+    "warning": ("Passes", {}, "passed", "in all 3 runs, no program connected"),
+    "untested property": ("Untested", {}, "failed", "in all 3 runs, no claim was held"),
+    "untested with one seed": ("Untested", {"SEED": "1"}, "passed", "no claim was held"),
+}
+
+
+@pytest.fixture(scope="module", params=[
+    Command, Cargo, Pytest, Go, pytest.param(JUnit, marks=pytest.mark.slow),
+])
+def front_end(request, tmp_path_factory):
+    directory = tmp_path_factory.mktemp("front-end") / "project"
+    return request.param(shutil.copytree(Path(__file__).with_name("behaviors"), directory))
+
+
+def run(front_end, behavior, variables):
+    process = front_end.start(behavior, variables)
+    output = process.communicate()[0]
+    return front_end.outcome(process.returncode, output), output
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_case(front_end, case):
+    behavior, variables, expected, pattern = CASES[case]
+    outcome, output = run(front_end, behavior, variables)
+    assert outcome == expected and re.search(pattern, output), output
+
+
+def test_several_failures(front_end):
+    outcome, output = run(front_end, "Fails", {"SEEDS": "42..53"})
+    seeds = re.findall(r"seed (\d+)", output)
+    assert (outcome, seeds[0]) == ("failed", "42"), output
+    if front_end.keeps_going:
+        assert "exit code 3" in output and "exit code 4" in output, output
+    else:
+        assert set(seeds) == {"42"}, output
+
+
+def read_proc(pid, name):
+    try:
+        return Path(f"/proc/{pid}/{name}").read_bytes()
+    except OSError:
+        return b""
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
+def test_an_interruption_is_no_pass_and_leaves_no_process(front_end, number):
+    def processes_with_a_host():
+        pids = descendants(process.pid)
+        return any(b"memfd:zabsim" in read_proc(it, "maps") for it in pids) and pids
+
+    # The time limits only keep a failure from hanging the suite.
+    process = front_end.start("Passes", {"SEEDS": ENDLESS, "FOR": "5m"})
+    pids = wait_for(process, processes_with_a_host)
+    process.send_signal(number)
+    output = process.communicate()[0]
+    assert front_end.outcome(process.returncode, output) == "failed", output
+    for _ in range(6000):
+        if not (pids := [it for it in pids if read_proc(it, "cmdline")]):
+            break
+        time.sleep(0.01)
+    assert not pids
