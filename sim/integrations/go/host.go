@@ -13,7 +13,7 @@ import (
 	"unicode"
 )
 
-// The lines that a host prints for the scenario's patterns and for the process of `go test`.
+// The lines that a host prints for the scenario's patterns and for the test driver.
 const (
 	startedLine  = "zabsim: test started"
 	returnedLine = "zabsim: test returned"
@@ -33,6 +33,8 @@ const failurePollInterval = 250 * time.Millisecond
 var (
 	// hostTest is the name of the test that this host runs, or empty outside the simulation.
 	hostTest = os.Getenv("ZABSIM_GO_TEST")
+	// hostRole is the name of this host's Role, or empty if it runs the test's function.
+	hostRole = os.Getenv("ZABSIM_ROLE")
 	// stderr is read at startup, because a test may replace os.Stderr.
 	stderr = os.Stderr
 )
@@ -53,8 +55,21 @@ type Host struct {
 	// Servers has the ensemble's addresses, such as "s1:2181".
 	Servers []string
 
-	mutex  sync.Mutex
-	depths map[[2]string]int
+	// gracePrefix precedes a claim's line to set its grace period. It is empty for the default.
+	gracePrefix string
+	mutex       *sync.Mutex
+	depths      map[[2]string]int
+}
+
+// WithGrace returns the same host with another grace period for its claims. That is the time that
+// it may take to notice a lost claim after a pause or a session expiry. The default is 100 ms.
+func (host *Host) WithGrace(grace time.Duration) *Host {
+	if grace != 0 && grace < time.Millisecond || grace > 24*time.Hour {
+		panic(fmt.Sprintf("invalid grace %v: expected at most a day, as in 2 * time.Second", grace))
+	}
+	changed := *host
+	changed.gracePrefix = fmt.Sprintf("[grace %dms] ", grace.Milliseconds())
+	return &changed
 }
 
 // Claim holds what, such as a lock or a role, while work runs. The run fails if two hosts hold it
@@ -75,7 +90,7 @@ func (host *Host) hold(kind, what string, work func()) {
 	key := [2]string{kind, what}
 	host.mutex.Lock()
 	host.depths[key]++
-	fmt.Fprintln(stderr, kind, "claim", what)
+	fmt.Fprintln(stderr, host.gracePrefix+kind, "claim", what)
 	host.mutex.Unlock()
 	defer func() {
 		host.mutex.Lock()
@@ -122,6 +137,7 @@ func runHost(t *testing.T, function func(*Host)) {
 	function(&Host{
 		Name:    os.Getenv("ZABSIM_HOST"),
 		Servers: strings.Split(os.Getenv("ZABSIM_SERVERS"), ","),
+		mutex:   new(sync.Mutex),
 		depths:  map[[2]string]int{},
 	})
 	hasReturned = true

@@ -8,11 +8,18 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"sort"
 	"strings"
 	"testing"
 	"time"
 )
+
+// timedKeys finds tables and the keys of a program that depend on when it starts.
+var timedKeys = regexp.MustCompile(`(?m)^\s*(\[|["']?(ready|after|setup|expect)\b)`)
+
+// mainRole names the hosts that run the test's function.
+const mainRole = "host"
 
 func orDefault[T comparable](value, fallback T) T {
 	var zero T
@@ -22,11 +29,15 @@ func orDefault[T comparable](value, fallback T) T {
 	return value
 }
 
+func quote(text string) string {
+	// Encoding a string cannot fail.
+	quoted, _ := json.Marshal(text)
+	return strings.ReplaceAll(string(quoted), "\x7f", `\u007f`)
+}
+
 // literal returns a TOML string in which zabsim expands no placeholder.
 func literal(text string) string {
-	// Encoding a string cannot fail.
-	quoted, _ := json.Marshal(strings.ReplaceAll(text, "{", "{lbrace}"))
-	return strings.ReplaceAll(string(quoted), "\x7f", `\u007f`)
+	return quote(strings.ReplaceAll(text, "{", "{lbrace}"))
 }
 
 // projectPath is like literal for a path in the package's directory. The result works in any
@@ -41,19 +52,49 @@ func runPattern(test string) string {
 	return "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
 }
 
-func environment(test string, own map[string]string) string {
+// buildFlags returns the flags with which this binary was built.
+func buildFlags() (flags []string) {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, setting := range info.Settings {
+			switch setting.Key {
+			case "-race", "-tags", "-trimpath", "-gcflags", "-ldflags":
+				flags = append(flags, setting.Key+"="+setting.Value)
+			}
+		}
+	}
+	return flags
+}
+
+// hasWarmUp returns false if a warm-up would shift the user's script, or disturb the start order.
+func (o Options) hasWarmUp() bool {
+	keys := o.Program
+	for _, role := range o.Roles {
+		keys += "\n" + role.Program
+	}
+	return strings.TrimSpace(o.Scenario) == "" && !timedKeys.MatchString(keys)
+}
+
+func environment(test, role string, options Options) string {
 	variables := map[string]string{
 		// A fixed PATH makes the run independent of the caller's shell.
 		"PATH":           `"/usr/local/bin:/usr/bin:/bin"`,
 		"ZABSIM_GO_TEST": literal(test),
 		"ZABSIM_HOST":    `"{name}"`,
 		"ZABSIM_SERVERS": `"{servers}"`,
+		// `zabsim verify` rebuilds the binary with these.
+		"ZABSIM_GO_FLAGS": literal(strings.Join(buildFlags(), "\n")),
+	}
+	if role != mainRole {
+		variables["ZABSIM_ROLE"] = literal(role)
+	}
+	if options.hasWarmUp() {
+		variables[warmUpVariable] = `"1"`
 	}
 	testdata := filepath.Join(packageDirectory, "testdata")
 	if _, err := os.Stat(testdata); err == nil {
 		variables["ZABSIM_TESTDATA"] = projectPath(testdata)
 	}
-	for name, value := range own {
+	for name, value := range options.Environment {
 		variables[name] = literal(value)
 	}
 	var pairs []string
@@ -74,19 +115,45 @@ func renderScenario(name, test, binary string, options Options) string {
 		options.Scenario,
 		"[random]",
 		"profile = " + literal(orDefault(options.Faults, "standard")),
+	}
+	if options.hasWarmUp() {
+		lines = append(lines, "[warm_up]", "duration = "+quote(warmUpDuration.String()))
+	}
+	own := Role{Name: mainRole, Copies: options.Copies, Program: options.Program}
+	lines = append(lines, renderRole(own, test, binary, options)...)
+	lines = append(lines, renderDeadlines(options.HeldWithin)...)
+	for _, role := range options.Roles {
+		lines = append(lines, renderRole(role, test, binary, options)...)
+	}
+	return strings.Join(lines, "\n") + "\n"
+}
+
+// renderDeadlines returns rules that match no line, and only add deadlines to the other claims.
+func renderDeadlines(deadlines map[string]time.Duration) (rules []string) {
+	for what, within := range deadlines {
+		rules = append(rules, fmt.Sprintf(
+			"[[program.claims]]\nframework = true\nfrom = '^\\b$'\nwhat = %s\nwithin = '%dms'",
+			quote(what), within.Milliseconds()))
+	}
+	sort.Strings(rules)
+	return rules
+}
+
+func renderRole(role Role, test, binary string, options Options) []string {
+	lines := []string{
 		"[[program]]",
-		`name = "host"`,
-		fmt.Sprint("copies = ", orDefault(options.Copies, 1)),
+		"name = " + quote(role.Name),
+		fmt.Sprint("copies = ", orDefault(role.Copies, 1)),
 		// Without -test.v, a test prints its messages only when it ends.
 		fmt.Sprintf(`run = [%s, "-test.v", "-test.short=%t", "-test.run", %s]`,
 			projectPath(binary), testing.Short(), literal(runPattern(test))),
-		"environment = { " + environment(test, options.Environment) + " }",
+		"environment = { " + environment(test, role.Name, options) + " }",
 	}
-	if !options.Endless {
+	if role.Name == mainRole && !options.Endless {
 		// A test that blocks before its assertions must not pass.
 		lines = append(lines, `kind = "job"`)
 	}
-	lines = append(lines, options.Program)
+	lines = append(lines, role.Program)
 	for _, kind := range []string{plainClaim, sessionClaim} {
 		lines = append(lines,
 			"[[program.claims]]",
@@ -95,5 +162,5 @@ func renderScenario(name, test, binary string, options Options) string {
 			"until = '"+kind+" release (?<what>.+)$'",
 			fmt.Sprint("with_session = ", kind == sessionClaim))
 	}
-	return strings.Join(lines, "\n") + "\n"
+	return lines
 }

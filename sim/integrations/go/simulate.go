@@ -5,6 +5,7 @@
 package zabsim
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -34,8 +35,57 @@ type Options struct {
 	Environment map[string]string
 	// Scenario is TOML to add to the scenario, such as settings and [[fault]] tables.
 	Scenario string
-	// Program is TOML to add to the hosts' [[program]] table.
+	// Program is TOML to add to the [[program]] table of the hosts that run the test's function.
 	Program string
+	// Roles are other functions, which run on their own hosts and need not return.
+	Roles []Role
+	// HeldWithin has, for a claim's name, the time after the faults end within which a host must
+	// hold it.
+	HeldWithin map[string]time.Duration
+}
+
+// A Role is a function that runs alongside the test's function.
+type Role struct {
+	// Name is the host name, such as "publisher". Several copies are numbered.
+	Name string
+	// Copies is the number of hosts. The default is 1.
+	Copies int
+	// Program is TOML to add to the role's [[program]] table, such as its expectations.
+	Program string
+	// Function runs on each of the role's hosts.
+	Function func(*Host)
+}
+
+// validate rejects the mistakes that the scenario would not show, such as a missing unit.
+func (o Options) validate() error {
+	const hint = "hint: write it as in 30 * time.Second"
+	if o.Seeds < 0 {
+		return fmt.Errorf("invalid Seeds: %d\nhint: pass at least 1", o.Seeds)
+	}
+	if o.Duration != 0 && o.Duration < time.Millisecond {
+		return fmt.Errorf("invalid Duration: %v\n%s", o.Duration, hint)
+	}
+	for what, within := range o.HeldWithin {
+		if within < time.Millisecond {
+			return fmt.Errorf("invalid HeldWithin for %q: %v\n%s", what, within, hint)
+		}
+	}
+	for _, role := range o.Roles {
+		if role.Function == nil {
+			return fmt.Errorf("the role %q has no Function\nhint: pass its hosts' code", role.Name)
+		}
+	}
+	return nil
+}
+
+// functionOf returns the function of the role with this name.
+func (o Options) functionOf(name string) func(*Host) {
+	for _, role := range o.Roles {
+		if role.Name == name {
+			return role.Function
+		}
+	}
+	panic("the test has no role " + name)
 }
 
 // simulated has the names of the running tests that have called Simulate.
@@ -62,11 +112,16 @@ func Simulate(t *testing.T, options Options, function func(host *Host)) {
 	// A host ignores the calls of other tests, such as the earlier subtests of its own test.
 	switch hostTest {
 	case t.Name():
+		if hostRole != "" {
+			function = options.functionOf(hostRole)
+		}
 		runHost(t, function)
 	case "":
-		if err := search(t, options); err != nil {
-			t.Fatal(visible(err.Error()))
+		events, err := search(t, options)
+		if err != nil {
+			t.Fatal("error:", err)
 		}
+		conclude(t, events)
 	}
 }
 

@@ -1,14 +1,12 @@
-// A test's directory under .zabsim, and the zabsim commands that use it.
+// A test's directory under .zabsim.
 
 package zabsim
 
 import (
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,18 +14,10 @@ import (
 	"time"
 )
 
-type workspace struct {
-	zabsim, directory, scenario, binary string
-	// scratch holds the runs until one fails.
-	scratch string
-}
+type workspace struct{ name, directory, scenario, binary string }
 
-func newWorkspace(test string, options Options) (*workspace, error) {
-	zabsim, err := exec.LookPath(orDefault(os.Getenv("ZABSIM"), "zabsim"))
-	if err != nil {
-		return nil, fmt.Errorf("cannot find the zabsim command: %w\n"+
-			"hint: put zabsim on the PATH, or set ZABSIM to its absolute path", err)
-	}
+// newWorkspace creates the directory of test, with a copy of the running binary.
+func newWorkspace(test string) (*workspace, error) {
 	if packageDirectoryError != nil {
 		return nil, packageDirectoryError
 	}
@@ -39,7 +29,7 @@ func newWorkspace(test string, options Options) (*workspace, error) {
 		return nil, err
 	}
 	w := &workspace{
-		zabsim:    zabsim,
+		name:      name,
 		directory: directory,
 		scenario:  filepath.Join(directory, "scenario.toml"),
 		binary:    filepath.Join(directory, "host.test"),
@@ -50,17 +40,13 @@ func newWorkspace(test string, options Options) (*workspace, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w\nhint: simulated tests need x86-64 Linux", err)
 	}
-	if w.scratch, err = os.MkdirTemp(directory, "runs-"); err != nil {
-		return nil, err
-	}
 	// A child of a parallel test must not inherit the open file, or executing it gives ETXTBSY.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	return w, errors.Join(
 		preventCaching(filepath.Join(root, "no-cache")),
-		w.replace(w.binary, binary, 0o777),
-		w.replace(w.scenario, []byte(renderScenario(name, test, w.binary, options)), 0o666),
-		w.replace(filepath.Join(root, ".gitignore"), []byte("*\n"), 0o666))
+		replace(w.binary, binary, 0o777),
+		os.WriteFile(filepath.Join(root, ".gitignore"), []byte("*\n"), 0o666))
 }
 
 // preventCaching keeps `go test` from reusing a pass, because it tracks neither the files that
@@ -74,33 +60,10 @@ func preventCaching(path string) error {
 }
 
 // replace writes a file atomically, because another process may be using it.
-func (w *workspace) replace(path string, data []byte, mode os.FileMode) error {
-	temporary := filepath.Join(w.scratch, filepath.Base(path))
+func replace(path string, data []byte, mode os.FileMode) error {
+	temporary := fmt.Sprint(path, ".", os.Getpid())
 	if err := os.WriteFile(temporary, data, mode); err != nil {
 		return err
 	}
 	return os.Rename(temporary, path)
-}
-
-// run executes `zabsim run` for the scenario, and returns its output.
-func (w *workspace) run(ctx context.Context, arguments ...string) (string, error) {
-	command := exec.CommandContext(ctx, w.zabsim, append([]string{"run", w.scenario}, arguments...)...)
-	command.Dir = packageDirectory
-	// SIGTERM lets zabsim remove the hosts' temporary directories.
-	command.Cancel = func() error { return command.Process.Signal(syscall.SIGTERM) }
-	output, err := command.CombinedOutput()
-	return strings.TrimSpace(string(output)), err
-}
-
-// conclude lets zabsim decide whether the runs with these joined accounts tested enough.
-func (w *workspace) conclude(accounts []byte, hasAllSeeds bool) (string, error) {
-	file := filepath.Join(w.scratch, "accounts.jsonl")
-	if err := os.WriteFile(file, accounts, 0o666); err != nil {
-		return "", err
-	}
-	arguments := []string{"--conclude", file}
-	if hasAllSeeds {
-		arguments = append(arguments, "--all-seeds")
-	}
-	return w.run(context.Background(), arguments...)
 }

@@ -42,13 +42,17 @@ class OutcomesTest {
 
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 4)
     void passesWithOneSkippedSeed() throws Exception {
+        assumeTrue(!isFirstSeed("skipped"));
+    }
+
+    private static boolean isFirstSeed(String link) throws Exception {
         Path token = Path.of(UUID.randomUUID().toString());
         try {
-            Files.createSymbolicLink(outside("first"), token);
+            Files.createSymbolicLink(outside(link), token);
         } catch (FileAlreadyExistsException laterRun) {
             // The link identifies the first seed.
         }
-        assumeTrue(!Files.readSymbolicLink(outside("first")).equals(token));
+        return Files.readSymbolicLink(outside(link)).equals(token);
     }
 
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 4)
@@ -60,7 +64,7 @@ class OutcomesTest {
     }
 
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 2)
-    void brokenOnlyInABatch() throws Exception {
+    void brokenOnlyOnce() throws Exception {
         assert !outside("failed").toFile().mkdir() : "only once";
     }
 
@@ -71,8 +75,8 @@ class OutcomesTest {
     }
 
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
-    void failsOnlyInACampaign() {
-        if (System.getProperty("sun.java.command").endsWith("campaign")) {
+    void failsOnlyInACampaign() throws Exception {
+        if (!isFirstSeed("declared")) {
             fail("a later seed");
         }
     }

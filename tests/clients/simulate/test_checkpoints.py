@@ -35,7 +35,7 @@ def test_it():
     assert (len(together), len(set(together)), together[-1]) == (3, distinct, alone)
 
 
-def test_a_batch_hides_no_failure() -> None:
+def test_a_shared_checkpoint_hides_no_failure() -> None:
     output = run_source("""
 import os
 
@@ -51,10 +51,10 @@ def test_unentered_claim(host):
     time.sleep(999)
 """, code=1)
     assert "2 failed" in output
-    assert "another result in a batch" in output and "only once" in output
+    assert "another result when it ran again" in output and "only once" in output
     assert 'the claim "role" was never entered' in output
 
 
-def test_a_time_limit_ends_a_batch() -> None:
+def test_a_time_limit_ends_a_long_range() -> None:
     run_source("@quick()\ndef test_it(): pass", "--collect-only", code=0)
     run("pytest", code=0, ZABSIM_SEEDS=f"1..{2**64 - 1}", ZABSIM_FOR="1s")

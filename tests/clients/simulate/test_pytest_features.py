@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from test_simulate import printed, run
+from test_simulate import assert_only_broken_tests_fail, printed, run
 
 PRELUDE = """
 import functools, time, zabsim
@@ -171,3 +171,72 @@ def test_simulated(host):
         reports.append(json.loads(Path("coverage.json").read_text())["files"])
     assert reports[1]["app.py"]["missing_lines"] == [10]
     assert reports[0] == reports[1]
+
+
+def test_warning_filters_apply_on_the_hosts() -> None:
+    Path("pytest.ini").write_text("[pytest]\nfilterwarnings = error::FutureWarning\n")
+    output = run_source("""
+import pytest, warnings
+
+@pytest.mark.parametrize("kind", [FutureWarning, UserWarning, DeprecationWarning])
+@pytest.mark.filterwarnings("error::DeprecationWarning")
+@quick()
+def test_broken(kind):
+    warnings.warn("old", kind)
+
+@pytest.mark.filterwarnings("ignore:old")
+@quick()
+def test_ignored():
+    warnings.warn("old", FutureWarning)
+""", "-rA", "-Werror:old:UserWarning", code=1)
+    assert_only_broken_tests_fail(output, 4)
+    assert "-Werror:old:UserWarning" in printed("reproduce with", output)
+
+
+def test_native_exits_fail_and_discarded_failures_warn() -> None:
+    output = run_source("""
+import ctypes, os, sys, threading
+
+@quick()
+def test_broken_exit():
+    ctypes.CDLL(None).exit(0)
+
+@quick(endless=True)
+def test_broken_raw_exit():
+    ctypes.CDLL(None)._exit(0)
+
+@quick()
+def test_exec():
+    os.execlp("true", "true")
+
+@quick(program="expect = [{ prints = '^done$' }]")
+def test_redirected_output():
+    print("done", end="")
+    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
+
+@quick()
+async def test_discarded():
+    import asyncio
+    async def throw(error):
+        raise error
+    threading.Thread(target=sys.exit, args=[1]).start()
+    threading.Thread(target=lambda: sys.exit(0)).start()
+    await asyncio.gather(throw(AssertionError), throw(KeyError), return_exceptions=True)
+""", "-rA", code=1)
+    assert_only_broken_tests_fail(output, 5)
+    assert "exited before its function returned" in output
+    assert output.count("Warning: a thread raised SystemExit") == 1
+    assert "a task raised AssertionError" in output and "raised KeyError" not in output
+
+
+def test_the_autouse_fixture_of_an_installed_plugin_gives_no_warning() -> None:
+    metadata = Path("packages/loops-1.0.dist-info")
+    metadata.mkdir(parents=True)
+    (metadata / "METADATA").write_text("Name: loops\nVersion: 1.0\n")
+    (metadata / "entry_points.txt").write_text("[pytest11]\nloops = loops\n")
+    fixture = "import pytest\n@pytest.fixture(autouse=True)\ndef {}(): pass\n"
+    Path("packages/loops.py").write_text(fixture.format("loop_policy"))
+    Path("conftest.py").write_text(fixture.format("own"))
+    Path("test_it.py").write_text(PRELUDE + "@quick()\ndef test_it(): pass")
+    output = run("pytest", code=0, PYTHONPATH="packages")
+    assert "loops-1.0" in output and "do not affect the hosts: own\n" in output

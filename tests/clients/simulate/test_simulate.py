@@ -100,7 +100,7 @@ async def test_task():
     assert "4 failed" in output
     assert "KeyError: 'task of user 7'" in output
     assert re.search(r'slow-reader failed at .*\nTraceback.*\n.*test_it.py", line 7', output)
-    assert "ValueError: slow-reader got {a b}\n\\x3a:error::\\x1b[2J" in output
+    assert "ValueError: slow-reader got {a b}\n∷error::␛[2J" in output
     assert "ZABSIM_SEED=7 pytest 'test_it.py::test_hosts[{a b}]'" in output
     assert 'assert host.connect == "nowhere"' in output
     assert "ZeroDivisionError" in output
@@ -157,7 +157,7 @@ def test_profile(): pass
     assert "4 failed" in output
     for cause in ['the fixture "tmp_path"', 'the parameter "value"', "no seeds", "stormy"]:
         assert re.search(f"^error: .*{cause}", output, re.M), output
-    assert "invalid range '7'" in run("pytest", "-k", "profile", code=1, ZABSIM_SEEDS="7")
+    assert "invalid seed range" in run("pytest", "-k", "profile", code=1, ZABSIM_SEEDS="7")
 
 
 def outcomes(output: str) -> dict[str, str]:
@@ -448,7 +448,7 @@ def test_weak():
     assert_only_broken_tests_fail(output, 4)
     for problem in ["no host connected", "the property items:host", "in all 2 runs, no fault"]:
         assert f"\nerror: {problem}" in output
-    assert "PytestWarning: note: " in output and "PytestWarning: no program connected" in output
+    assert "Warning: 2 voters" in output and "PytestWarning: no program connected" in output
     # A seed that the user chose is only a sample.
     assert "items:host" in run("pytest", "-k", "property", code=0, ZABSIM_SEED="1")
 

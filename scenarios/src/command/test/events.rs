@@ -7,7 +7,7 @@ use zabsim_driver::internal::{Error, Failure};
 use zabsim_reports::internal::{Detail, render};
 use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::visible::shown;
+use zabsim_types::visible::{expand_tabs, shown};
 
 /// The version of the stream.
 pub(super) const VERSION: u32 = 1;
@@ -22,7 +22,7 @@ pub(super) struct Text(String);
 
 impl<T: AsRef<str>> From<T> for Text {
     fn from(text: T) -> Text {
-        Text(shown(text.as_ref()).to_string())
+        Text(shown(&expand_tabs(text.as_ref())))
     }
 }
 

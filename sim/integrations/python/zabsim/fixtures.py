@@ -13,6 +13,8 @@ from .scenario import SetupError
 def _fixtures(item: pytest.Function, arguments: Collection[str]) -> Iterator[tuple[str, bool]]:
     """Yield each fixture that the hosts miss, and whether it was written for this test."""
     used = {name for mark in item.iter_markers("usefixtures") for name in mark.args}
+    plugins = item.config.pluginmanager.list_plugin_distinfo()
+    installed = {getattr(plugin, "__name__", "").partition(".")[0] for plugin, _ in plugins}
     info = item._fixtureinfo
     for name in info.initialnames:
         if not (definitions := info.name2fixturedefs.get(name)):
@@ -25,7 +27,12 @@ def _fixtures(item: pytest.Function, arguments: Collection[str]) -> Iterator[tup
         is_local = function.__module__ == item.module.__name__
         # pytest implements methods such as `setup_method` as fixtures with this prefix.
         is_setup = name.startswith("_xunit_")
-        yield name, name not in arguments and (is_local or is_setup or name in used)
+        is_own = is_local or is_setup or name in used
+        # A plugin adds its autouse fixtures to every test. A project's package can be a plugin too.
+        parts = function.__module__.split(".")
+        is_of_plugin = parts[0] in installed and parts[-1] != "conftest"
+        if is_own or name in arguments or not is_of_plugin:
+            yield name, is_own and name not in arguments
 
 
 def check(item: pytest.Function, arguments: Collection[str], ignored: Collection[str]) -> None:

@@ -10,22 +10,37 @@ import importlib.util
 import inspect
 import os
 import pickle
+import re
 import signal
 import sys
 import threading
 import traceback
+import warnings
 from collections import Counter
 from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
-from . import assertions, lost_failures, stored_failures, tracer, warm_up
+from . import assertions, lost_failures, output, stored_failures, tracer, warm_up
+from .hooks import before
 from .output import CLAIM, CREATED, RELEASE, SESSION_CLAIM, SESSION_RELEASE, fail, fail_with, report
 
 NOT_ENTERED = (
     'the claim "{what}" was never entered, so no host held it\n'
     'hint: write `with host.claim("{what}"):`'
 )
+MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000}
+GRACE_MS_MAX = 86_400_000
+
+
+def _grace_prefix(grace: str | None) -> str:
+    """Return the text before a claim's line that gives the simulator its grace period."""
+    if grace is None:
+        return ""
+    found = re.fullmatch(r"(\d+)(ms|s|m)", str(grace))
+    if not found or (ms := int(found[1]) * MILLISECONDS[found[2]]) > GRACE_MS_MAX:
+        raise ValueError(f'invalid grace {grace!r}: expected at most a day, as in "1200ms" or "2s"')
+    return f"[grace {ms}ms] "
 
 
 class _Intent:
@@ -55,30 +70,34 @@ class Host:
         self._lock = threading.Lock()
 
     def claim(
-        self, what: str, *, with_session: bool = False
+        self, what: str, *, with_session: bool = False, grace: str | None = None
     ) -> contextlib._GeneratorContextManager[None]:
         """Hold `what` during a `with` block. The run fails if two hosts hold it concurrently.
 
         With `with_session`, the claim also ends when the host's newest session ends. Nested
         claims of one name last until the outermost block ends. A claim that is never entered
         fails the test.
+
+        `grace` is the time that the host may take to notice a lost claim after a pause or a
+        session expiry. The default is "100ms".
         """
         if not what or not what.isprintable() or what != what.strip():
             raise ValueError(f"invalid claim name {what!r}: expected one trimmed, nonempty line")
+        prefix = _grace_prefix(grace)
         with self._lock:
-            # An endless function may never drop the claim, so pytest's process checks it too.
+            # An endless function may never drop the claim, so the test driver checks it too.
             if (what, with_session) not in self._depths:
                 self._depths[what, with_session] = 0
                 report(f"{CREATED} {what}")
-        return self._hold(_Intent(what), with_session)
+        return self._hold(_Intent(what), with_session, prefix)
 
     @contextlib.contextmanager
-    def _hold(self, intent: _Intent, with_session: bool) -> Iterator[None]:
+    def _hold(self, intent: _Intent, with_session: bool, prefix: str) -> Iterator[None]:
         what, intent.is_pending = intent.what, False
         start, end = (SESSION_CLAIM, SESSION_RELEASE) if with_session else (CLAIM, RELEASE)
         with self._lock:
             self._depths[what, with_session] += 1
-            report(f"{start} {what}")
+            report(f"{prefix}{start} {what}")
         try:
             yield
         finally:
@@ -117,6 +136,8 @@ def _run(program: str, host: Host) -> None:
         owner: Any = _import(test["module"], file, test.get("rewrite", []))
     # pytest's process has already measured the import.
     tracer.start()
+    for each in pickle.loads(test["warnings"]) if "warnings" in test else []:
+        warnings.filterwarnings(*each)
     for name in test["classes"]:
         owner = getattr(owner, name)
     functions = getattr(owner, test["function"]).zabsim_functions
@@ -144,13 +165,29 @@ def _was_terminated(error: SystemExit) -> bool:
 def main() -> None:
     """Run one function of the test. The arguments are the program, host name and servers."""
     program, name, connect = sys.argv[1:]
-    process = os.getpid()
+    # The test may redirect stdout. A line on stderr would become the reason of a silent crash.
+    process, stdout = os.getpid(), os.dup(1)
+
+    def allow_exit(*_: object, **__: object) -> None:
+        if os.getpid() == process:
+            try:
+                # The test may have left an unfinished line.
+                report(f"\n{output.RETURNED}", stdout)
+            except OSError:
+                report(output.RETURNED)
+
+    # Native code can exit without running any hook, so the driver requires both lines.
+    report(output.STARTED, stdout)
+    before(os, "execv", allow_exit)
+    before(os, "execve", allow_exit)
     try:
         _run(program, Host(name, connect))
     except SystemExit as error:
         if os.getpid() != process or _was_terminated(error):
             stored_failures.excuse_all()
+            allow_exit()
             raise
         fail(error, lost_failures.EXITED)
     except BaseException as error:
         fail(error)
+    allow_exit()

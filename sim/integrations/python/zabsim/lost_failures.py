@@ -90,11 +90,35 @@ def _watch_children(test_file: str, module: Any) -> None:
     module.BaseProcess.start = start
 
 
+def _watch_gather(test_file: str, module: Any) -> None:
+    """Warn about a failed assertion that `asyncio.gather` returns instead of raising."""
+    original = module.gather
+
+    def on_done(future: Any) -> None:
+        if not future.cancelled() and future.exception() is None:
+            for error in filter(is_assertion, future.result()):
+                text = describe(error, test_file)
+                report_once(f"{WARNING} a task raised {text}, which gather returned as a value")
+
+    @functools.wraps(original)
+    def gather(*tasks: Any, **options: Any) -> Any:
+        future = original(*tasks, **options)
+        if options.get("return_exceptions"):
+            future.add_done_callback(on_done)
+        return future
+
+    module.gather = gather
+
+
 def watch(test_file: str) -> None:
     """Install the hooks for the test that `test_file` defines."""
     def on_thread_error(arguments: threading.ExceptHookArgs) -> None:
-        if arguments.exc_value and not isinstance(arguments.exc_value, SystemExit):
-            fail(arguments.exc_value)
+        if isinstance(error := arguments.exc_value, SystemExit):
+            if error.code not in (None, 0):
+                text = describe(error, test_file)
+                report_once(f"{WARNING} a thread raised {text}, which ended only that thread")
+        elif error is not None:
+            fail(error)
 
     def on_unraisable(arguments: Any) -> None:
         if is_assertion(arguments.exc_value):
@@ -110,5 +134,6 @@ def watch(test_file: str) -> None:
     os._exit = on_exit
     before(sys, "unraisablehook", on_unraisable)
     on_import("multiprocessing.process", functools.partial(_watch_children, test_file))
+    on_import("asyncio", functools.partial(_watch_gather, test_file))
     stored_failures.watch(test_file)
     _watch_logging(test_file)

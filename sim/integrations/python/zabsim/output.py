@@ -1,4 +1,4 @@
-"""The lines that a host writes for the scenario's claim patterns and for pytest's process."""
+"""The lines that a host writes for the scenario's claim patterns and for the test driver."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ import sys
 import traceback
 from typing import NoReturn
 
+STARTED = "zabsim: test started"
+RETURNED = "zabsim: test returned"
 CLAIM = "zabsim: claim"
 RELEASE = "zabsim: release"
 SESSION_CLAIM = "zabsim: session claim"
@@ -30,11 +32,11 @@ host_process = os.getpid()
 _reported: set[str] = set()
 
 
-def report(text: str) -> None:
+def report(text: str, descriptor: int = 2) -> None:
     # Writes to the descriptor, because the test may have replaced `sys.stderr`.
     data = f"{text}\n".encode(errors="backslashreplace")
     while data:
-        data = data[os.write(2, data):]
+        data = data[os.write(descriptor, data):]
 
 
 def report_once(text: str) -> None:

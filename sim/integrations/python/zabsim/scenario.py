@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import os
 import pickle
@@ -11,8 +12,9 @@ import sys
 from collections.abc import Mapping
 
 import pytest
+from _pytest.config import parse_warning_filter
 
-from . import output, warm_up
+from . import output, toolchain, warm_up
 from .simulation import Simulation
 
 # Finds tables and the keys of a program that depend on when it starts.
@@ -42,6 +44,22 @@ def _paths(text: str, root: str) -> str:
     return _string(os.pathsep.join(entries))
 
 
+def _warning_filters(item: pytest.Function) -> list[tuple[object, ...]]:
+    """Return pytest's filters in the order in which it adds them, unless none makes an error."""
+    texts = [(it, False) for it in item.config.getini("filterwarnings")]
+    texts += [(it, True) for it in item.config.getoption("pythonwarnings") or []]
+    texts += [(it, False) for mark in item.iter_markers("filterwarnings") for it in mark.args]
+    filters: list[tuple[object, ...]] = []
+    for text, escape in texts:
+        # pytest also ignores a filter whose category it cannot import.
+        with contextlib.suppress(ImportError):
+            parsed = parse_warning_filter(text, escape=escape)
+            # Hosts never issue these warnings, and would have to import pytest for the class.
+            if not issubclass(parsed[2], pytest.PytestWarning):
+                filters.append(parsed)
+    return filters if any(action == "error" for action, *_ in filters) else []
+
+
 def _describe(item: pytest.Function, arguments: Mapping[str, object]) -> str:
     """Encode what a host needs to find the test function and call it."""
     parameters = item.callspec.params if hasattr(item, "callspec") else {}
@@ -67,6 +85,8 @@ def _describe(item: pytest.Function, arguments: Mapping[str, object]) -> str:
         # Unpickled after the import, because a value's class may be defined in the test's module.
         "parameters": pickle.dumps(dict(sorted(arguments.items()))),
     }
+    if filters := _warning_filters(item):
+        test["warnings"] = pickle.dumps(filters)
     return base64.b64encode(pickle.dumps(test)).decode()
 
 
@@ -74,16 +94,14 @@ def render(
     name: str, simulation: Simulation, item: pytest.Function, arguments: Mapping[str, object]
 ) -> str:
     """Return the scenario's TOML."""
-    # The run must not depend on how pytest was started. `python -m pytest` adds the working
-    # directory to the path, and the `pytest` script adds its own directory.
     scripts = os.path.dirname(sys.executable)
-    paths = dict.fromkeys(os.path.abspath(path) for path in sys.path if path != scripts)
     root = os.path.realpath(item.config.rootpath)
     # A warm-up would shift the user's script, or disturb the start order.
-    has_warm_up = not (simulation.scenario.strip() or TIMED_KEYS.search(simulation.program))
+    is_timed = any(TIMED_KEYS.search(it.keys) for it in simulation.programs.values())
+    has_warm_up = not (simulation.scenario.strip() or is_timed)
     environment = {
         "PATH": _paths(f"{scripts}:/usr/local/bin:/usr/bin:/bin", root),
-        "PYTHONPATH": _paths(os.pathsep.join(paths), root),
+        "PYTHONPATH": _paths(os.pathsep.join(toolchain.search_path()), root),
         "ZABSIM_TEST": _literal(_describe(item, arguments)),
         "ZABSIM_TEST_FILE": _paths(item.module.__file__, root),
         **({warm_up.VARIABLE: '"1"'} if has_warm_up else {}),
@@ -100,7 +118,7 @@ def render(
         "[random]",
         f"profile = {_string(simulation.faults)}",
     ]
-    for program, (_, copies) in simulation.programs.items():
+    for program, (_, copies, keys) in simulation.programs.items():
         options = ["-c", "import zabsim.host; zabsim.host.main()", program]
         command = [_paths(sys.executable, root), *map(_literal, options)]
         lines += [
@@ -111,7 +129,7 @@ def render(
             f"environment = {{ {variables} }}",
             # A test that blocks before its assertions must not pass.
             'kind = "job"' if program == "host" and not simulation.endless else "",
-            simulation.program,
+            keys,
             "[[program.claims]]",
             "framework = true",
             f"from = '{output.CLAIM} (?<what>.+)$'",
@@ -122,4 +140,8 @@ def render(
             f"until = '{output.SESSION_RELEASE} (?<what>.+)$'",
             "with_session = true",
         ]
+        for what, within in simulation.held_within.items() if program == "host" else []:
+            # This rule matches no line. It only adds a deadline to the claims of the other rules.
+            lines += ["[[program.claims]]", "framework = true", r"from = '^\b$'"]
+            lines += [f"what = {_string(what)}", f"within = {_string(str(within))}"]
     return "\n".join(lines) + "\n"

@@ -1,211 +1,103 @@
-"""Runs the seeds of a simulated test in parallel, and reports the first one that fails."""
+"""Runs a simulated test with the test driver, and translates the driver's events for pytest."""
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
-import json
 import os
 import re
 import shlex
-import shutil
-import subprocess
 import tempfile
-import time
-from collections import deque
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from . import campaign, command, fixtures, host_coverage, skips
-from .account import Account, host_lines
-from .batch import Batches
+from . import driver, fixtures, host_coverage, toolchain
 from .failure import commands, describe
 from .scenario import SetupError, render
 from .simulation import Simulation
 
-SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
+
+def _test_id(item: pytest.Function, start: Path) -> str:
+    # xdist's `loadgroup` mode appends to the node ID, so build the ID from its parts.
+    names = [n.name for n in item.listchain() if isinstance(n, (pytest.Class, pytest.Function))]
+    return "::".join([os.path.relpath(item.path, start), *names])
 
 
-def _deadline() -> float | None:
-    """Return the monotonic time at which `ZABSIM_FOR` ends, or `None` if it is not set."""
-    if not (limit := os.environ.get("ZABSIM_FOR")):
-        return None
-    if not (found := re.fullmatch(r"([1-9]\d*)(ms|s|m|h)", limit)):
-        raise SetupError(f"ZABSIM_FOR: invalid duration {limit!r}\nhint: add a unit, as in 90s")
-    return time.monotonic() + int(found[1]) * SECONDS[found[2]]
-
-
-def _jobs() -> int:
-    return max(1, (os.cpu_count() or 1) // int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
-
-
-def choose_seeds(own: Sequence[int]) -> Sequence[int | str]:
-    """Return the seeds that the environment selects, or else the test's `own`."""
-    if seed := os.environ.get("ZABSIM_SEED"):
-        return [seed]
-    if seeds := os.environ.get("ZABSIM_SEEDS"):
-        if not (found := re.fullmatch(r"(\d+)\.\.(\d+)", seeds)):
-            raise SetupError(f"ZABSIM_SEEDS: invalid range {seeds!r}\nhint: write it as in 1..100")
-        own = range(int(found[1]), int(found[2]) + 1)
-    if not own:
-        raise SetupError("no seeds: the test would pass without running\nhint: pass at least one")
-    return own
-
-
-def _until(deadline: float | None, seeds: Iterable[int | str]) -> Iterator[str]:
-    """Yield the first seed, and then the others until the monotonic time `deadline`."""
-    for seed in seeds:
-        yield str(seed)
-        if deadline and time.monotonic() >= deadline:
-            return
-
-
-class Run:
-    """One `zabsim run` process, which saves its run below `scratch`."""
-
-    def __init__(self, scenario: Path, seed: str, scratch: str, cwd: Path) -> None:
-        self.seed = seed
-        self.directory = Path(tempfile.mkdtemp(dir=scratch))
-        self.out = self.directory / "run"
-        self.log = self.directory / "stderr"
-        self.account = self.directory / "account.jsonl"
-        arguments = ["run", str(scenario), f"--seed={seed}", "--out", str(self.out)]
-        arguments += ["--account", str(self.account)]
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen(
-                [os.path.abspath(command()), *arguments],
-                cwd=cwd, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=log,
-            )
-
-    def wait(self) -> dict[str, Any]:
-        """Return the run's report."""
-        code = self.process.wait()
-        if not self.account.exists():
-            message = self.log.read_text(errors="replace").strip()
-            raise SetupError(f"zabsim exited with code {code} for seed {self.seed}:\n{message}")
-        report: dict[str, Any] = json.loads((self.out / "run.json").read_bytes())
-        return report
-
-
-def _runs(
-    scenario: Path, seeds: Iterator[str], scratch: str, cwd: Path
-) -> Generator[Run, None, None]:
-    """Yield the runs in seed order, while later ones execute. Closing kills those."""
-    jobs = _jobs()
-    pending: deque[Run] = deque()
-    try:
-        while True:
-            while len(pending) < jobs and (seed := next(seeds, None)) is not None:
-                pending.append(Run(scenario, seed, scratch, cwd))
-            if not pending:
-                return
-            yield pending[0]
-            shutil.rmtree(pending.popleft().directory)
-    finally:
-        for run in pending:
-            run.process.terminate()
-        for run in pending:
-            run.process.wait()
-
-
-def _run_traced(text: str, seeds: list[str], scratch: str, cwd: Path) -> str | None:
-    """Run the scenario `text` to measure coverage, and describe the first failure, if any.
-
-    Tracing changes a run's timing. These runs are therefore separate from those that decide the
-    test's result, so that a failing seed also reproduces without `--cov`.
-    """
-    scenario = Path(scratch, "traced.toml")
-    scenario.write_text(text, encoding="utf-8")
-    failure = None
-    with contextlib.closing(_runs(scenario, iter(seeds), scratch, cwd)) as runs:
-        for run in runs:
-            report = run.wait()
-            if run.process.returncode != 0 and not failure and not skips.find(report, run.out):
-                failure = (
-                    f"seed {run.seed} failed only while measuring coverage: "
-                    f"{describe(report, run.out)}\nhint: search more seeds with ZABSIM_FOR=10m"
-                )
-    return failure
+def _seed_list(seeds: Sequence[int]) -> str:
+    if isinstance(seeds, range) and seeds and seeds.step == 1:
+        return f"{seeds[0]}..{seeds[-1]}"
+    return ",".join(map(str, seeds))
 
 
 def _search(
     simulation: Simulation, item: pytest.Function, arguments: Mapping[str, object]
-) -> str | None:
-    """Return the message for the first failing seed or for untested parts, or else `None`."""
+) -> dict[str, list[dict[str, Any]]]:
+    """Write the test's scenario, run it, and return the events."""
     root = item.config.rootpath
-    # xdist's `loadgroup` mode appends to the node ID, so build the ID from its parts.
-    names = [n.name for n in item.listchain() if isinstance(n, (pytest.Class, pytest.Function))]
-    identity = "::".join([os.path.relpath(item.path, root), *names])
     name = re.sub(r"[^a-z0-9]+", "-", item.name.lower())[:40].strip("-")
     text = render(name, simulation, item, arguments)
     fixtures.check(item, arguments, simulation.ignore_fixtures)
-    directory = root / ".zabsim" / f"{name}-{hashlib.sha256(identity.encode()).hexdigest()[:8]}"
+    digest = hashlib.sha256(_test_id(item, root).encode()).hexdigest()
+    directory = root / ".zabsim" / f"{name}-{digest[:8]}"
     directory.mkdir(parents=True, exist_ok=True)
     (directory.parent / ".gitignore").write_text("*\n")
+    toolchain.record(root)
     scenario = directory / "scenario.toml"
     scenario.write_text(text, encoding="utf-8")
+    options = [str(scenario), f"--seeds={_seed_list(simulation.seeds)}", f"--out={directory}"]
+    if workers := os.environ.get("PYTEST_XDIST_WORKER_COUNT"):
+        options.append(f"--jobs={max(1, (os.cpu_count() or 1) // int(workers))}")
+    if not (coverage := host_coverage.active(item)):
+        return driver.run(options, root)
+    # Tracing changes a run's timing, and a failing seed must also reproduce without `--cov`.
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
-        account = Account(Path(scratch, "account.jsonl"))
-        failure = None
-        skipped = []
-        has_exact_seeds = os.environ.get("ZABSIM_SEED") or os.environ.get("ZABSIM_SEEDS")
-        chosen, deadline = choose_seeds(simulation.seeds), _deadline()
-        batches = Batches(scenario, scratch, root, deadline)
-        seeds = list(batches.run(chosen, _jobs(), account)) if isinstance(chosen, range) else []
-        runs = _runs(scenario, _until(deadline, chosen[len(seeds):]), scratch, root)
-        try:
-            for run in runs:
-                report = run.wait()
-                seeds.append(run.seed)
-                difference = batches.compare(report)
-                if not difference and (skip := skips.find(report, run.out)):
-                    skipped.append(skip)
-                    continue
-                account.add(run.account.read_bytes(), host_lines(run.out))
-                if difference or run.process.returncode != 0:
-                    saved = directory / f"seed-{run.seed}"
-                    shutil.rmtree(saved, ignore_errors=True)
-                    run.out.rename(saved)
-                    description = difference + describe(report, saved)
-                    failure = _describe_failure(item, names, run, description, saved)
-                    break
-        finally:
-            runs.close()
-        if coverage := host_coverage.active(item):
-            recording = Path(scratch, "arcs.jsonl")
-            variables = {**simulation.environment, **host_coverage.environment(coverage, recording)}
-            traced = render(name, simulation._replace(environment=variables), item, arguments)
-            recording.touch()
-            if (failed := _run_traced(traced, seeds, scratch, root)) and not failure:
-                item.warn(pytest.PytestWarning(failed))
-            host_coverage.save(coverage, recording, item)
-        if skipped and not failure:
-            skips.conclude(item, skipped, len(seeds))
-        seconds = deadline - time.monotonic() if deadline and not has_exact_seeds else 0
-        if seconds > 0 and not failure:
-            first_seed = (max(map(int, seeds)) + 1) % 2**64
-            failure = campaign.search(item, scenario, first_seed, seconds, _jobs())
-        return account.conclude(item, scenario, failure)
+        recording, traced = Path(scratch, "arcs.jsonl"), Path(scratch, "traced.toml")
+        variables = {**simulation.environment, **host_coverage.environment(coverage, recording)}
+        text = render(name, simulation._replace(environment=variables), item, arguments)
+        traced.write_text(text, encoding="utf-8")
+        recording.touch()
+        events = driver.run([*options, f"--coverage={traced}"], root)
+        host_coverage.save(coverage, recording, item)
+    return events
 
 
-def _describe_failure(
-    item: pytest.Function, names: list[str], run: Run, description: str, saved: Path
-) -> str:
+def _describe_failure(item: pytest.Function, failure: dict[str, Any]) -> str:
     here = item.config.invocation_params.dir
-    test = shlex.quote("::".join([os.path.relpath(item.path, here), *names]))
-    if item.config.getoption("assertmode") == "plain":
-        test += " --assert=plain"
-    location = os.path.relpath(saved, here)
-    hosts = f"\nhost files: {location}/hosts" if (saved / "hosts").is_dir() else ""
-    return (
-        f"seed {run.seed}: {description}\n\n"
-        f"reproduce with: ZABSIM_SEED={run.seed} pytest {test}\n"
-        f"{commands(location)}\n"
-        f"debug with: zabsim debug {shlex.quote(location)}{hosts}"
-    )
+    text = describe(failure) + "\n"
+    if seed := failure["seed"]:
+        words = [_test_id(item, here)]
+        words += [f"-W{it}" for it in item.config.getoption("pythonwarnings") or []]
+        if item.config.getoption("assertmode") == "plain":
+            words.append("--assert=plain")
+        text = f"seed {seed}: {text}\nreproduce with: ZABSIM_SEED={seed} pytest {shlex.join(words)}"
+    if saved := failure["saved"]:
+        location = os.path.relpath(saved, here)
+        text += f"\n{commands(location)}\ndebug with: zabsim debug {shlex.quote(location)}"
+        if Path(saved, "hosts").is_dir():
+            text += f"\nhost files: {location}/hosts"
+    return text
+
+
+def _conclude(item: pytest.Function, events: dict[str, list[dict[str, Any]]]) -> str | None:
+    """Return the message with which the test fails. Otherwise warn, and skip or return `None`."""
+    result = events["result"][-1]
+    outcome = result.get("outcome")
+    item.add_report_section("call", "zabsim", result.get("summary") or "")
+    warnings = [it["message"] for it in events["warning"]]
+    problems = [_describe_failure(item, it) for it in events["failure"]]
+    problems += [f"error: {it['message']}" for it in events["error"]]
+    if problems or outcome not in ("passed", "skipped", "expected-failure"):
+        problems = problems or [f'error: zabsim ended with the outcome "{outcome}"']
+        return "\n\n".join([*problems, *(f"warning: {it}" for it in warnings)])
+    for warning in warnings:
+        item.warn(pytest.PytestWarning(warning))
+    if outcome == "expected-failure":
+        pytest.xfail(result["reason"])
+    if outcome == "skipped":
+        raise pytest.skip.Exception(result["reason"], _use_item_location=True)
+    return None
 
 
 def run_test(
@@ -213,7 +105,7 @@ def run_test(
 ) -> None:
     """Run a simulated test, and fail it if a seed fails or the test is invalid."""
     try:
-        failure = _search(simulation, request.node, arguments)
+        failure = _conclude(request.node, _search(simulation, request.node, arguments))
     except SetupError as error:
         failure = f"error: {error}"
     if failure:

@@ -10,10 +10,11 @@ from typing import Any, NamedTuple, overload
 
 
 class Program(NamedTuple):
-    """A function, and the number of hosts that run it."""
+    """A function, the number of hosts that run it, and more TOML for their `[[program]]`."""
 
     function: Callable[..., object]
     copies: int
+    keys: str = ""
 
 
 class Simulation(NamedTuple):
@@ -27,9 +28,14 @@ class Simulation(NamedTuple):
     faults: str
     environment: Mapping[str, str]
     scenario: str
-    program: str
+    held_within: Mapping[str, str]
     strict: bool
     ignore_fixtures: Collection[str]
+
+
+def _role_name(role: str | Callable[..., object]) -> str:
+    name = role if isinstance(role, str) else role.__name__
+    return name.strip("_<>").replace("_", "-").lower()
 
 
 def _mocked(function: Callable[..., object], is_test: bool) -> list[str]:
@@ -62,7 +68,8 @@ def simulate(
     faults: str = ...,
     environment: Mapping[str, str] | None = ...,
     scenario: str = ...,
-    program: str = ...,
+    program: str | Mapping[Any, str] = ...,
+    held_within: Mapping[str, str] | None = ...,
     strict: bool = ...,
     ignore_fixtures: Collection[str] = ...,
 ) -> Callable[[Callable[..., object]], Callable[..., None]]: ...
@@ -81,7 +88,8 @@ def simulate(
     faults: str = "standard",
     environment: Mapping[str, str] | None = None,
     scenario: str = "",
-    program: str = "",
+    program: str | Mapping[Any, str] = "",
+    held_within: Mapping[str, str] | None = None,
     strict: bool = False,
     ignore_fixtures: Collection[str] = (),
 ) -> Any:
@@ -100,7 +108,10 @@ def simulate(
         faults: A fault profile (`zabsim list profiles`).
         environment: Variables for the hosts, which do not inherit those of pytest.
         scenario: TOML to add to the scenario, such as settings and `[[fault]]` tables.
-        program: TOML keys to add to each `[[program]]` table, such as `jaas` and `tls`.
+        program: TOML keys to add to each `[[program]]` table, such as `jaas` and `tls`. A
+            mapping has the keys for single roles: "host", or a function of `hosts`.
+        held_within: For a claim's name, the time after the faults end within which a host must
+            hold it, as in {"leader": "30s"}.
         strict: Whether to fail, instead of warning, if the hosts never connect, check nothing or
             meet no fault, or if a restart hides a failure.
         ignore_fixtures: Autouse fixtures that the test does not need. They run only in pytest.
@@ -114,12 +125,17 @@ def simulate(
     def decorate(function: Callable[..., object]) -> Callable[..., None]:
         programs = {"host": Program(function, copies)}
         for other, count in (hosts or {}).items():
-            name = other.__name__.strip("_<>").replace("_", "-").lower()
+            name = _role_name(other)
             if name in programs:
                 raise ValueError(f'duplicate host name "{name}"\nhint: rename the function')
             programs[name] = Program(other, count)
+        by_role = dict.fromkeys(programs, program) if isinstance(program, str) else program
+        for role, keys in by_role.items():
+            if (name := _role_name(role)) not in programs:
+                raise ValueError(f'unknown role "{name}"\nhint: use one of {", ".join(programs)}')
+            programs[name] = programs[name]._replace(keys=keys)
         wanted: dict[str, inspect.Parameter] = {}
-        for body, _ in programs.values():
+        for body, *_ in programs.values():
             if inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body):
                 raise TypeError(f"{body.__name__} is a generator, so its body would never run")
             given = ["host", *_mocked(body, is_test=body is function)]
@@ -129,7 +145,7 @@ def simulate(
                     wanted[name] = inspect.Parameter(name, parameter.POSITIONAL_OR_KEYWORD)
         simulation = Simulation(
             programs, endless, chosen, servers, duration, faults, environment or {}, scenario,
-            program, strict, ignore_fixtures,
+            held_within or {}, strict, ignore_fixtures,
         )
 
         @functools.wraps(function)

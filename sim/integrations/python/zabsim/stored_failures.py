@@ -2,7 +2,7 @@
 
 An exception is lost once its holder is destroyed or the host exits. Before that, the test may still
 retrieve it. An endless or crashed host reaches neither point, so hosts also report what was stored
-and retrieved, and pytest's process warns about the difference.
+and retrieved, and the test driver warns about the difference.
 """
 
 from __future__ import annotations

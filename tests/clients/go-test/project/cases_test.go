@@ -81,7 +81,7 @@ func TestCase(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	add("later", options{}, func(t *testing.T, _ host) {
+	add("later", options{Scenario: "# Disables the warm-up."}, func(t *testing.T, _ host) {
 		// The seed determines this number. It is even for seed 1, and odd for seed 2.
 		if os.Getenv("PYTHONHASHSEED")[9]%2 == 1 {
 			t.Error("odd")

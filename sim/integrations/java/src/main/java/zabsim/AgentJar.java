@@ -1,10 +1,9 @@
 package zabsim;
 
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.LocalDateTime;
 import java.util.List;
 import java.util.zip.ZipEntry;
@@ -12,6 +11,8 @@ import java.util.zip.ZipOutputStream;
 
 /** Packages {@link zabsim.agent.Assertions}, because the JVM loads an agent only from a jar. */
 final class AgentJar {
+    /** The name that the file must have, because its manifest refers to it. */
+    static final String NAME = "agent.jar";
     private static final String MANIFEST = """
         Manifest-Version: 1.0
         Premain-Class: zabsim.agent.Assertions
@@ -21,10 +22,9 @@ final class AgentJar {
 
     private AgentJar() {}
 
-    /** Writes the jar to {@code directory}, and returns its path. */
-    static Path write(Path directory) throws IOException {
-        Path file = directory.resolve("agent.jar");
-        try (ZipOutputStream jar = new ZipOutputStream(Files.newOutputStream(file))) {
+    static byte[] bytes() throws IOException {
+        ByteArrayOutputStream file = new ByteArrayOutputStream();
+        try (ZipOutputStream jar = new ZipOutputStream(file)) {
             add(jar, "META-INF/MANIFEST.MF", MANIFEST.getBytes(StandardCharsets.UTF_8));
             for (String type : List.of("Assertions", "ClassFile", "Halts")) {
                 String name = "zabsim/agent/" + type + ".class";
@@ -33,7 +33,7 @@ final class AgentJar {
                 }
             }
         }
-        return file;
+        return file.toByteArray();
     }
 
     private static void add(ZipOutputStream jar, String name, byte[] bytes) throws IOException {

@@ -58,7 +58,7 @@ final class Coverage {
         return options + "," + excludes;
     }
 
-    /** Merges the recordings in a run's {@code directory}. */
+    /** Merges the recordings in {@code directory}. */
     static void merge(Path directory) throws IOException, ReflectiveOperationException {
         // JaCoCo has no API that adds data, and each version renames its internal package.
         Object agent = CoverageRecorder.agent();

@@ -20,12 +20,13 @@ final class CoverageRecorder {
 
     private CoverageRecorder() {}
 
-    /** Starts to record in the run's {@code directory}, if the run measures coverage. */
+    /** Starts to record in {@code directory}, if the run measures coverage. */
     static synchronized void start(Path directory, Host host) throws IOException {
         if (!Boolean.getBoolean(ENABLED)) {
             return;
         }
-        output = new FileOutputStream(directory.resolve(host.getIndex() + ".exec").toFile(), true);
+        Path file = directory.resolve(host.getRole() + "-" + host.getIndex() + ".exec");
+        output = new FileOutputStream(file.toFile(), true);
         Thread thread = new Thread(() -> {
             while (true) {
                 LockSupport.parkNanos(INTERVAL_NANOS);

@@ -1,56 +1,60 @@
 package zabsim;
 
-import java.io.ByteArrayOutputStream;
-import java.io.IOException;
-import java.io.ObjectInputFilter;
-import java.io.ObjectInputStream;
-import java.io.ObjectOutputStream;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
+import java.io.PrintStream;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
-/** Passes a host's exception to the build's JVM, through a file in the scenario's directory. */
+/** Passes a host's exception to the build's JVM, as a printed stack trace. */
 final class HostException {
-    private static final String FILE = "exception.ser";
+    /** The line after which the test driver takes a host's stderr for a stack trace. */
+    private static final String UNCAUGHT = "zabsim: uncaught exception";
     private static final String FRAMEWORK = "(org\\.junit|java|jdk|zabsim)\\..*";
     private static final int DEPTH_MAX = 20;
+    private static final String CAUSE = "Caused by: ";
+    /** The driver replaces a tab with four spaces. */
+    private static final Pattern FRAME =
+        Pattern.compile(" {4}at (.+)\\.([^.(]+)\\((.*?)(?::(\\d{1,9}))?\\)");
 
     private HostException() {}
 
-    /** Creates the empty file. If a host created it, a replay would differ by finding it there. */
-    static void prepare(Path directory) throws IOException {
-        Files.write(directory.resolve(FILE), new byte[0]);
-    }
-
-    /** Prints {@code error}, and saves it in {@code directory}. */
-    static void save(Throwable error, Path directory) throws IOException {
+    static void print(Throwable error, PrintStream stderr) {
         Throwable cause = error;
         for (int depth = 0; cause != null && depth <= DEPTH_MAX; depth++) {
             removeLauncherFrames(cause);
             cause = cause.getCause();
         }
-        error.printStackTrace();
-        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
-        try (ObjectOutputStream out = new ObjectOutputStream(bytes)) {
-            out.writeObject(serializableCopy(error, DEPTH_MAX));
+        // Another thread's line must not come between the two.
+        synchronized (stderr) {
+            stderr.println(UNCAUGHT);
+            error.printStackTrace(stderr);
         }
-        // Truncating the file would take time only in a replay. The reader ignores extra bytes.
-        Files.write(directory.resolve(FILE), bytes.toByteArray(), StandardOpenOption.CREATE);
     }
 
-    /** Returns the exception that a host saved in {@code directory}, or null if there is none. */
-    static Throwable load(Path directory) {
-        Path file = directory.resolve(FILE);
-        if (file.toFile().length() == 0) {
-            return null;
+    /** Rebuilds the messages, frames and causes of an exception, so that IDEs can link to them. */
+    static Throwable parse(List<?> lines) {
+        StringBuilder message = new StringBuilder();
+        List<StackTraceElement> frames = new ArrayList<>();
+        Throwable cause = null;
+        for (int at = 0; at < lines.size() && cause == null; at++) {
+            String line = (String) lines.get(at);
+            Matcher frame = FRAME.matcher(line);
+            if (at == 0) {
+                message.append(line.replaceFirst("^" + CAUSE, ""));
+            } else if (line.startsWith(CAUSE)) {
+                cause = parse(lines.subList(at, lines.size()));
+            } else if (frame.matches()) {
+                frames.add(new StackTraceElement(frame.group(1), frame.group(2), frame.group(3),
+                    frame.group(4) == null ? -1 : Integer.parseInt(frame.group(4))));
+            } else if (frames.isEmpty()) {
+                message.append('\n').append(line);
+            }
         }
-        try (ObjectInputStream in = new ObjectInputStream(Files.newInputStream(file))) {
-            in.setObjectInputFilter(ObjectInputFilter.Config.createFilter("java.base/*;!*"));
-            return (Throwable) in.readObject();
-        } catch (IOException | ClassNotFoundException error) {
-            return new IOException("cannot read the host's exception from " + file, error);
-        }
+        Throwable error = new Throwable(message.toString(), cause);
+        error.setStackTrace(frames.toArray(StackTraceElement[]::new));
+        return error;
     }
 
     /** A report quotes a host's last lines, which would otherwise all be JUnit's frames. */
@@ -62,14 +66,5 @@ final class HostException {
                 return;
             }
         }
-    }
-
-    /** Copies the text and stack traces, because an exception's fields may not be serializable. */
-    private static Throwable serializableCopy(Throwable error, int depth) {
-        Throwable cause = error.getCause();
-        Throwable copy = new Throwable(error.toString(),
-            cause == null || depth == 0 ? null : serializableCopy(cause, depth - 1));
-        copy.setStackTrace(error.getStackTrace());
-        return copy;
     }
 }

@@ -1,6 +1,5 @@
 package zabsim;
 
-import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -12,8 +11,14 @@ import zabsim.agent.Halts;
 
 /** The entry point of each JVM in the simulation. Reports how its test ends. */
 final class HostMain {
-    /** The original stdout, because a test may replace {@code System.out}. */
+    /** The original streams, because a test may replace them. */
     private static final PrintStream STDOUT = System.out;
+    private static final PrintStream STDERR = System.err;
+
+    /** The start of the line with which a host reports the reason for a skip. */
+    private static final String SKIP = "zabsim: skip ";
+    /** The exit code of a host that has printed that line. */
+    private static final int SKIP_EXIT_CODE = 77;
 
     /** The first assertion that failed outside the test's thread, or null. */
     private static final AtomicReference<AssertionError> LOST_ASSERTION = new AtomicReference<>();
@@ -22,7 +27,6 @@ final class HostMain {
 
     private static volatile boolean hasReturned;
     private static Host host;
-    private static Path directory;
 
     private HostMain() {}
 
@@ -39,21 +43,20 @@ final class HostMain {
     /** Takes the test's unique ID, the connection string and the scenario's directory. */
     public static void main(String[] arguments) {
         host = new Host(arguments[1], Integer.getInteger(ZabsimExtension.HOST_PROPERTY));
-        directory = Path.of(arguments[2]);
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error));
         watchAssertions();
         Runtime.getRuntime().addShutdownHook(new Thread(HostMain::checkExit));
         Halts.listen(HostMain::checkHalt);
         try {
             WarmUp.run();
-            CoverageRecorder.start(directory, host);
+            CoverageRecorder.start(Path.of(arguments[2]), host);
             Optional<String> skip = HostLauncher.run(arguments[0]);
             // The test may have printed an incomplete line.
-            skip.ifPresent(reason -> report("\n" + Skips.PREFIX + reason.replace('\n', ' ')));
+            skip.ifPresent(reason -> report("\n" + SKIP + reason.replace('\n', ' ')));
             CoverageRecorder.flush();
             hasReturned = true;
             // Client libraries can leave non-daemon threads running.
-            System.exit(skip.isPresent() ? Skips.EXIT_CODE : 0);
+            System.exit(skip.isPresent() ? SKIP_EXIT_CODE : 0);
         } catch (Throwable thrown) {
             fail(thrown);
         }
@@ -119,10 +122,8 @@ final class HostMain {
     /** Reports the error and exits. Shutdown hooks are skipped, because one may be the caller. */
     static synchronized void fail(Throwable error) {
         try {
-            HostException.save(error, directory);
+            HostException.print(error, STDERR);
             CoverageRecorder.flush();
-        } catch (IOException unsaved) {
-            unsaved.printStackTrace();
         } finally {
             Runtime.getRuntime().halt(1);
         }

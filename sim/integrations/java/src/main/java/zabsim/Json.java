@@ -14,7 +14,7 @@ final class Json {
         this.text = text;
     }
 
-    /** Returns nested maps and lists. Every other value is a string, even a number or null. */
+    /** Returns nested maps and lists. Every other value but null is a string, even a number. */
     static Object parse(String text) {
         return new Json(text).value();
     }
@@ -47,7 +47,7 @@ final class Json {
         while (" \n,]}".indexOf(text.charAt(at)) < 0) {
             at++;
         }
-        return text.substring(start, at);
+        return text.startsWith("null", start) ? null : text.substring(start, at);
     }
 
     private String string() {

@@ -25,9 +25,9 @@ final class ProjectFiles {
 
     private ProjectFiles() {}
 
-    /** Returns the paths to copy, relative to the project. */
-    static List<String> select(ZabsimTest settings) {
-        if (settings.files().length > 0 || FILES_KEY.matcher(settings.program()).find()) {
+    /** Returns the paths to copy, relative to the project. {@code program} is the role's TOML. */
+    static List<String> select(ZabsimTest settings, String program) {
+        if (settings.files().length > 0 || FILES_KEY.matcher(program).find()) {
             return List.of(settings.files());
         }
         return DEFAULTS.stream().filter(path -> isSmall(Path.of(path))).toList();

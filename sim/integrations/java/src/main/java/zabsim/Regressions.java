@@ -15,8 +15,15 @@ public final class Regressions {
      * @throws InterruptedException if the thread is interrupted
      */
     public static void verify(String failures) throws IOException, InterruptedException {
-        Process process = new ProcessBuilder(Binary.find(), "verify", "--", failures)
-            .redirectErrorStream(true).start();
+        var builder = new ProcessBuilder(Binary.find(), "verify", "--", failures);
+        Class<?> caller =
+            StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE).getCallerClass();
+        try {
+            builder.environment().putAll(Toolchain.record(ClassPath.of(caller)));
+        } catch (IllegalStateException outsideJunit) {
+            // Only the regressions of JUnit tests need its launcher, and zabsim reports those.
+        }
+        Process process = builder.redirectErrorStream(true).start();
         try {
             byte[] output = process.getInputStream().readAllBytes();
             if (process.waitFor() != 0) {

@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.platform.commons.support.AnnotationSupport;
 
@@ -40,8 +41,6 @@ record Scenario(ExtensionContext test) {
     private static final Pattern TIMED_KEYS =
         Pattern.compile("(?m)^\\s*(\\[|[\"']?(ready|after|setup|expect)\\b)");
 
-    private static final Path BIN = Path.of(System.getProperty("java.home"), "bin");
-
     Class<?> type() {
         return test.getRequiredTestClass();
     }
@@ -64,10 +63,7 @@ record Scenario(ExtensionContext test) {
     /** Returns the TOML text to store in {@code directory}, with JVM options for coverage. */
     String text(Path directory, Path agent, List<String> coverage) {
         ZabsimTest settings = settings();
-        List<String> command = command(directory, agent, coverage);
-        // A fixed PATH makes the run independent of the caller's shell. The grace period covers
-        // the 100 ms by which Apache's client delays reporting a lost connection.
-        return String.join("\n",
+        List<String> lines = new ArrayList<>(List.of(
             "name = \"junit\"",
             "servers = " + settings.servers(),
             "duration = " + quote(settings.duration()),
@@ -76,29 +72,56 @@ record Scenario(ExtensionContext test) {
             hasWarmUp(coverage) ? "[warm_up]\nduration = \"" + WarmUp.MILLIS + "ms\"" : "",
             "[random]",
             "profile = " + quote(settings.faults()),
-            "",
+            ""));
+        List<String> command = command(directory, agent, coverage);
+        lines.add(program(Host.MAIN_ROLE, settings.hosts(), settings.program(), command));
+        for (ZabsimTest.Role role : settings.roles()) {
+            List<String> own = new ArrayList<>(command);
+            own.add(1, "-D" + Host.ROLE_PROPERTY + "=" + literal(role.name()));
+            lines.add(program(role.name(), role.hosts(), role.program(), own));
+        }
+        return String.join("\n", lines);
+    }
+
+    private String program(String role, int hosts, String keys, List<String> command) {
+        boolean isMain = role.equals(Host.MAIN_ROLE);
+        return String.join("\n",
             "[[program]]",
-            "name = \"host\"",
-            "copies = " + settings.hosts(),
+            "name = " + quote(role),
+            "copies = " + hosts,
             command.stream().map(Scenario::quote).collect(Collectors.joining(", ", "run = [", "]")),
-            "environment = { PATH = " + quote(literal(BIN + ":/usr/bin:/bin")) + " }",
-            settings.mustFinish() ? "kind = \"job\"" : "",
-            "claims = { from = '" + Host.HOLDS + "(?<what>.+) at .+$', until = '" + Host.RELEASES
-                + "(?<what>.+)$', grace = \"200ms\", framework = true }",
-            files(),
-            settings.program(),
+            // A fixed PATH makes the run independent of the caller's shell.
+            "environment = { PATH = " + quote(literal(Toolchain.BIN + ":/usr/bin:/bin")) + " }",
+            isMain && settings().mustFinish() ? "kind = \"job\"" : "",
+            claims(isMain ? List.of(settings().held()) : List.of()),
+            files(keys),
+            keys,
             "");
+    }
+
+    private static String claims(List<ZabsimTest.Held> deadlines) {
+        // The grace period covers the 100 ms by which Apache's client delays reporting a lost
+        // connection.
+        String rules = "{ from = '" + Host.HOLDS + "(?<what>.+) at .+$', until = '" + Host.RELEASES
+            + "(?<what>.+)$', grace = \"200ms\", framework = true }";
+        for (ZabsimTest.Held held : deadlines) {
+            // This rule matches no line. It only adds a deadline to the claims of the first rule.
+            rules += ", { what = %s, within = %s, from = '^\\b$', framework = true }"
+                .formatted(quote(held.what()), quote(held.within()));
+        }
+        return "claims = [" + rules + "]";
     }
 
     /** Whether a warm-up saves time, and cannot disturb the user's script or start order. */
     private boolean hasWarmUp(List<String> coverage) {
         ZabsimTest settings = settings();
         return settings.seeds() >= WARM_UP_SEEDS_MIN && coverage.isEmpty()
-            && settings.scenario().isBlank() && !TIMED_KEYS.matcher(settings.program()).find();
+            && settings.scenario().isBlank() && !TIMED_KEYS.matcher(settings.program()).find()
+            && Stream.of(settings.roles()).noneMatch(it -> TIMED_KEYS.matcher(it.program()).find());
     }
 
     private List<String> command(Path directory, Path agent, List<String> coverage) {
-        List<String> command = new ArrayList<>(List.of(BIN.resolve("java").toString()));
+        List<String> command = new ArrayList<>(List.of(Toolchain.BIN.resolve("java").toString()));
         command.addAll(JVM_OPTIONS);
         if (canLoadDebugAgent()) {
             command.add(DEBUG_AGENT);
@@ -125,12 +148,12 @@ record Scenario(ExtensionContext test) {
 
     private boolean canLoadDebugAgent() {
         return Runtime.version().feature() <= ONJCMD_VERSION_MAX
-            && Files.exists(BIN.resolveSibling("lib/libjdwp.so"))
+            && Files.exists(Toolchain.BIN.resolveSibling("lib/libjdwp.so"))
             && !String.join(" ", settings().jvmOptions()).contains("jdwp");
     }
 
-    private String files() {
-        return ProjectFiles.select(settings()).stream()
+    private String files(String keys) {
+        return ProjectFiles.select(settings(), keys).stream()
             .map(path -> "files." + quote(path) + " = { copy = "
                 + quote(portable(Path.of(path).toAbsolutePath().toString())) + " }")
             .collect(Collectors.joining("\n"));

@@ -66,6 +66,37 @@ public @interface ZabsimTest {
     /** Additional lines for the scenario file: top-level keys, then tables such as faults. */
     String scenario() default "";
 
-    /** Additional keys for the hosts' {@code [[program]]} table, such as {@code jaas}. */
+    /** Additional keys for the {@code [[program]]} table of {@link #hosts}, such as jaas. */
     String program() default "";
+
+    /** Other hosts, which also run the method but need not return. See {@link Host#getRole}. */
+    Role[] roles() default {};
+
+    /** The claims that must have a holder after the faults end. */
+    Held[] held() default {};
+
+    /** A group of hosts with its own settings. */
+    @Target({})
+    @Retention(RetentionPolicy.RUNTIME)
+    @interface Role {
+        /** The host name, such as {@code publisher}. Several hosts are numbered. */
+        String name();
+
+        /** The number of hosts. */
+        int hosts() default 1;
+
+        /** Additional keys for the role's {@code [[program]]} table, such as {@code expect}. */
+        String program() default "";
+    }
+
+    /** A claim's deadline. */
+    @Target({})
+    @Retention(RetentionPolicy.RUNTIME)
+    @interface Held {
+        /** The claim's name. */
+        String what();
+
+        /** The time after the faults end within which a host must hold it, such as {@code 30s}. */
+        String within();
+    }
 }
