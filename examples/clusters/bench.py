@@ -6,14 +6,17 @@ Usage: cargo xtask bench-hosts [ZABSIM]
 Needs a C compiler. Each figure covers zabsim and all programs, and is the best of three runs.
 """
 
-import resource
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/xtask/scripts"))
+from tasklib.cpu import reaped_cpu_s
+from tasklib.paths import find_zabsim
+
 HERE = Path(__file__).resolve().parent
-ZABSIM = Path(sys.argv[1]) if sys.argv[1:] else HERE.parents[1] / "target/release/zabsim"
+ZABSIM = find_zabsim(*sys.argv[1:2])
 
 
 def program(name: str, *arguments: object) -> str:
@@ -35,11 +38,10 @@ def transfer(megabytes: int) -> str:
 
 def cpu_seconds(directory: str, programs: str) -> float:
     Path(directory, "bench.toml").write_text(f"name = 'bench'\nservers = 0\n{programs}")
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    command = [str(ZABSIM.resolve()), "run", "bench.toml"]
+    before = reaped_cpu_s()
+    command = [str(ZABSIM), "run", "bench.toml"]
     subprocess.run(command, cwd=directory, check=True, stdout=subprocess.DEVNULL)
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+    return reaped_cpu_s() - before
 
 
 def main() -> None:

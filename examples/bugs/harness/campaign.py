@@ -5,13 +5,14 @@ import os
 import signal
 import subprocess
 import tempfile
-from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 
+from tasklib.cpu import tree_cpu_s
+from tasklib.paths import SYSTEM_PATH
+
 from .catalog import ROOT, CheckError
 
-SYSTEM_PATH = "/usr/local/bin:/usr/bin:/bin"
 SHUTDOWN_TIMEOUT_S = 30
 
 
@@ -23,23 +24,6 @@ class Failure:
     seed: int
     fingerprint: str
     text: str
-
-
-def tree_cpu_s(root: int) -> float:
-    """Returns the user and system time of a process and its running or reaped descendants."""
-    children = defaultdict(list)
-    ticks = {}
-    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
-        try:
-            fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
-        except OSError:
-            continue  # The process has exited.
-        children[int(fields[1])].append(pid)
-        ticks[pid] = sum(map(int, fields[11:15]))  # utime, stime, cutime and cstime
-    tree = [root]
-    for pid in tree:
-        tree.extend(children.pop(pid, []))
-    return sum(ticks.get(pid, 0) for pid in tree) / os.sysconf("SC_CLK_TCK")
 
 
 class Campaign:

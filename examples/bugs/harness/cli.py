@@ -10,8 +10,6 @@ directory of PostgreSQL's executables.
 
 import argparse
 import json
-import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -21,9 +19,11 @@ from contextlib import closing
 from dataclasses import asdict
 from pathlib import Path
 
+from tasklib.paths import find_zabsim
+
 from .campaign import Campaign
-from .catalog import ROOT, Bug, CheckError, Release, load_bugs
-from .install import INSTALLED, execute, install
+from .catalog import Bug, CheckError, Release, load_bugs
+from .install import INSTALLED, install
 from .trials import SIDES, Trial, follow, plan
 
 TARGET_PERCENT = 80
@@ -68,15 +68,6 @@ def select(names: list[str], skipped: list[str], part: str) -> list[Bug]:
     if not bugs:
         raise CheckError("--skip leaves no bug\nhint: skip fewer names, or select more")
     return bugs
-
-
-def find_zabsim() -> Path:
-    if given := os.environ.get("ZABSIM"):
-        if not (found := shutil.which(given)):
-            raise CheckError(f"cannot execute ZABSIM={given}\nhint: unset it to build with cargo")
-        return Path(found).resolve()
-    execute("cargo", "build", "--quiet", "--release", "-p", "zabsim-scenarios")
-    return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release/zabsim"
 
 
 def measure(zabsim: Path, release: Release, trials: list[Trial], out: Path) -> None:

@@ -7,15 +7,18 @@ must have no other children. Linux discards the CPU time of a child whose parent
 import ctypes
 import os
 import re
-import resource
 import signal
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/xtask/scripts"))
+from tasklib.cpu import reaped_cpu_s as reaped_cpu_s
 
 PR_SET_CHILD_SUBREAPER = 36
 SAMPLE_INTERVAL_MAX_S = 2.0
@@ -74,11 +77,6 @@ def reap_all(timeout_s: float = ORPHAN_TIMEOUT_S) -> None:
                 if time.monotonic() >= deadline:
                     kill(descendants())
                 time.sleep(0.02)
-
-
-def reaped_cpu_s() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
 
 
 def pss_mib(pid: int) -> float:
