@@ -1,10 +1,7 @@
 """`copy.N` and `upgrade` change the settings of single hosts."""
 
-import os
-import subprocess
-
 import pytest
-from images import HERE, KILL, fault, job, service, without_image
+from images import KILL, fault, job, service, without_image
 
 UPGRADE, ROLLBACK = fault({"upgrade": "app"}, 1), fault({"rollback": "app"}, 6)
 
@@ -68,31 +65,3 @@ def test_a_new_image_keeps_only_volumes(project, volumes):
 )
 def test_errors(project, keys, message):
     assert message in project.error(service("true", **keys), fault=[UPGRADE])
-
-
-def run_on_releases(scenario, *releases, options=()):
-    subprocess.run([HERE.parent / "servers/fetch", *releases], check=True)
-    command = [os.environ["ZABSIM"], "run", f"tests/servers/{scenario}.toml", "-v", *options]
-    return subprocess.run(command, cwd=HERE.parents[1], text=True, stdout=subprocess.PIPE)
-
-
-@pytest.mark.slow
-def test_zookeeper_is_upgraded_and_rolled_back_under_faults():
-    runs = [
-        run_on_releases("upgrade", "3.8.6", "3.9.6", options=[f"--seed={seed}"])
-        for seed in (1, 2, 3)
-    ]
-    # ZooKeeper can refuse to start after an interrupted synchronization, whether or not it was
-    # upgraded. See docs/concepts/zookeeper-differences.md.
-    runs = [it for it in runs if it.returncode != 3 or "older than the last zxid" not in it.stdout]
-    assert len(runs) >= 2
-    for done in runs:
-        assert done.returncode == 0, done.stdout
-        assert done.stdout.count("is upgraded\n") == done.stdout.count("is rolled back\n") == 3
-
-
-@pytest.mark.slow
-def test_zookeeper_3056():
-    done = run_on_releases("finds/zookeeper-3056", "3.4.14", "3.5.5")
-    assert done.returncode == 3
-    assert "No snapshot found, but there are log entries" in done.stdout

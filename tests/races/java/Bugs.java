@@ -19,7 +19,7 @@ import java.util.concurrent.locks.ReentrantLock;
  *
  * <p>"Preemptions" is the minimum number of switches away from a thread that could have continued.
  * When a thread blocks or exits, any other thread may run next without a preemption. The script
- * tests/races/run reads that number from the line before each class.
+ * fray_comparison.py reads that number from the line before each class.
  */
 public class Bugs {
     interface Task {

@@ -11,7 +11,7 @@ mod tasks;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
-use tasks::{GROUPS, Task};
+use tasks::{EXAMPLE_TABLE, GROUPS, Task};
 
 /// Exit code for invalid usage.
 const USAGE: u8 = 2;
@@ -38,7 +38,8 @@ pub fn run(mut arguments: impl Iterator<Item = OsString>) -> ExitCode {
             return ExitCode::SUCCESS;
         }
     }
-    match command(&script).args(arguments).status() {
+    let suite = (task.script == EXAMPLE_TABLE).then_some(task.name);
+    match command(&script).args(suite).args(arguments).status() {
         Ok(status) => {
             let code = status.code().and_then(|code| u8::try_from(code).ok());
             code.map_or(ExitCode::FAILURE, ExitCode::from)

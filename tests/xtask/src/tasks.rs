@@ -17,6 +17,9 @@ const fn task(name: &'static str, script: &'static str, summary: &'static str) -
     }
 }
 
+/// The script of the tasks that run rows of the table of examples. Its first argument is the task.
+pub(crate) const EXAMPLE_TABLE: &str = "tests/regressions/run_examples.py";
+
 /// The tasks under their headings, in the order of `cargo xtask --help`.
 pub(crate) const GROUPS: &[(&str, &[Task])] = &[
     (
@@ -94,7 +97,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
         &[
             task(
                 "programs",
-                "examples/run",
+                EXAMPLE_TABLE,
                 "Run the example programs: flawed ones must fail",
             ),
             task(
@@ -104,12 +107,12 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             ),
             task(
                 "clusters",
-                "examples/clusters/run",
+                EXAMPLE_TABLE,
                 "Run the example clusters: flawed ones must fail",
             ),
             task(
                 "properties",
-                "examples/properties/run",
+                EXAMPLE_TABLE,
                 "Run the examples of properties: flawed ones must fail",
             ),
             task(
@@ -119,8 +122,18 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             ),
             task(
                 "gallery",
-                "examples/gallery.sh",
+                EXAMPLE_TABLE,
                 "Run the real systems: misconfigured ones must fail",
+            ),
+            task(
+                "correct-examples",
+                EXAMPLE_TABLE,
+                "Run every correct example to look for false alarms",
+            ),
+            task(
+                "upgrades",
+                EXAMPLE_TABLE,
+                "Upgrade and roll back real ZooKeeper servers",
             ),
             task(
                 "known-bugs",
@@ -134,7 +147,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             ),
             task(
                 "reproduce",
-                "examples/reproduce",
+                EXAMPLE_TABLE,
                 "Compare trace hashes across users and machine settings",
             ),
             task(
@@ -154,17 +167,17 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             ),
             task(
                 "applications",
-                "tests/applications/run",
+                EXAMPLE_TABLE,
                 "Measure how well default faults find applications' bugs",
             ),
             task(
                 "races",
-                "tests/races/run",
+                EXAMPLE_TABLE,
                 "Measure how well zabsim finds thread races",
             ),
             task(
                 "databases",
-                "tests/databases/run",
+                EXAMPLE_TABLE,
                 "Run databases through power losses: unsafe modes must fail",
             ),
             task(
@@ -174,7 +187,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             ),
             task(
                 "hints",
-                "tests/clients/hints/run",
+                EXAMPLE_TABLE,
                 "Check that only flawed programs raise hints",
             ),
             task(
