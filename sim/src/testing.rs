@@ -20,8 +20,11 @@
 //! | `ZABSIM_VERIFY=7` | Run variations of that seed's saved failure; select only its test |
 //!
 //! A search uses all CPUs, continues after a failure, and reports each distinct failure once. With
-//! `ZABSIM_FOR`, a test of [`programs()`] under `standard` faults is guided like a campaign, unless
-//! its seeds have an end. The command of a guided failure also sets `ZABSIM_BRANCH`.
+//! `ZABSIM_FOR`, a test with random faults is guided like a campaign, unless its seeds have an end.
+//! The command of a guided failure also sets `ZABSIM_BRANCH`.
+//!
+//! A failure under random faults is shrunk, and printed as a [script](Setup::script). Without these
+//! variables, a test first runs the failures that `zabsim adopt` has stored in its package.
 //!
 //! # madsim
 //!
@@ -105,12 +108,17 @@
 //! ```
 
 mod assertions;
+mod branch;
+mod call;
 mod child_process;
+mod closure;
 mod programs;
 mod reporter;
-mod search;
-mod seeds;
+mod requests;
 pub(crate) mod served;
+mod session;
+mod shrinking;
+mod store;
 mod verify;
 
 pub use child_process::{Held, Process};
@@ -119,18 +127,16 @@ pub use programs::{Programs, programs};
 pub use zabsim_simulator::{PICTURE, unchecked_lock};
 pub use zabsim_simulator::{Sim, Task};
 
-use reporter::Reporter;
-use search::search;
-use seeds::{Seeds, choose_seeds};
+use closure::Closure;
+use session::{Session, or_fail, scripted};
 use std::future::Future;
 use std::time::Duration;
-use verify::SavedFailure;
+use zabsim_driver::internal::Variables;
+use zabsim_driver::internal::cargo::{Case, Script};
 use zabsim_simulator::internal::spec::Plan;
-use zabsim_simulator::internal::{
-    DirectedTest, Rules, RunOptions, RunOutcome, ambient, generate_faults, run_test,
-};
+use zabsim_simulator::internal::verification::Variation;
+use zabsim_simulator::internal::{ProgramSpec, RequiredHolder, Rules};
 use zabsim_types::Time;
-use zabsim_types::internal::run::{Topic, Verdict};
 
 /// Runs `test` on a three-server ensemble, once for each seed.
 ///
@@ -153,6 +159,8 @@ pub fn ensemble(voters: u8) -> Setup {
         plan: Plan::for_test(voters),
         // The `calm` profile has no random faults.
         profile: "calm".to_string(),
+        script: None,
+        held: Vec::new(),
     }
 }
 
@@ -163,6 +171,10 @@ pub struct Setup {
     plan: Plan,
     /// The name of the profile of random faults.
     profile: String,
+    /// The faults that replace the random ones, if any.
+    script: Option<Script>,
+    /// The resources that must have a holder when there are no faults.
+    held: Vec<RequiredHolder>,
 }
 
 impl Setup {
@@ -209,6 +221,51 @@ impl Setup {
         self
     }
 
+    /// Replaces the random faults with those of `script`, as a failure prints it.
+    ///
+    /// A script has the keys `seed`, `duration`, `fault`, `branch` and `preemptions` of a scenario
+    /// file. Its seed runs before the test's own seeds.
+    ///
+    /// ```
+    /// zabsim::ensemble(3)
+    ///     .script(r#"fault = [{ at = "2s", do = { crash = "leader" }, for = "5s" }]"#)
+    ///     .check([1], |sim| async move {
+    ///         let first = sim.leader().await;
+    ///         sim.sleep(std::time::Duration::from_secs(4)).await;
+    ///         assert_ne!(sim.leader().await, first);
+    ///     });
+    /// ```
+    ///
+    /// # Panics
+    /// If the script is invalid.
+    #[track_caller]
+    pub fn script(mut self, script: &str) -> Setup {
+        let hint = "hint: `zabsim list faults` shows the syntax";
+        self.script = Some(or_fail(
+            Script::parse(script).map_err(|it| format!("invalid script: {it}\n{hint}")),
+        ));
+        self
+    }
+
+    /// Sets the time in which a client of [`check`](Self::check) must release its claim on `what`
+    /// after a pause. The default is 100 ms. Programs have [`Programs::grace`].
+    pub fn grace(mut self, what: &str, grace: Duration) -> Setup {
+        self.plan
+            .claim_grace_us
+            .push((what.into(), Time::micros(grace)));
+        self
+    }
+
+    /// Fails a run in which no client claims `what` for the time `within`, although no fault is
+    /// active and the test has not returned.
+    pub fn held(mut self, what: &str, within: Duration) -> Setup {
+        self.held.push(RequiredHolder {
+            what: what.into(),
+            within_us: Time::micros(within),
+        });
+        self
+    }
+
     /// Runs `test` once for each seed.
     ///
     /// # Panics
@@ -219,51 +276,30 @@ impl Setup {
         F: Fn(Sim) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        self.run_seeds(choose_seeds(seeds), test);
+        self.check_with(or_fail(Variables::read()), seeds, test);
     }
 
     #[track_caller]
-    fn run_seeds<F, Fut>(&self, wanted: Seeds, test: F)
-    where
+    fn check_with<F, Fut>(
+        &self,
+        variables: Variables,
+        seeds: impl IntoIterator<Item = u64>,
+        test: F,
+    ) where
         F: Fn(Sim) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        let reporter = Reporter::of_this_test(|_, line| match line.topic {
-            // `Topic::Hold` entries record that a client acquired a resource. Show them only for
-            // claims.
-            Topic::Hold => line.is_claim(),
-            // Omit recovery and synchronization from a failure's timeline, because they are
-            // routine.
-            topic => topic != Topic::Recovery,
-        });
-        match wanted {
-            Seeds::List(seeds) => {
-                for seed in seeds {
-                    let outcome = self.run(seed, DirectedTest::by(&test), false);
-                    if outcome.report.verdict != Verdict::Pass {
-                        // Recording for the HTML report is slow, so only a failed seed is run again
-                        // with recording enabled.
-                        let recorded = self.run(seed, DirectedTest::by(&test), true);
-                        let is_same = recorded.report.trace_hash == outcome.report.trace_hash;
-                        let outcome = if is_same { recorded } else { outcome };
-                        panic!("{}", reporter.failure(&outcome, seed).full);
-                    }
-                    reporter.passed_run(&outcome);
-                }
-            }
-            Seeds::Search { seeds, time } => {
-                search(seeds, time, &reporter, |seed| {
-                    let test = DirectedTest::by(&test);
-                    Box::new(move || self.run(seed, test, false))
-                });
-            }
-            Seeds::Verify(seed) => {
-                let saved = SavedFailure::load(&reporter, seed);
-                saved.verify(&reporter, self.plan_of(seed), &[], |it| {
-                    let test = DirectedTest::by(&test);
-                    Box::new(move || run_test(test, &it.plan, it.seed, RunOptions::default()))
-                });
-            }
+        let closure = Closure::new(&self.held);
+        let session = Session {
+            test: self.case(&[]),
+            script: self.script.as_ref(),
+            code: &|run| closure.prepare(run, Box::new(|sim| Box::pin(test(sim)))),
+            is_strict: false,
+            variables,
+        };
+        session.run(&mut seeds.into_iter(), &[]);
+        if session.variables.seed.is_none() {
+            or_fail(closure.require_checked());
         }
     }
 
@@ -273,24 +309,18 @@ impl Setup {
         F: FnOnce(Sim) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        self.run(seed, DirectedTest::by(test), false).into()
+        let (closure, run) = (Closure::new(&self.held), self.run_of(seed, &[]));
+        closure.prepare(run, Box::new(|sim| Box::pin(test(sim))))(None, false).into()
     }
 
-    /// Executes one seed. If `record` is set, the outcome includes a recording for the HTML report.
-    fn run(&self, seed: u64, test: DirectedTest, record: bool) -> RunOutcome {
-        let options = RunOptions {
-            record,
-            context: ambient::context(),
-            ..RunOptions::default()
-        };
-        run_test(test, &self.plan_of(seed), seed, options)
+    fn case(&self, programs: &[ProgramSpec]) -> Case {
+        Case::of_test(self.plan.clone(), &self.profile, programs, &self.held)
     }
 
-    /// Returns the plan with the random faults of `seed`.
-    fn plan_of(&self, seed: u64) -> Plan {
-        let mut plan = self.plan.clone();
-        plan.faults = generate_faults(seed, &self.profile, &plan);
-        plan
+    fn run_of(&self, seed: u64, programs: &[ProgramSpec]) -> Variation {
+        or_fail(scripted(&self.case(programs), self.script.as_ref()))
+            .generate(seed)
+            .variation()
     }
 }
 
@@ -311,6 +341,7 @@ mod tests {
     use crate::recipes::lock::Lock;
     use std::panic::AssertUnwindSafe;
     use zabsim_simulator::panics;
+    use zabsim_types::internal::run::Verdict;
     use zabsim_types::{Acl, CreateMode, Op, Perms};
 
     fn panic_message(act: impl FnOnce()) -> String {

@@ -1,6 +1,7 @@
 //! `zabsim adopt`: saves a failure that has been shrunk to a minimal scenario as a regression
 //! scenario, which must pass once the bug is fixed.
 
+use super::cargo_test::{CargoFailure, read_record, text};
 use super::saved_run::{Execution, SavedRun, reject_campaign};
 use super::scenario_setup::warn_of_credentials;
 use super::{MEMORY_MIB, Output, require_directory};
@@ -42,6 +43,9 @@ pub(super) struct Arguments {
 const REGRESSIONS: &str = "scenarios/regressions";
 
 pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    if let Some(failure) = CargoFailure::open(&arguments.run, output)? {
+        return adopt_test(failure, arguments, output);
+    }
     let file = scenario_file_of(&arguments.run)?;
     let from = file.display();
     let text =
@@ -137,11 +141,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         // differently.
         let kept = Scenario::parse("", &existing).map(|kept| kept.to_toml());
         if !kept.is_ok_and(|kept| kept == original || kept == scenario.to_toml()) {
-            return Err(format!(
-                "{} already exists and contains another regression\n\
-                 hint: choose a different name with --name",
-                target.display()
-            ));
+            return Err(name_is_taken(&target));
         }
     } else {
         replace(&target, &regression)?;
@@ -156,6 +156,61 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         shell_word(&arguments.into)
     ));
     Ok(0)
+}
+
+/// Stores the smallest script of a Cargo test where that test finds it.
+fn adopt_test(
+    mut failure: CargoFailure,
+    arguments: &Arguments,
+    output: &mut Output<'_>,
+) -> Result<u8, String> {
+    if let Some(seed) = &arguments.seed {
+        failure.smallest.script.seed = Some(parse_seed(seed)?);
+    }
+    let (record, run) = failure.reproduce()?;
+    let (violation, own) = (text(&run["violation"]), failure.regressions());
+    let mut into = &arguments.into;
+    if into == Path::new(REGRESSIONS) {
+        std::fs::create_dir_all(&own).map_err(|it| format!("{}: {it}", own.display()))?;
+        into = &own;
+    }
+    let test = record
+        .test
+        .name
+        .replace("::", "-")
+        .replace(|it: char| !it.is_ascii_alphanumeric() && it != '-', "_");
+    let name = format!("{test}-{:.8}", text(&run["fingerprint"]));
+    let target = regression_path(into, arguments.name.as_ref().unwrap_or(&name))?;
+    if !target.exists() {
+        let about = arguments.about.as_deref().unwrap_or(violation);
+        replace(&target, &format!("{}{record}", comment(about)))?;
+    } else if !read_record(&target)
+        .is_ok_and(|it| it.script == record.script && it.test.has_same_test(&record.test))
+    {
+        return Err(name_is_taken(&target));
+    }
+    if into.canonicalize().ok() != own.canonicalize().ok() {
+        output.warning(&format!(
+            "`cargo test` runs only the regressions in {}",
+            own.display()
+        ));
+    }
+    output.print(&format!(
+        "Adopted    {}\n\
+         Failure    {violation}\n\
+         The test must pass once the bug is fixed. Check that with `zabsim verify {}`.\n",
+        target.display(),
+        shell_word(into)
+    ));
+    Ok(0)
+}
+
+fn name_is_taken(target: &Path) -> String {
+    format!(
+        "{} already exists and contains another regression\n\
+         hint: choose a different name with --name",
+        target.display()
+    )
 }
 
 /// Runs the scenario with `seed` to confirm that it fails. Uses a worker process if possible,

@@ -1,6 +1,7 @@
 //! `zabsim replay`: executes a saved run again and verifies that it reproduces exactly.
 
 use super::Output;
+use super::cargo_test::{CargoFailure, text};
 use super::saved_run::excerpt;
 use super::saved_run::{Evidence, Execution, Rerun, SavedRun, first_difference};
 use std::collections::BTreeSet;
@@ -19,6 +20,11 @@ pub(super) struct Arguments {
 
 pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let run = SavedRun::read(&arguments.file, Execution::ALLOWED)?;
+    if run.is_from_test()
+        && let Some(failure) = CargoFailure::open(&run.file, output)?
+    {
+        return replay_test(&failure, &run, output);
+    }
     run.require_scenario()?;
     let scenario = run.pinned_scenario();
     let relocation = &scenario.plan.relocation;
@@ -84,6 +90,33 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             .into(),
     };
     output.print(&difference);
+    Ok(Verdict::Diverged.exit_code())
+}
+
+fn replay_test(
+    failure: &CargoFailure,
+    run: &SavedRun,
+    output: &mut Output<'_>,
+) -> Result<u8, String> {
+    let saved = &run.report;
+    let (_, now) = failure.run(&failure.record, &saved.trace_hash)?;
+    let (hash, events, verdict) = (
+        text(&now["trace_hash"]),
+        &now["events"],
+        text(&now["verdict"]),
+    );
+    // A test's assertions are not in the trace, so its verdict can change on its own.
+    if hash == saved.trace_hash && verdict == saved.verdict.word() {
+        output.print(&format!("same: {events} events, trace hash {hash}\n"));
+        return Ok(0);
+    }
+    output.print(&format!(
+        "DIVERGED: saved trace hash {} ({} events), now {hash} ({events} events, {verdict})\n{}\
+         hint: the test or its input has changed; check a fix with `zabsim verify`\n",
+        saved.trace_hash,
+        saved.events,
+        text(&now["changes"])
+    ));
     Ok(Verdict::Diverged.exit_code())
 }
 

@@ -259,11 +259,17 @@ impl SavedRun {
         self.report.scenario_toml == TEST_SCENARIO
     }
 
-    /// Fails if the run came from a test and so cannot be executed again.
+    /// Gives the run of a test the scenario that the test has described.
+    pub(super) fn set_scenario(&mut self, scenario: Scenario) {
+        self.report.scenario_toml = scenario.to_toml();
+        (self.replayed, self.scenario) = (scenario.clone(), scenario);
+    }
+
+    /// Fails if the run came from a test. Call it for a run that does not record its test.
     pub(super) fn require_scenario(&self) -> Result<(), String> {
         match self.is_from_test() {
             true => Err(format!(
-                "{}: this run was saved by a test and has no scenario\n\
+                "{}: this run was saved by a test of an earlier release, and has no script\n\
                  hint: reproduce it by running the test: {}\n\
                  hint: to verify a fix, run that test with ZABSIM_VERIFY={} instead",
                 self.file.display(),

@@ -1,12 +1,14 @@
 //! `zabsim shrink`: reduces a failing run to a minimal scenario. The output file always holds the
 //! best result so far, so an interruption loses nothing.
 
+use super::cargo_test::{self, CargoFailure, text};
 use super::saved_run::{Execution, Rerun, SavedRun, lacks_report};
 use super::scenario_setup::select_servers;
 use super::{MEMORY_MIB, Output, cores, options};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
+use zabsim_driver::internal::cargo::{self, Task};
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library;
 use zabsim_reports::internal::in_words;
@@ -76,14 +78,12 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let watchdog = (arguments.watchdog.as_deref())
         .map(|text| options::positive_duration("--watchdog", text))
         .transpose()?;
+    if let Some(failure) = CargoFailure::open(arguments.run.as_ref(), output)? {
+        return shrink_test(&failure, arguments, output);
+    }
     let failure = load_failure(arguments)?;
     let file = arguments.out.as_ref().unwrap_or(&failure.file);
-    if file.exists() && !arguments.force {
-        return Err(format!(
-            "{} already exists\nhint: choose another file with --out, or pass --force",
-            file.display()
-        ));
-    }
+    require_new(file, arguments)?;
     let threads = arguments.jobs.map_or_else(cores, usize::from);
     // A library caller has no `zabsim` binary to spawn as a worker, so use threads.
     if !output.is_binary {
@@ -102,6 +102,68 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         Some(reason) => Err(reason.to_string()),
         None => done,
     }
+}
+
+fn require_new(file: &Path, arguments: &Arguments) -> Result<(), String> {
+    if file.exists() && !arguments.force {
+        return Err(format!(
+            "{} already exists\nhint: choose another file with --out, or pass --force",
+            file.display()
+        ));
+    }
+    Ok(())
+}
+
+/// Continues to shrink the smallest script of a Cargo test, and by default replaces that script.
+fn shrink_test(
+    failure: &CargoFailure,
+    arguments: &Arguments,
+    output: &mut Output<'_>,
+) -> Result<u8, String> {
+    cargo_test::reject(&[
+        ("--seed", arguments.seed.is_some()),
+        ("--zookeeper", arguments.zookeeper.is_some()),
+        ("--warm-up", arguments.warm_up),
+        ("--watchdog", arguments.watchdog.is_some()),
+    ])?;
+    let file = match &arguments.out {
+        Some(file) => require_new(file, arguments).map(|()| file.clone())?,
+        None if failure.file.ends_with(cargo::SCRIPT_FILE) => failure.file.with_file_name(MINIMAL),
+        None => require_new(&failure.file, arguments).map(|()| failure.file.clone())?,
+    };
+    let result = failure.ask(&cargo::Request {
+        file: cargo_test::absolute(&file)?,
+        runs: arguments.budget,
+        threads: arguments.jobs.map(usize::from),
+        ..cargo::Request::new(Task::Shrink, &failure.reproduce()?.0)
+    })?;
+    let script = cargo_test::read_record(&file)?.script;
+    let size = |script: &cargo::Script| match script.faults.len() {
+        1 => "1 fault".into(),
+        count => format!("{count} faults"),
+    };
+    let state = if result["minimal"] == true {
+        State::Minimal
+    } else {
+        State::Spent
+    };
+    output.print(&format!(
+        "Fails      {}\n\
+         From       {}\n\
+         To         {} ({}, {} runs)\n\
+         Fingerprint {}\n\
+         Saved      {}\n\
+         Reproduce  paste this before `.check(` or `.run(`:\n{}\n",
+        text(&result["violation"]),
+        size(&failure.record.script),
+        size(&script),
+        describe(state),
+        result["runs"],
+        text(&result["fingerprint"]),
+        file.display(),
+        script.to_rust(),
+    ));
+    Ok(0)
 }
 
 /// Shrinks `failure` within `budget` runs, saves each improvement to `file` and prints a summary.
@@ -142,14 +204,18 @@ fn shrink_with(
     Ok(0)
 }
 
-/// Formats the result. `is_saved` is false if `file` was kept because it has a smaller scenario.
-fn format_summary(shrunk: &Shrunk, file: &Path, is_saved: bool) -> String {
-    let violation = &shrunk.violation;
-    let minimal = match shrunk.state {
+fn describe(state: State) -> &'static str {
+    match state {
         State::Minimal => "1-minimal",
         State::Spent => "may not be minimal; raise --budget to continue",
         State::UnderWay => "interrupted; best result so far",
-    };
+    }
+}
+
+/// Formats the result. `is_saved` is false if `file` was kept because it has a smaller scenario.
+fn format_summary(shrunk: &Shrunk, file: &Path, is_saved: bool) -> String {
+    let violation = &shrunk.violation;
+    let minimal = describe(shrunk.state);
     let saved = match is_saved {
         true => "Saved      ",
         false => "Not saved  the existing file is smaller and has the same failure: ",

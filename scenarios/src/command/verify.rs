@@ -1,21 +1,24 @@
 //! `zabsim verify`: checks whether failures are fixed, by running variations of them.
 
+use super::cargo_test::{self, CargoFailure};
 use super::saved_run::{Execution, SavedRun};
 use super::{Output, cores};
-use serde_json::json;
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use zabsim_campaign::internal::{read_insights, saved_run_dir};
 use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
+use zabsim_driver::internal::cargo::{Request, Task};
+use zabsim_driver::internal::verification_json;
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::find_named;
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_runner::internal::divergence;
 use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
 use zabsim_runner::internal::shrink::{SITUATION_REMARK, remark};
-use zabsim_runner::internal::verify::{self, KnownFailure, Verification};
+use zabsim_runner::internal::verify::{self, KnownFailure};
 use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_simulator::internal::verification::DEFAULT_RUNS;
 use zabsim_support::atomic_file::replace;
@@ -61,6 +64,11 @@ pub(super) struct Arguments {
     json: bool,
 }
 
+enum Failure {
+    Scenario(Box<KnownFailure>),
+    Test(Box<CargoFailure>),
+}
+
 pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let mut out = arguments.out.as_deref();
     if let Some(file) = out.filter(|file| file.exists()) {
@@ -79,6 +87,11 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     for path in &arguments.failures {
         let (paths, further) = (expand(path)?, runs_with_unlisted_failures(path)?);
         for path in paths.into_iter().chain(further.clone()) {
+            if let Some(failure) = CargoFailure::open(&path, output)? {
+                cargo_test::reject(&[("--with", fixed.is_some())])?;
+                failures.push((path, Failure::Test(failure.into())));
+                continue;
+            }
             let mut failure = load(&path, output)?;
             if further.contains(&path) {
                 // The situation is that of the run's first failure, which is verified separately.
@@ -91,7 +104,7 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             super::toolchain::use_current(&mut failure.scenario)?;
             failure.scenario.check_resolved(commands::resolve)?;
             failure.scenario.load_tree()?;
-            failures.push((path, failure));
+            failures.push((path, Failure::Scenario(failure.into())));
         }
     }
     let (threads, mut verdicts) = (
@@ -99,32 +112,61 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         Vec::new(),
     );
     for (path, failure) in &failures {
-        let mut logged_at = clock::now();
-        let result = verify::verify(failure, arguments.runs.get(), threads, &mut |so_far| {
-            if logged_at.elapsed() >= PROGRESS_INTERVAL {
-                logged_at = clock::now();
-                output.progress(&format!("{}: {}", path.display(), so_far.counts()));
+        let mut result = match failure {
+            Failure::Scenario(failure) => {
+                verify_scenario(path, failure, arguments, threads, output)
             }
-        });
-        let mut reproduce = "rerun with --out FILE, then: zabsim run FILE".to_string();
-        if let Some(failed) = result.failures.first()
+            Failure::Test(failure) => failure.verify(&Request {
+                runs: arguments.runs.get(),
+                threads: Some(threads),
+                may_stretch: !arguments.no_stretch,
+                ..Request::new(Task::Verify, &failure.smallest)
+            })?,
+        };
+        let command = match failure {
+            Failure::Scenario(_) => "zabsim run",
+            Failure::Test(_) => "zabsim adopt",
+        };
+        let mut reproduce = format!("rerun with --out FILE, then: {command} FILE");
+        if let Some(failed) = result["text"]["file"].as_str()
             && let Some(file) = out.take()
         {
-            match replace(file, &failed.details.scenario.to_toml()) {
-                Ok(()) => reproduce = format!("zabsim run {}", shell_word(file)),
+            match replace(file, failed) {
+                Ok(()) => reproduce = format!("{command} {}", shell_word(file)),
                 Err(reason) => output.warning(&reason),
             }
         }
         match arguments.json {
-            true => output.print_json(&to_json(path, &result)),
+            true => output.print_json(&to_json(path, result.clone())),
             false => output.print(&render(path, &result, &reproduce)),
         };
-        verdicts.push(result.verdict());
+        verdicts.push(result["verdict"].take());
     }
     let worst = [Verdict::Fail, Verdict::Undecided]
         .into_iter()
-        .find(|it| verdicts.contains(it));
+        .find(|it| verdicts.contains(&it.word().into()));
     Ok(worst.unwrap_or(Verdict::Pass).exit_code())
+}
+
+/// Returns the result in the form in which a Cargo test reports it.
+fn verify_scenario(
+    path: &Path,
+    failure: &KnownFailure,
+    arguments: &Arguments,
+    threads: usize,
+    output: &mut Output<'_>,
+) -> Value {
+    let mut logged_at = clock::now();
+    let result = verify::verify(failure, arguments.runs.get(), threads, &mut |so_far| {
+        if logged_at.elapsed() >= PROGRESS_INTERVAL {
+            logged_at = clock::now();
+            output.progress(&format!("{}: {}", path.display(), so_far.counts()));
+        }
+    });
+    let failed = result.failures.first().map(|it| &it.details);
+    let mut json = verification_json(&result, failed.map(|it| &*it.reason));
+    json["text"]["file"] = failed.map(|it| it.scenario.to_toml()).into();
+    json
 }
 
 fn is_saved_run(path: &Path) -> bool {
@@ -248,32 +290,24 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
     Ok(KnownFailure::of_run(&finished))
 }
 
-fn to_json(path: &Path, result: &Verification) -> String {
-    let (failed, failed_otherwise) = result.failure_counts();
-    let value = json!({
-        "failure": path.to_string_lossy(),
-        "verdict": result.verdict().word(),
-        "runs": result.runs,
-        "reached": result.reached,
-        "aimed_again": result.is_aimed_again,
-        "failed": failed,
-        "failed_otherwise": failed_otherwise,
-        "violation": result.failures.first().map(|it| &it.details.reason),
-    });
-    value.to_string()
+fn to_json(path: &Path, mut result: Value) -> String {
+    result.as_object_mut().map(|it| it.remove("text"));
+    result["failure"] = path.to_string_lossy().into();
+    result.to_string()
 }
 
-fn render(path: &Path, result: &Verification, reproduce: &str) -> String {
-    let mut text = format!("{}\n{}", path.display(), result.summary());
-    if let Some(failed) = result.failures.first() {
-        text += &format!(
-            "Violation  {}\nReproduce  {reproduce}\n",
-            failed.details.reason
-        );
-        if failed.is_stretched {
+fn render(path: &Path, result: &Value, reproduce: &str) -> String {
+    let mut text = format!(
+        "{}\n{}",
+        path.display(),
+        cargo_test::text(&result["text"]["summary"])
+    );
+    if let Some(violation) = result["violation"].as_str() {
+        text += &format!("Violation  {violation}\nReproduce  {reproduce}\n");
+        if result["text"]["stretched"] == true {
             text += "Note       this variation may have longer faults; --no-stretch keeps their length\n";
         }
-    } else if result.reached == 0 {
+    } else if result["reached"] == 0 {
         text += "Next       if the fix removed that situation, test the new code with `zabsim campaign`\n";
     }
     text + "\n"

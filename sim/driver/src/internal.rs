@@ -1,6 +1,7 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
 pub use crate::deadline::{Deadline, parse_time_limit};
+pub use crate::derive::{Derivable, Moves, logarithmic_us};
 pub use crate::error::Error;
 pub use crate::groups::{Group, Groups};
 pub use crate::host_lines::{HostOutput, Skip};
@@ -10,4 +11,22 @@ pub use crate::seeds::{
     SEED_VARIABLE, Seeds, Selection, VERIFY_VARIABLE, Variables, parse_open_range,
 };
 pub use crate::set::{Event, Options, Purpose, Test, run_set};
+pub use crate::subject::Subject;
 pub use crate::tally::{SetOutcome, Summary, Tally};
+pub use crate::verify::{run_variations, verification_json};
+
+pub mod cargo {
+    pub use crate::cargo::*;
+}
+
+pub mod edit {
+    pub use crate::edit::*;
+}
+
+pub mod shrink {
+    pub use crate::shrink::*;
+}
+
+pub mod syntax {
+    pub use crate::syntax::*;
+}

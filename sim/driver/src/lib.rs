@@ -9,7 +9,10 @@
 //!
 //! This crate is compiled into users' Cargo tests, so it knows no scenario files or reports.
 
+mod cargo;
 mod deadline;
+mod derive;
+mod edit;
 mod error;
 mod groups;
 mod host_lines;
@@ -19,4 +22,8 @@ mod pool;
 mod result;
 mod seeds;
 mod set;
+mod shrink;
+mod subject;
+mod syntax;
 mod tally;
+mod verify;

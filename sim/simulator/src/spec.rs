@@ -109,6 +109,8 @@ pub struct Plan {
     pub start_date: Option<Date>,
     /// How a replay sees this machine's files. It is not part of the scenario format.
     pub relocation: Relocation,
+    /// The grace periods of built-in clients' claims in microseconds, by resource. Only tests set it.
+    pub claim_grace_us: Vec<(String, u64)>,
 }
 
 /// The settings for real servers: unmodified ZooKeeper or compatible servers that replace the
@@ -482,6 +484,7 @@ impl Plan {
             has_random_preemptions: true,
             start_date: None,
             relocation: Default::default(),
+            claim_grace_us: Vec::new(),
         }
     }
 

@@ -2,7 +2,7 @@
 //! reports its claims on stdout. A *claim* declares that the process holds a named resource
 //! exclusively.
 
-use super::seeds::env_var;
+use super::call::env_var;
 use std::cell::Cell;
 use std::error::Error;
 use std::future::Future;

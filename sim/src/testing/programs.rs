@@ -3,38 +3,26 @@
 use super::child_process::{
     CALL_COUNT, HOLDS, NAME, PROCESS, Process, RELEASES, SERVERS, run_process, this_test,
 };
-mod guide;
 mod hosts;
 mod properties;
 
-use super::reporter::Reporter;
-use super::search::search;
-use super::seeds::{Seeds, choose_seeds, env_var, has_overrides};
-use super::verify::SavedFailure;
+use super::call::env_var;
+use super::session::{Session, or_fail};
 use super::{Setup, ensemble};
-use guide::{Branch, Guide};
 use std::error::Error;
 use std::future::Future;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use zabsim_simulator::internal::account::{
-    Account, Goal, Rule, TestSetup, check_restarts, missed_goals, warnings_of_programs,
-};
+use zabsim_driver::internal::Variables;
+use zabsim_simulator::internal::account::check_restarts;
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
 use zabsim_simulator::internal::spec::secrets::Secrets;
-use zabsim_simulator::internal::spec::{FaultSelection, Plan, aims_faults};
 use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{
-    COPIES_MAX, ClaimSpec, ProgramRun, ProgramSpec, RequiredHolder, check_properties,
-    check_required_holders, run_with_programs,
+    COPIES_MAX, ClaimSpec, Lapse, ProgramRun, ProgramSpec, RunContext, RunOptions, RunOutcome,
+    ambient, check_properties, check_required_holders, run_with_programs, validate_host_targets,
+    validate_programs,
 };
-use zabsim_simulator::internal::{
-    Lapse, fault_free_start_us, generate_host_faults, validate_host_targets, validate_programs,
-};
-use zabsim_simulator::internal::{RunContext, RunOptions, RunOutcome, ambient, generate_faults};
 use zabsim_types::Time;
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict};
 
 /// Starts configuring a test of unmodified programs.
 ///
@@ -67,7 +55,6 @@ impl Setup {
         Programs {
             setup: self,
             specs: Vec::new(),
-            held: Vec::new(),
             patterns: PatternBudget::default(),
             seeds: (1..=100).collect(),
             is_strict: false,
@@ -83,9 +70,7 @@ impl Setup {
 #[must_use = "the test does nothing until `run` is called"]
 pub struct Programs {
     setup: Setup,
-    specs: Vec<ProgramSpec>,
-    /// The resources that must have a holder after the faults end.
-    held: Vec<RequiredHolder>,
+    pub(super) specs: Vec<ProgramSpec>,
     /// Tracks the total size of this test's regular expressions, which is limited.
     patterns: PatternBudget,
     seeds: Vec<u64>,
@@ -256,19 +241,33 @@ impl Programs {
 
     /// Sets the condition that ends the last claim without a release.
     fn lapse(mut self, lapse: Lapse) -> Programs {
+        self.last_claim().lapse = Some(lapse);
+        self
+    }
+
+    fn last_claim(&mut self) -> &mut ClaimSpec {
         let claim = self.last().claims.last_mut();
-        claim
-            .expect("no claim to configure: call `claims` first")
-            .lapse = Some(lapse);
+        claim.expect("no claim to configure: call `claims` first")
+    }
+
+    /// Sets the time in which the program must release the last claim after a pause, or after it
+    /// learns of its session's expiry. The default is 100 ms. After [`processes`](Self::processes),
+    /// it applies to all their claims.
+    pub fn grace(mut self, grace: Duration) -> Programs {
+        self.last_claim().grace_us = Some(Time::micros(grace));
+        self
+    }
+
+    /// Replaces the random faults with those of `script`. See [`Setup::script`].
+    #[track_caller]
+    pub fn script(mut self, script: &str) -> Programs {
+        self.setup = self.setup.script(script);
         self
     }
 
     /// Requires some program to hold `what` within the given time after the last fault has ended.
     pub fn held(mut self, what: &str, within: Duration) -> Programs {
-        self.held.push(RequiredHolder {
-            what: what.to_string(),
-            within_us: Time::micros(within),
-        });
+        self.setup = self.setup.held(what, within);
         self
     }
 
@@ -309,12 +308,12 @@ impl Programs {
         if env_var(PROCESS).is_some() {
             return;
         }
-        self.run_seeds(choose_seeds(self.seeds.iter().copied()));
+        self.run_with(or_fail(Variables::read()));
     }
 
     /// Validates the configuration and runs the seeds. Panics in the same cases as [`Self::run`].
     #[track_caller]
-    pub(super) fn run_seeds(&self, wanted: Seeds) {
+    pub(super) fn run_with(&self, variables: Variables) {
         assert!(
             !self.specs.is_empty(),
             "no programs to run\nhint: add one with `start` or `processes`"
@@ -342,152 +341,31 @@ impl Programs {
         if let Err(error) = ProgramSpec::check_all(&self.specs) {
             panic!("{error}");
         }
-        let reporter =
-            Reporter::of_this_test(move |report, line| is_relevant(&names, report, line));
-        for warning in self.specs.iter().filter_map(short_restart_warning) {
-            reporter.warn(&warning);
-        }
-        let setup = self.test_setup();
-        let goals = [setup.declared_goals(), setup.implied_goals()].concat();
-        let account = Mutex::new(Account::default());
-        let guide = self.guide(&wanted);
-        let faults_from_us = fault_free_start_us(&self.setup.profile, &self.setup.plan);
-        let run_branch = |seed, branch: &Branch| {
-            let outcome = reporter.run_with_hosts(seed, branch.text(), |mut capture| {
-                if guide.is_some() {
-                    capture = capture.landmarks(faults_from_us);
-                }
-                self.execute(seed, branch, RunContext::default().capturing(capture))
-            });
-            let (report, inputs) = (&outcome.report, outcome.inputs.as_ref());
-            reporter.warn_of_run(seed, warnings_of_programs(report, &outcome.history, inputs));
-            let of_run = self.account(&goals, seed, &outcome);
-            let mut account = account.lock().expect("the mutex is not poisoned");
-            account.merge(of_run);
-            outcome
-        };
-        let selected = Branch::selected();
-        for target in selected.goals.iter().map(|it| &it.target) {
-            if !self
-                .specs
-                .iter()
-                .any(|it| it.name == *target || it.names().contains(target))
-            {
-                reporter.warn(&format!(
-                    "warning: ZABSIM_BRANCH names the unknown program {target:?}"
-                ));
-            }
-        }
-        let run = |seed| match &guide {
-            Some(guide) => guide.run(seed, |branch| run_branch(seed, branch)),
-            None => run_branch(seed, &selected),
-        };
-        match wanted {
-            Seeds::List(seeds) => {
-                if let Some((seed, outcome)) = Programs::first_failure(&seeds, &run) {
-                    panic!("{}", reporter.failure(&outcome, seed).full);
-                }
-            }
-            Seeds::Search { seeds, time } => {
-                let run = &run;
-                search(seeds, time, &reporter, |seed| Box::new(move || run(seed)));
-            }
-            Seeds::Verify(seed) => return self.verify(seed, &reporter),
-        }
-        let account = account.into_inner().expect("the mutex is not poisoned");
-        let rule = Rule {
+        let session = Session {
+            test: self.setup.case(&self.specs),
+            script: self.setup.script.as_ref(),
+            code: &|run| {
+                Box::new(|capture, _| {
+                    self.execute(
+                        run,
+                        RunContext::default().capturing(capture.unwrap_or_default()),
+                    )
+                })
+            },
             is_strict: self.is_strict,
-            has_all_seeds: !has_overrides(),
+            variables,
         };
-        reporter.conclude(&account, rule);
-    }
-
-    /// Verifies the fix of the failure that was saved for `seed`.
-    #[track_caller]
-    fn verify(&self, seed: u64, reporter: &Reporter) {
-        let (saved, mut plan) = (SavedFailure::load(reporter, seed), self.plan(seed));
-        if let Some(text) = &saved.branch {
-            let branch =
-                Branch::parse(text).unwrap_or_else(|it| panic!("invalid saved branch: {it}"));
-            plan.branching.points = branch.points;
-        }
-        let goals = &self.test_setup().declared_goals();
-        saved.verify(reporter, plan, &self.specs, |variation| {
-            Box::new(move || {
-                let (setup, plan) = (self.test_setup(), variation.plan.clone());
-                let mut outcome = self.execute_plan(variation, RunContext::default());
-                let run = (&outcome.report, &outcome.history[..]);
-                let activity = setup.activity(&plan, run, outcome.inputs.as_ref());
-                // A pass does not count if a property examined nothing.
-                outcome.report.as_expected &=
-                    missed_goals(goals.iter(), run, activity.as_ref()).is_empty();
-                outcome
-            })
-        });
-    }
-
-    /// Returns a guide if the faults are aimed and the seeds have no end.
-    fn guide(&self, wanted: &Seeds) -> Option<Guide> {
-        let Seeds::Search { seeds, .. } = wanted else {
-            return None;
-        };
-        let is_guided = *seeds.end() == u64::MAX && aims_faults(&self.setup.profile, &self.specs);
-        is_guided.then(|| Guide::new(*seeds.start()))
-    }
-
-    /// Returns the parts of the test that determine what its runs should exercise.
-    fn test_setup(&self) -> TestSetup<'_> {
-        TestSetup {
-            programs: &self.specs,
-            has_built_in_clients: false,
-            has_servers: self.setup.plan.ensemble.servers() > 0,
-            is_calm: self.setup.profile == "calm" && self.setup.plan.faults.is_empty(),
-            has_requirements: !self.held.is_empty(),
-        }
-    }
-
-    /// Returns the account of the run of `seed`.
-    fn account(&self, goals: &[Goal], seed: u64, outcome: &RunOutcome) -> Account {
-        let (run, inputs) = (
-            (&outcome.report, &outcome.history[..]),
-            outcome.inputs.as_ref(),
-        );
-        let activity = self.test_setup().activity(&self.plan(seed), run, inputs);
-        let missed = missed_goals(goals.iter(), run, activity.as_ref());
-        let gaps = missed.iter().map(|goal| goal.gap.clone()).collect();
-        Account::of_run(&outcome.report, activity.as_ref(), gaps)
-            .with_coverage(&outcome.captured.fault_coverage)
-    }
-
-    /// Returns the plan with the random faults of `seed`, unless the run aims them.
-    fn plan(&self, seed: u64) -> Plan {
-        let (profile, mut plan) = (&self.setup.profile, self.setup.plan.clone());
-        if aims_faults(profile, &self.specs) {
-            return plan;
-        }
-        let program_faults = generate_host_faults(seed, profile, &plan, &self.specs);
-        plan.faults.extend(generate_faults(seed, profile, &plan));
-        plan.faults.extend(program_faults);
-        plan
+        let warnings = Vec::from_iter(self.specs.iter().filter_map(short_restart_warning));
+        session.run(&mut self.seeds.iter().copied(), &warnings);
     }
 
     /// Runs the test with one seed, and returns the outcome instead of panicking on a failure.
     pub fn outcome(&self, seed: u64) -> crate::RunOutcome {
-        self.execute(seed, &Branch::default(), ambient::context())
+        self.execute(self.setup.run_of(seed, &self.specs), ambient::context())
             .into()
     }
 
-    fn execute(&self, seed: u64, branch: &Branch, context: RunContext) -> RunOutcome {
-        let mut plan = self.plan(seed);
-        plan.branching.points.clone_from(&branch.points);
-        let aimed = aims_faults(&self.setup.profile, &self.specs).then(|| FaultSelection {
-            goals: branch.goals.clone(),
-            ..FaultSelection::default()
-        });
-        self.execute_plan(Variation { plan, seed, aimed }, context)
-    }
-
-    fn execute_plan(&self, variation: Variation, mut context: RunContext) -> RunOutcome {
+    fn execute(&self, variation: Variation, mut context: RunContext) -> RunOutcome {
         let Variation { plan, seed, aimed } = variation;
         let servers = plan.ensemble.real_servers.as_ref();
         context.secrets = Some(Secrets::default().into_mask(&self.specs, servers));
@@ -497,50 +375,15 @@ impl Programs {
         };
         let run = ProgramRun {
             programs: self.specs.clone(),
-            held: &self.held,
+            held: &self.setup.held,
             aimed,
             may_end_early: true,
         };
         let mut outcome = run_with_programs(&plan, seed, Vec::new(), options, run);
         check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);
         check_properties(&self.specs, &mut outcome);
-        check_required_holders(&self.specs, &self.held, &mut outcome);
+        check_required_holders(&self.specs, &self.setup.held, &mut outcome);
         outcome
-    }
-
-    /// Runs the seeds concurrently, and returns the first seed in the list whose run does not pass.
-    fn first_failure(
-        seeds: &[u64],
-        run: &(dyn Fn(u64) -> RunOutcome + Sync),
-    ) -> Option<(u64, Box<RunOutcome>)> {
-        let next = AtomicUsize::new(0);
-        let failed: Mutex<Option<(usize, u64, Box<RunOutcome>)>> = Mutex::new(None);
-        let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get());
-        std::thread::scope(|scope| {
-            for _ in 0..threads.min(seeds.len()) {
-                scope.spawn(|| {
-                    loop {
-                        let index = next.fetch_add(1, Ordering::Relaxed);
-                        let Some(seed) = seeds.get(index) else {
-                            return;
-                        };
-                        let outcome = run(*seed);
-                        if outcome.report.verdict == Verdict::Pass {
-                            continue;
-                        }
-                        // Start no more seeds. Only the list's first failure is reported, and all
-                        // earlier seeds have already started.
-                        next.store(seeds.len(), Ordering::Relaxed);
-                        let mut failed = failed.lock().expect("the mutex is not poisoned");
-                        let first = failed.take().filter(|(first, ..)| *first < index);
-                        *failed = first.or(Some((index, *seed, Box::new(outcome))));
-                        return;
-                    }
-                });
-            }
-        });
-        let failed = failed.into_inner().expect("the mutex is not poisoned");
-        failed.map(|(_, seed, outcome)| (seed, outcome))
     }
 }
 
@@ -554,19 +397,6 @@ fn short_restart_warning(spec: &ProgramSpec) -> Option<String> {
         Duration::from_micros(delay_us),
         Duration::from_micros(RESTART_US_MIN)
     ))
-}
-
-/// Whether a failure message shows the timeline entry `line`. The entry must concern one of the
-/// programs in `names`, and must not be later than the failure. Entries about holding a resource
-/// (`Topic::Hold`) and the output of Rust's test harness are omitted.
-fn is_relevant(names: &[String], report: &RunReport, line: &TimelineEntry) -> bool {
-    let end_ms = report.violation.as_ref().map(|found| found.at_ms);
-    let is_before = end_ms.is_none_or(|end_ms| line.at.as_ms() <= end_ms);
-    let is_harness_output = ["prints: ", "prints: running 1 test"]
-        .iter()
-        .any(|suffix| line.text().ends_with(suffix));
-    let concerns = |name: &String| line.who == *name || line.text().contains(name.as_str());
-    is_before && line.topic != Topic::Hold && !is_harness_output && names.iter().any(concerns)
 }
 
 #[cfg(all(test, target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
@@ -631,11 +461,11 @@ mod tests {
             (&["/no/such/program"], false, Some("/no/such/program")),
             (&["/no/such/program"], true, Some("/no/such/program")),
         ] {
-            let search = Seeds::Search {
-                seeds: 1..=2,
-                time: None,
+            let search = Variables {
+                seeds: Some(1..=2),
+                ..Variables::default()
             };
-            for wanted in [Seeds::List(vec![1, 2]), search] {
+            for wanted in [Variables::default(), search] {
                 let case = format!("{command:?}, within: {within}, {wanted:?}");
                 let found = panics::caught(AssertUnwindSafe(|| {
                     let mut test = programs()
@@ -645,7 +475,7 @@ mod tests {
                     if within {
                         test = test.held("office", Duration::from_secs(5));
                     }
-                    test.run_seeds(wanted);
+                    test.seeds([1, 2]).run_with(wanted);
                 }));
                 match (found, failure) {
                     (Ok(()), None) => {}

@@ -1,56 +1,34 @@
 //! Verifies the fix of a test's saved failure, as `zabsim verify` does for a scenario.
 
-use super::reporter::{Reporter, TEST_FILE};
-use super::search::Job;
-use super::seeds::VERIFY_VARIABLE;
+use super::branch;
+use super::reporter::{Address, Reporter};
+use super::store::{TEST_FILE, read_record};
 use std::error::Error;
 use std::fs::{self, File};
-use std::panic::resume_unwind;
 use std::path::Path;
+use zabsim_driver::internal::cargo::{self, Case, Code, Effort, SCRIPT_FILE};
+use zabsim_driver::internal::{Subject, VERIFY_VARIABLE, cores};
 use zabsim_model::znode;
-use zabsim_simulator::internal::spec::{Aim, Plan};
-use zabsim_simulator::internal::verification::{
-    DEFAULT_RUNS, ObservedRun, Original, Variation, Verifier, situation_of_failure,
-};
-use zabsim_simulator::internal::{ProgramSpec, RecordedInputs, RunOutcome, short_seed};
+use zabsim_simulator::internal::short_seed;
+use zabsim_simulator::internal::spec::Aim;
+use zabsim_simulator::internal::verification::{DEFAULT_RUNS, ObservedRun, situation_of_failure};
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::{RunReport, Verdict};
 use zabsim_types::visible::shown;
 
 /// A failed run that the test has saved.
-pub(super) struct SavedFailure {
-    seed: u64,
+struct SavedFailure {
     /// The index of the failed call in its test.
     call: u32,
     report: RunReport,
     history: Vec<HistoryEvent>,
     aims: Vec<Aim>,
     /// The value of `ZABSIM_BRANCH` for a derived run.
-    pub(super) branch: Option<String>,
+    branch: Option<String>,
 }
 
 impl SavedFailure {
-    /// Loads the failure of `seed`.
-    ///
-    /// # Panics
-    /// If the failure is missing or unreadable.
-    #[track_caller]
-    pub(super) fn load(reporter: &Reporter, seed: u64) -> SavedFailure {
-        let Some(directory) = reporter.run_directory(seed) else {
-            panic!("{VERIFY_VARIABLE}: only tests in Cargo's target directory save their failures");
-        };
-        match SavedFailure::read(&directory, seed) {
-            Ok(saved) => saved,
-            Err(error) => panic!(
-                "{VERIFY_VARIABLE}: cannot read the failure in {}: {error}\n\
-                 hint: run this test without the fix and with ZABSIM_SEED={}, which saves it",
-                directory.display(),
-                short_seed(seed)
-            ),
-        }
-    }
-
-    fn read(directory: &Path, seed: u64) -> Result<Self, Box<dyn Error>> {
+    fn read(directory: &Path) -> Result<Self, Box<dyn Error>> {
         let report = serde_json::from_slice(&fs::read(directory.join("run.json"))?)?;
         let history = znode::read(File::open(directory.join("history.jsonl"))?, &mut |_| {});
         let history = history.map_err(|it| it.to_string())?.events;
@@ -60,7 +38,6 @@ impl SavedFailure {
             return Err(format!("{TEST_FILE} has an unknown schema").into());
         }
         Ok(SavedFailure {
-            seed,
             call: serde_json::from_value(test["call"].clone())?,
             report,
             history,
@@ -68,115 +45,102 @@ impl SavedFailure {
             branch: test["branch"].as_str().map(String::from),
         })
     }
-
-    fn verifier(&self, mut plan: Plan, programs: &[ProgramSpec]) -> Verifier {
-        self.aims.iter().for_each(|aim| aim.add_to(&mut plan));
-        let run = ObservedRun {
-            plan: &plan,
-            aims: Vec::new(),
-            programs,
-            report: &self.report,
-            history: &self.history,
-        };
-        if let Some(label) = run.missing_fault() {
-            panic!(
-                "{VERIFY_VARIABLE}: the test no longer has the fault {label:?}\nhint: restore its faults"
-            );
-        }
-        let situation = situation_of_failure(&run);
-        let original = Original {
-            run: Variation {
-                plan,
-                seed: self.seed,
-                aimed: None,
-            },
-            programs: programs.into(),
-            keeps_scripted_faults: true,
-            may_stretch: true,
-        };
-        Verifier {
-            original,
-            cause: self.report.cause(),
-            situation,
-        }
-    }
-
-    /// Runs variations of the failure, whose seed has this `plan`, and prints the verdict.
-    ///
-    /// # Panics
-    /// Unless the failure is fixed.
-    #[track_caller]
-    pub(super) fn verify<'a>(
-        &self,
-        reporter: &Reporter,
-        plan: Plan,
-        programs: &[ProgramSpec],
-        mut prepare_job: impl FnMut(Variation) -> Job<'a>,
-    ) {
-        if reporter.call != self.call {
-            return reporter.warn("skipped a simulation, because another one of this test failed");
-        }
-        let verifier = self.verifier(plan, programs);
-        let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get());
-        let result = verifier.verify(DEFAULT_RUNS.get(), &mut |_, batch| {
-            let outcomes = batch
-                .chunks(threads)
-                .flat_map(|chunk| run_concurrently(chunk.iter().cloned().map(&mut prepare_job)));
-            let evaluate = |(variation, outcome): (&Variation, RunOutcome)| {
-                let outcome = std::rc::Rc::new(outcome);
-                let aims = outcome.inputs.iter().flat_map(RecordedInputs::aims);
-                let run = ObservedRun {
-                    plan: &variation.plan,
-                    aims: aims.map(|(_, aim)| aim).collect(),
-                    programs,
-                    report: &outcome.report,
-                    history: &outcome.history,
-                };
-                verifier.evaluate(&run, || outcome.clone())
-            };
-            batch.iter().zip(outcomes).map(evaluate).collect()
-        });
-        let summary = result.summary();
-        let summary = shown(&summary);
-        if let Some(failed) = result.failures.first() {
-            let note = if failed.is_stretched {
-                "Note       this variation may have longer faults\n"
-            } else {
-                ""
-            };
-            panic!(
-                "{summary}{note}{}",
-                reporter.failed_variation(&failed.details, self.seed)
-            );
-        }
-        assert!(
-            result.verdict() == Verdict::Pass,
-            "{summary}hint: if the fix removed that situation, test the new code with ZABSIM_FOR=10m"
-        );
-        reporter.warn(&format!(
-            "seed {}\n{}",
-            short_seed(self.seed),
-            summary.trim_end()
-        ));
-    }
 }
 
-fn run_concurrently<'a>(jobs: impl Iterator<Item = Job<'a>>) -> Vec<RunOutcome> {
-    std::thread::scope(|scope| {
-        let threads = Vec::from_iter(jobs.map(|job| scope.spawn(job)));
-        let results = threads.into_iter().map(|thread| thread.join());
-        results
-            .map(|it| it.unwrap_or_else(|panic| resume_unwind(panic)))
-            .collect()
-    })
+/// Runs variations of the failure that `test` saved for `seed`. Fails unless it is fixed.
+pub(super) fn verify(
+    reporter: &Reporter,
+    seed: u64,
+    test: &Case,
+    code: Code<'_>,
+) -> Result<(), String> {
+    let (address, call) = (reporter.address(seed, None), &reporter.test);
+    let Some(directory) = &address.directory else {
+        return Err(format!(
+            "{VERIFY_VARIABLE}: only tests in Cargo's target directory save their failures"
+        ));
+    };
+    let saved = SavedFailure::read(directory).map_err(|error| {
+        format!(
+            "{VERIFY_VARIABLE}: cannot read the failure in {}: {error}\n\
+             hint: run this test without the fix and with ZABSIM_SEED={}, which saves it",
+            directory.display(),
+            short_seed(seed)
+        )
+    })?;
+    // After a fix, proptest makes other calls, so each input at the same location is verified.
+    let is_selected = match read_record(&directory.join(SCRIPT_FILE)) {
+        Ok(record) if !record.test.failed_calls.is_empty() => record.test.location == call.location,
+        _ => saved.call == call.call,
+    };
+    if !is_selected {
+        reporter.warn("skipped a simulation, because another one of this test failed");
+        return Ok(());
+    }
+    let case = match &saved.branch {
+        Some(text) => &branch::follow(test, call, text, directory)
+            .map_err(|it| format!("invalid saved branch: {it}"))?,
+        None => test,
+    };
+    let case = case.generate(seed).with_aims(&Vec::from_iter(&saved.aims));
+    let run = ObservedRun {
+        plan: &case.variation().plan,
+        aims: Vec::new(),
+        programs: case.programs(),
+        report: &saved.report,
+        history: &saved.history,
+    };
+    if let Some(label) = run.missing_fault() {
+        return Err(format!(
+            "{VERIFY_VARIABLE}: the test no longer has the fault {label:?}\nhint: restore its faults"
+        ));
+    }
+    let effort = Effort {
+        runs: DEFAULT_RUNS.get(),
+        threads: cores(),
+        may_stretch: true,
+    };
+    let result = cargo::verify(
+        &case,
+        saved.report.cause(),
+        situation_of_failure(&run),
+        code,
+        effort,
+    );
+    let mut summary = shown(&result.summary()).to_string();
+    if let Some(failed) = result.failures.first() {
+        if failed.is_stretched {
+            summary += "Note       this variation may have longer faults\n";
+        }
+        let address = Address {
+            command: reporter.verify_command(seed),
+            directory: Some(directory.join("variation")),
+            ..address
+        };
+        let (case, outcome) = &failed.details;
+        return Err(format!(
+            "{summary}a variation with {}",
+            reporter.failure(case, outcome, address, None).full
+        ));
+    }
+    if result.verdict() != Verdict::Pass {
+        return Err(summary
+            + "hint: if the fix removed that situation, test the new code with ZABSIM_FOR=10m");
+    }
+    reporter.warn(&format!(
+        "seed {}\n{}",
+        short_seed(seed),
+        summary.trim_end()
+    ));
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::seeds::Seeds;
     use super::super::{Sim, ensemble};
     use std::panic::AssertUnwindSafe;
     use std::time::Duration;
+    use zabsim_driver::internal::Variables;
     use zabsim_simulator::panics;
     use zabsim_types::CreateMode;
 
@@ -210,6 +174,13 @@ mod tests {
         sim.sleep(Duration::from_secs(1)).await;
     }
 
+    fn verifying(verify: Option<u64>) -> Variables {
+        Variables {
+            verify,
+            ..Variables::default()
+        }
+    }
+
     /// Runs `test` as a new execution of the current test. Returns its panic message, if any.
     #[expect(
         clippy::disallowed_methods,
@@ -235,10 +206,10 @@ mod tests {
             (Some(1), Version::Fixed, "the test passed"),
         ] {
             let message = execute(move || {
-                let seeds = || verified.map_or(Seeds::List(vec![1]), Seeds::Verify);
+                let seeds = || verifying(verified);
                 // This call never fails, so it has nothing to verify.
-                ensemble(1).run_seeds(seeds(), |_| async {});
-                ensemble(3).run_seeds(seeds(), |sim| lose_the_session(sim, version));
+                ensemble(1).check_with(seeds(), [1], |_| async {});
+                ensemble(3).check_with(seeds(), [1], |sim| lose_the_session(sim, version));
             });
             assert!(message.contains(expected), "{expected}: {message}");
         }
@@ -248,7 +219,7 @@ mod tests {
     fn a_failure_that_a_release_saved_is_read() {
         let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("../tests/data/released-4fdc47ab/cargo-test");
-        let saved = super::SavedFailure::read(&directory, 1).expect("the sample is valid");
+        let saved = super::SavedFailure::read(&directory).expect("the sample is valid");
         let text = std::fs::read_to_string(directory.join(super::TEST_FILE)).expect("a sample");
         let stored: serde_json::Value = text.parse().expect("valid JSON");
         assert_eq!(serde_json::json!(saved.aims), stored["aims"]);
@@ -262,14 +233,14 @@ mod tests {
                 let during = Duration::from_secs(30);
                 ensemble(3)
                     .faults(profile, during)
-                    .run_seeds(seeds, |sim| async move {
+                    .check_with(seeds, [1], |sim| async move {
                         sim.sleep(during).await;
                         assert_eq!(profile, "calm");
                     });
             })
         };
-        run(Seeds::List(vec![1]), "standard");
-        let message = run(Seeds::Verify(1), "calm");
+        run(verifying(None), "standard");
+        let message = run(verifying(Some(1)), "calm");
         assert!(message.contains("no longer has the fault"), "{message}");
     }
 
@@ -283,18 +254,18 @@ mod tests {
             execute(move || {
                 programs
                     .start("app", 1, ["sh", "-c", &script])
-                    .run_seeds(seeds)
+                    .run_with(seeds)
             })
         };
-        let message = run(Seeds::List((1..=100).collect()), "exit 1");
+        let message = run(verifying(None), "exit 1");
         let (_, command) = message.split_once("ZABSIM_VERIFY=").expect("a command");
         let seed = command
             .split(' ')
             .next()
             .and_then(|it| it.parse().ok())
             .expect("a seed");
-        let message = run(Seeds::Verify(seed), "exit 1");
+        let message = run(verifying(Some(seed)), "exit 1");
         assert!(message.contains("NOT FIXED"), "{message}");
-        assert_eq!(run(Seeds::Verify(seed), "rm pid"), "the test passed");
+        assert_eq!(run(verifying(Some(seed)), "rm pid"), "the test passed");
     }
 }

@@ -187,6 +187,8 @@ fn a_run_of_a_test_is_shown_from_its_files() {
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(ran.out.contains("both hold \"office\""), "{}", ran.out);
     assert!(ran.out.contains("c2: holds \"office\""), "{}", ran.out);
+    // Earlier releases saved no script.
+    fs::remove_file(format!("{saved}/script.toml")).expect("the run has a script");
     for command in ["replay", "shrink"] {
         let ran = zabsim([command, &saved]);
         assert_eq!(ran.code, 2, "{ran:?}");

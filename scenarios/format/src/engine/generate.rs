@@ -8,8 +8,7 @@
 
 use super::format::Scenario;
 use super::{random, situations};
-use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use zabsim_driver::internal::edit::{faults_of_seed, relabel, retain_starting_in};
 use zabsim_simulator::internal::Stream;
 use zabsim_simulator::internal::guide::Strategy;
 use zabsim_simulator::internal::spec::{Aim, BranchPoint, Fault, aims_faults};
@@ -143,7 +142,7 @@ impl Scenario {
         for part in points.iter().chain([&last]) {
             let seed = part.parent_seed;
             changes += u32::from(previous_seed.replace(seed).is_some_and(|it| it != seed));
-            let mut faults = self.faults_of_seed(profile, seed);
+            let mut faults = faults_of_seed(self, profile, seed);
             if !points.is_empty() {
                 retain_starting_in(&mut faults, from_us..=part.at_us);
             }
@@ -155,36 +154,5 @@ impl Scenario {
             from_us = part.at_us.saturating_add(1);
         }
         all
-    }
-
-    /// Generates the random faults of the servers, clients and programs for a whole run.
-    pub(super) fn faults_of_seed(&self, profile: &str, seed: u64) -> Vec<Fault> {
-        let (plan, programs) = (&self.plan, &self.programs);
-        let mut faults = zabsim_simulator::internal::generate_faults(seed, profile, plan);
-        faults.extend(zabsim_simulator::internal::generate_host_faults(
-            seed, profile, plan, programs,
-        ));
-        faults
-    }
-}
-
-/// Keeps the faults that fire, or start to wait for their event, within `period_us`. Also keeps
-/// each fault whose trigger waits for a kept fault.
-pub(super) fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64>) {
-    let mut kept = BTreeSet::<String>::new();
-    faults.retain(|fault| {
-        let is_kept = match fault.trigger.predecessor() {
-            Some(label) => kept.contains(label),
-            None => (fault.trigger.start_time()).is_some_and(|at| period_us.contains(&at.0)),
-        };
-        is_kept && kept.insert(fault.label.clone())
-    });
-}
-
-/// Appends `suffix` to the fault's label and to the label that it waits for.
-pub(super) fn relabel(fault: &mut Fault, suffix: &str) {
-    fault.label += suffix;
-    if let Some(label) = fault.trigger.predecessor_mut() {
-        *label += suffix;
     }
 }

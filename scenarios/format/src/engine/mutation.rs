@@ -11,6 +11,7 @@ use super::format::{Expect, Scenario};
 use super::random;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
+use zabsim_driver::internal::edit::faults_of_seed;
 use zabsim_simulator::internal::spec::renaming::rename_hosts;
 use zabsim_simulator::internal::spec::{Action, Fault, Trigger};
 use zabsim_simulator::internal::{ProgramSpec, Stream, validate_fault_hosts};
@@ -93,7 +94,7 @@ fn mutate_once(out: &mut Scenario, donors: &[&Scenario], number: u64, stream: &m
             mutate_fault(&mut out.plan.faults[fault], tick_us, stream);
         }
         4 | 5 => {
-            let generated = out.faults_of_seed("any", stream.next_u64());
+            let generated = faults_of_seed(out, "any", stream.next_u64());
             copy_faults(out, &generated, number, stream);
         }
         6 => {

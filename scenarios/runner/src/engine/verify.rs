@@ -5,14 +5,13 @@ pub use verification::Situation;
 use super::header::{CAUSE_REMARK, SITUATION_REMARK, remark};
 use super::run::{Finished, RunSettings, run_as};
 use super::stored::with_current_error;
-use std::sync::{Mutex, PoisonError};
+use zabsim_driver::internal::{Job, Worker, run_variations};
 use zabsim_format::internal::format::Scenario;
 use zabsim_reports::internal::reason;
+use zabsim_simulator::internal::RecordedInputs;
 use zabsim_simulator::internal::verification::{
     self, Condition, ObservedRun, Original, Outcome, Variation, Verifier,
 };
-use zabsim_simulator::internal::{Checkpoints, RecordedInputs, RunContext};
-use zabsim_support::parallel::spread;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::visible_json;
@@ -99,7 +98,7 @@ impl KnownFailure {
         &self,
         verifier: &Verifier,
         variation: &Variation,
-        checkpoints: &Checkpoints,
+        worker: &Worker,
     ) -> Outcome<FailedScenario> {
         let mut scenario = self.scenario.clone();
         (scenario.plan, scenario.seed) = (variation.plan.clone(), Some(variation.seed));
@@ -107,7 +106,7 @@ impl KnownFailure {
             (scenario.random, scenario.fault_selection) = (Some("standard".into()), aimed.clone());
         }
         scenario.expect.verdict = Verdict::Pass;
-        let finished = RunContext::with_checkpoints(Some(checkpoints), |context| {
+        let finished = worker.execute(|context| {
             let settings = RunSettings {
                 context,
                 ..RunSettings::default()
@@ -122,7 +121,7 @@ impl KnownFailure {
     }
 }
 
-fn observed(finished: &Finished) -> ObservedRun<'_> {
+pub(crate) fn observed(finished: &Finished) -> ObservedRun<'_> {
     let aims = finished.inputs.iter().flat_map(RecordedInputs::aims);
     ObservedRun {
         plan: &finished.generated.plan,
@@ -156,18 +155,9 @@ pub fn verify(
     threads: usize,
     on_progress: &mut dyn FnMut(&Verification),
 ) -> Verification {
-    let verifier = failure.verifier();
-    // A cache serves one run at a time.
-    let idle_caches = Mutex::new(Vec::new());
-    let idle_caches = || idle_caches.lock().unwrap_or_else(PoisonError::into_inner);
-    let run = |variation: &Variation| {
-        let cache = idle_caches().pop().unwrap_or_else(|| Checkpoints::tree(1));
-        let outcome = failure.run(&verifier, variation, &cache);
-        idle_caches().push(cache);
-        outcome
+    let verifier = &failure.verifier();
+    let prepare = |variation| -> Job<'_, _> {
+        Box::new(move |worker| failure.run(verifier, &variation, worker))
     };
-    verifier.verify(wanted, &mut |so_far, batch| {
-        on_progress(so_far);
-        spread(batch, threads.min(batch.len()), run)
-    })
+    run_variations(verifier, wanted, threads, &prepare, on_progress)
 }

@@ -4,6 +4,7 @@
 mod hosted;
 
 use super::Output;
+use super::cargo_test::{CargoFailure, absolute};
 use super::saved_run::{Execution, SavedRun};
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -75,8 +76,18 @@ fn time_us(text: &str) -> Result<u64, String> {
 
 /// Runs `zabsim debug`, and returns the exit code.
 pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let saved = SavedRun::read(&arguments.run, Execution::ALLOWED)?;
-    saved.require_scenario()?;
+    let mut saved = SavedRun::read(&arguments.run, Execution::ALLOWED)?;
+    if saved.is_from_test() && saved.report.inputs.is_some() {
+        if let Some(failure) = CargoFailure::open(&saved.file, output)? {
+            let (scenario, directory) = failure.scenario(&saved.report.trace_hash)?;
+            saved.set_scenario(scenario);
+            // Cargo runs a test in its package's directory, and the programs' paths may rely on that.
+            saved.file = absolute(&saved.file)?.into();
+            std::env::set_current_dir(directory)
+                .map_err(|it| format!("{}: {it}", directory.display()))?;
+        }
+        saved.require_scenario()?;
+    }
     if !saved.scenario.has_processes() {
         let run = shell_word(&arguments.run);
         return Err(format!(

@@ -73,6 +73,7 @@ impl Released for Plan {
             has_random_preemptions: true,
             start_date: None,
             relocation: Default::default(),
+            claim_grace_us: Vec::new(),
         }
     }
 

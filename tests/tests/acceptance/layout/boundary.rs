@@ -84,10 +84,12 @@ fn no_run_parameter_is_a_thread_local() {
     assert_eq!(
         found,
         [
+            // The simulations that the current test has started.
+            "sim/src/testing/call",
             // The number of times that the current test has started processes.
             "sim/src/testing/child_process",
-            // The number of simulations that the current test has started.
-            "sim/src/testing/reporter",
+            // The current test's latest shrunk script.
+            "sim/src/testing/shrinking",
             // The injected bugs whose code the current run has reached.
             "sim/bugs/src/",
             // Whether a panic is being caught.

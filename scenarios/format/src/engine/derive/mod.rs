@@ -9,23 +9,19 @@
 //! their files reproduce their runs. A move adds only faults that the ensemble can survive, and
 //! leaves the subject's script and expectations unchanged.
 
-mod branch;
-mod interruption;
 #[cfg(test)]
 mod tests;
 
+use super::edit::remove::without_faults;
 use super::format::Scenario;
 use super::{mutation, random};
-use branch::Branch;
 use std::borrow::Cow;
-use zabsim_simulator::internal::Stream;
-use zabsim_simulator::internal::guide::{StepFault, replace_goals};
+use zabsim_driver::internal::{Derivable, Moves};
+use zabsim_simulator::internal::guide::StepFault;
 use zabsim_simulator::internal::spec::limits::Landmark;
 use zabsim_simulator::internal::spec::{Branching, FaultGoal};
+use zabsim_simulator::internal::{PlanEntry, Stream, validate_entries};
 use zabsim_support::streams;
-
-/// The maximum number of times that a move samples a branch to get a valid one.
-const ATTEMPTS: u32 = 4;
 
 /// Returns the earliest time at which a scenario derived from `subject` may differ, in
 /// microseconds.
@@ -42,6 +38,33 @@ pub fn earliest_branch_us(subject: &Scenario) -> u64 {
     match has_started && !subject.has_script() {
         true => 0,
         false => zabsim_simulator::internal::fault_free_start_us(profile, &subject.plan),
+    }
+}
+
+impl Derivable for Scenario {
+    fn seed(&self) -> Option<u64> {
+        self.seed
+    }
+
+    fn profile(&self) -> Option<&str> {
+        self.random.as_deref()
+    }
+
+    fn is_aimed(&self) -> bool {
+        self.aims_faults()
+    }
+
+    fn goals_mut(&mut self) -> &mut Vec<FaultGoal> {
+        &mut self.fault_selection.goals
+    }
+
+    fn may_shorten(&self, parent: &Scenario) -> bool {
+        !self.has_script() && self.programs.is_empty() && parent.holds.is_empty()
+    }
+
+    fn finish(mut self, seed: u64) -> Option<Scenario> {
+        self.seed = Some(seed);
+        if_valid(self)
     }
 }
 
@@ -68,29 +91,28 @@ impl<'a> Deriver<'a> {
         }
     }
 
+    fn moves(&mut self) -> Moves<'_, Scenario> {
+        Moves {
+            subject: &self.subject,
+            seed: self.seed,
+            stream: &mut self.stream,
+        }
+    }
+
     /// Follows `parent` up to `landmark`, and continues with a new seed and new random faults.
     pub fn branch(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
-        let profile = self.subject.random.clone()?;
-        self.continue_from(parent, landmark, |branch, stream| {
-            branch.add_random_faults(&profile, stream);
-            Some(())
-        })
+        self.moves().branch(parent, landmark)
     }
 
     /// Follows `parent` up to the time of the first of `goals`, and continues with those goals and a
     /// new seed.
     pub fn steer(&mut self, parent: &Scenario, goals: Vec<FaultGoal>) -> Option<Scenario> {
-        let at_us = goals.first()?.after_us;
-        let mut branch = Branch::new(&self.subject, parent, at_us, &mut self.stream)?;
-        replace_goals(&mut branch.scenario.fault_selection.goals, at_us, goals);
-        branch.finish(self.seed)
+        self.moves().steer(parent, goals)
     }
 
     /// Follows `parent` up to `landmark`, and injects a few faults there.
     pub fn interrupt(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
-        self.continue_from(parent, landmark, |branch, stream| {
-            interruption::add_any(branch, landmark, stream)
-        })
+        self.moves().interrupt(parent, landmark)
     }
 
     /// Follows `parent` up to the disk step `landmark`, and injects `fault` there.
@@ -100,9 +122,7 @@ impl<'a> Deriver<'a> {
         landmark: &Landmark,
         fault: StepFault,
     ) -> Option<Scenario> {
-        self.continue_from(parent, landmark, |branch, stream| {
-            interruption::add_step_fault(branch, landmark, fault, stream)
-        })
+        self.moves().disturb_step(parent, landmark, fault)
     }
 
     /// Changes some faults or settings of `parent`, and may copy faults from `donor`. The subject
@@ -125,7 +145,7 @@ impl<'a> Deriver<'a> {
         let mut crossed = self.without_branch_points(parent)?;
         crossed.plan.faults.clone_from(&donor.plan.faults);
         crossed.retain_ops(|_, op| op.at.predecessor().is_none());
-        branch::remove_invalid_faults(&mut crossed)?;
+        remove_invalid_faults(&mut crossed)?;
         crossed.plan.faults.first()?;
         if_valid(mutation::finish(crossed, &self.subject, self.seed))
     }
@@ -140,24 +160,22 @@ impl<'a> Deriver<'a> {
         copy.plan.branching = branching;
         Some(copy)
     }
-
-    /// Branches from `parent` at `landmark`, and lets `add_faults` shape the continuation.
-    fn continue_from(
-        &mut self,
-        parent: &Scenario,
-        landmark: &Landmark,
-        add_faults: impl Fn(&mut Branch, &mut Stream) -> Option<()>,
-    ) -> Option<Scenario> {
-        (0..ATTEMPTS).find_map(|_| {
-            let mut branch = Branch::new(&self.subject, parent, landmark.at_us, &mut self.stream)?;
-            add_faults(&mut branch, &mut self.stream)?;
-            branch.finish(self.seed)
-        })
-    }
 }
 
 /// Returns `scenario` if its TOML parses as a valid scenario.
 fn if_valid(scenario: Scenario) -> Option<Scenario> {
     let is_valid = Scenario::parse("derived", &scenario.to_toml()).is_ok();
     is_valid.then_some(scenario)
+}
+
+/// Removes the faults that do not fit the scenario, such as those for a missing server. Returns
+/// `None` if a part other than a fault is invalid.
+fn remove_invalid_faults(scenario: &mut Scenario) -> Option<()> {
+    while let Err(invalid) = validate_entries(&scenario.plan) {
+        let PlanEntry::Fault(index, _) = invalid.entry? else {
+            return None;
+        };
+        *scenario = without_faults(scenario, index..index + 1);
+    }
+    Some(())
 }

@@ -4,90 +4,16 @@
 //! fault inherits the removed fault's trigger. Clients are renumbered, and a removed server is
 //! replaced by one that remains.
 
+pub use zabsim_driver::internal::edit::without_faults;
+
 use super::visit::{each_client_list, each_target};
 use crate::engine::format::Scenario;
 use std::ops::Range;
+use zabsim_driver::internal::edit::remove_fault;
 use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::spec::renaming::{names_host, rename_hosts, rename_target};
-use zabsim_simulator::internal::spec::{
-    Aim, Expectation, Fault, Plan, ProgramKind, Target, Trigger,
-};
-use zabsim_types::{ServerId, Time};
-
-/// Returns the scenario without the faults at these indices.
-pub fn without_faults(scenario: &Scenario, indices: Range<usize>) -> Scenario {
-    let mut out = scenario.clone();
-    let selected = scenario.plan.faults.iter().take(indices.end);
-    for fault in selected.skip(indices.start) {
-        remove_fault(&mut out, &fault.label);
-    }
-    out
-}
-
-/// Returns the scenario without the faults of `aims`.
-pub fn without_aims<'a>(scenario: &Scenario, aims: impl Iterator<Item = &'a Aim>) -> Scenario {
-    let mut out = scenario.clone();
-    for fault in aims.flat_map(Aim::faults) {
-        remove_fault(&mut out, &fault.label);
-    }
-    out
-}
-
-/// Removes the fault with this label, if any. Also removes the *orphans*: the faults and operations
-/// that waited for the removed fault and cannot inherit its trigger.
-fn remove_fault(scenario: &mut Scenario, label: &str) {
-    let Some(at) = (scenario.plan.faults.iter()).position(|it| it.label == label) else {
-        return;
-    };
-    let removed = scenario.plan.faults.remove(at);
-    scenario.expect.faults.remove(&removed.label);
-    let mut orphans = Vec::new();
-    for fault in &mut scenario.plan.faults {
-        if !inherit_trigger(&mut fault.trigger, &removed) {
-            orphans.push(fault.label.clone());
-        }
-    }
-    let ops = scenario.plan.ops.iter_mut();
-    let is_kept: Vec<bool> = ops
-        .map(|op| inherit_trigger(&mut op.at, &removed))
-        .collect();
-    scenario.retain_ops(|place, _| is_kept[place]);
-    while let Some(orphan) = orphans.pop() {
-        remove_fault(scenario, &orphan);
-    }
-}
-
-/// Makes a trigger that refers to `removed` inherit that fault's trigger. Returns false if that is
-/// impossible, in which case the trigger's owner must be removed.
-fn inherit_trigger(trigger: &mut Trigger, removed: &Fault) -> bool {
-    match trigger {
-        Trigger::After { label, delay_us } if *label == removed.label => {
-            let extra_delay_us = *delay_us;
-            *trigger = match &removed.trigger {
-                Trigger::At(at) => Trigger::At(Time(at.0 + extra_delay_us)),
-                Trigger::After { label, delay_us } => Trigger::After {
-                    label: label.clone(),
-                    delay_us: delay_us + extra_delay_us,
-                },
-                Trigger::On { .. } => return false,
-            };
-            true
-        }
-        Trigger::On {
-            after, not_before, ..
-        } if after.as_ref() == Some(&removed.label) => {
-            *after = match &removed.trigger {
-                Trigger::At(at) => {
-                    *not_before = (*not_before).max(*at);
-                    None
-                }
-                other => other.predecessor().map(String::from),
-            };
-            true
-        }
-        _ => true,
-    }
-}
+use zabsim_simulator::internal::spec::{Expectation, Plan, ProgramKind, Target, Trigger};
+use zabsim_types::ServerId;
 
 /// Returns the scenario without the explicit operations at these indices.
 pub fn without_ops(scenario: &Scenario, indices: Range<usize>) -> Scenario {

@@ -1,85 +1,56 @@
 //! Visitors for the editable parts of a scenario: fault targets, client lists, times and durations.
 
+pub use zabsim_driver::internal::edit::{
+    each_client_list, each_duration, each_target, each_time, ends,
+};
+
 use crate::engine::format::Scenario;
-use zabsim_simulator::internal::spec::fields::Field;
+use zabsim_driver::internal::Subject;
+use zabsim_driver::internal::edit::visit_duration;
+use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS};
-use zabsim_simulator::internal::spec::{Action, EventPattern, Fault, Plan, Target, Trigger};
+use zabsim_simulator::internal::spec::{Plan, ScriptedOp, Trigger};
 use zabsim_types::{CreateMode, Op};
 use zabsim_workloads::Workload;
 
-/// Visits every target of a fault. A list of targets is visited before its members.
-pub fn each_target(fault: &mut Fault, visit: &mut dyn FnMut(&mut Target)) {
-    if let Trigger::On { event, .. } = &mut fault.trigger {
-        let (one, other) = ends(event);
-        for target in [one, other].into_iter().flatten().flatten() {
-            visit_target(target, visit);
-        }
+impl Subject for Scenario {
+    fn plan(&self) -> &Plan {
+        &self.plan
     }
-    for keyed in fault.action.fields() {
-        match keyed.field {
-            Field::Servers(target)
-            | Field::OtherEnd(target)
-            | Field::MaybeServers(Some(target)) => {
-                visit_target(target, visit);
-            }
-            Field::Groups(groups) => {
-                for target in groups.iter_mut().flatten() {
-                    visit_target(target, visit);
-                }
-            }
-            _ => {}
-        }
-    }
-}
 
-fn visit_target(target: &mut Target, visit: &mut dyn FnMut(&mut Target)) {
-    visit(target);
-    if let Target::Several(targets) = target {
-        for target in targets {
-            visit_target(target, visit);
-        }
+    fn plan_mut(&mut self) -> &mut Plan {
+        &mut self.plan
     }
-}
 
-/// Returns the server filters of an event pattern: its sender and receiver, or its only server.
-pub fn ends(
-    event: &mut EventPattern,
-) -> (Option<&mut Option<Target>>, Option<&mut Option<Target>>) {
-    match event {
-        EventPattern::Send { from, to, .. } | EventPattern::Receive { from, to, .. } => {
-            (Some(from), Some(to))
-        }
-        EventPattern::Disk { at, .. }
-        | EventPattern::Note { at, .. }
-        | EventPattern::Site { at, .. } => (Some(at), None),
-        EventPattern::Reply { .. } | EventPattern::Notified { .. } => (None, None),
+    fn programs(&self) -> &[ProgramSpec] {
+        &self.programs
     }
-}
 
-/// Visits the action's list of clients, if it has one.
-pub fn each_client_list(action: &mut Action, visit: &mut dyn FnMut(&mut Vec<u32>)) {
-    for keyed in action.fields() {
-        if let Field::Clients(clients, _) = keyed.field {
-            visit(clients);
-        }
+    fn keep_ops(&mut self, keep: &dyn Fn(usize, &ScriptedOp) -> bool) {
+        self.retain_ops(keep);
     }
-}
 
-/// Visits every scripted time in microseconds. The end of the fault period comes last.
-pub fn each_time(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut u64)) {
-    let plan = &mut scenario.plan;
-    let faults = plan.faults.iter_mut().map(|fault| &mut fault.trigger);
-    let ops = plan.ops.iter_mut().map(|op| &mut op.at);
-    for trigger in faults.chain(ops) {
-        if let Trigger::At(at) = trigger {
-            visit(&mut at.0);
-        }
+    fn forget_fault(&mut self, label: &str) {
+        self.expect.faults.remove(label);
     }
-    scenario
-        .holds
-        .iter_mut()
-        .for_each(|hold| visit(&mut hold.at_us));
-    visit(&mut plan.safety_us);
+
+    fn forget_after(&mut self, end_us: u64) {
+        self.retain_holds(|_, hold| hold.at_us <= end_us);
+    }
+
+    fn each_other_time(&mut self, visit: &mut dyn FnMut(&mut u64)) {
+        self.holds
+            .iter_mut()
+            .for_each(|hold| visit(&mut hold.at_us));
+    }
+
+    fn each_other_duration(&mut self, visit: &mut dyn FnMut(&mut [&mut u64])) {
+        each_other_duration(self, visit);
+    }
+
+    fn start_us(&self) -> u64 {
+        self.clients_start_us()
+    }
 }
 
 /// Visits the duration settings that differ from their defaults, passing both ends of a range
@@ -110,10 +81,8 @@ fn each_setting(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut [&mut u64]))
     }
 }
 
-/// Visits every duration in microseconds: non-default settings, holds, TTLs, trigger delays, and
-/// the durations of faults and their actions. Both ends of a range are passed together, so that
-/// they stay ordered.
-pub fn each_duration(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut [&mut u64])) {
+/// Visits the durations of non-default settings, holds, TTLs and the triggers of operations.
+fn each_other_duration(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut [&mut u64])) {
     each_setting(scenario, visit);
     for hold in &mut scenario.holds {
         visit(&mut [&mut hold.for_us]);
@@ -132,33 +101,6 @@ pub fn each_duration(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut [&mut u
             *ttl_ms = (ttl_us / 1_000) as i64;
         }
     }
-    for fault in &mut plan.faults {
-        match &mut fault.trigger {
-            Trigger::After { delay_us, .. } => visit(&mut [delay_us]),
-            Trigger::On { not_before, .. } => visit(&mut [&mut not_before.0]),
-            Trigger::At(_) => {}
-        }
-        if let Some(duration_us) = &mut fault.lasts_us {
-            visit(&mut [duration_us]);
-        }
-        for keyed in fault.action.fields() {
-            visit_duration(keyed.field, visit);
-        }
-    }
-}
-
-/// Visits `field` in microseconds if it is a duration or a range of durations.
-fn visit_duration(field: Field<'_>, visit: &mut dyn FnMut(&mut [&mut u64])) {
-    match field {
-        Field::Micros(us) => visit(&mut [us]),
-        Field::Millis(ms) => {
-            let mut us = u64::from(*ms) * 1_000;
-            visit(&mut [&mut us]);
-            *ms = (us / 1_000) as u32;
-        }
-        Field::Range((min, max)) => visit(&mut [min, max]),
-        _ => {}
-    }
 }
 
 #[cfg(test)]
@@ -166,6 +108,7 @@ mod tests {
     use super::*;
     use crate::engine::format::spelling::FAULTS;
     use std::collections::BTreeSet;
+    use zabsim_simulator::internal::spec::{Action, Fault};
     use zabsim_types::Time;
 
     /// Returns the names of an action's fields that have a value, taken from its `Debug` output.

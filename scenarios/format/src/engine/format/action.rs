@@ -1,11 +1,14 @@
 //! Reads and writes the action of a fault, `do = { … }`. Exactly one key names the action. That key
 //! selects a row of `Action::ROWS`, which defines the other keys.
 
+pub(super) use zabsim_driver::internal::syntax::action as write;
+
 use super::field;
 use super::reader::{FormatError, Table, Value};
+use zabsim_driver::internal::syntax::program_action;
+use zabsim_simulator::internal::spec::Action;
 use zabsim_simulator::internal::spec::action_table::Presence;
 use zabsim_simulator::internal::spec::fields::Field;
-use zabsim_simulator::internal::spec::{Action, ProgramFault};
 
 /// The keys that name an action.
 pub const ACTIONS: &[&str] = Action::KEYS;
@@ -58,16 +61,6 @@ fn default_action(name: &str, value: &Value<'_>) -> Result<Action, FormatError> 
     }
 }
 
-/// Returns the action for `key` that targets programs, with an empty list of programs. Returns
-/// `None` if that fault cannot target programs.
-fn program_action(key: &str) -> Option<Action> {
-    let row = ProgramFault::ROWS.iter().find(|row| row.keys == [key])?;
-    Some(Action::Program {
-        programs: Vec::new(),
-        fault: (row.blank)(),
-    })
-}
-
 /// Sets the fields of `action` from the keys of `table`. Fails if a required key is missing.
 fn read_fields(action: &mut Action, table: &Table<'_>) -> Result<(), FormatError> {
     for keyed in action.fields() {
@@ -96,22 +89,4 @@ pub(super) fn retarget_to_any_program(action: &Action) -> Option<Action> {
         to.field.assign(&from.field);
     }
     Some(out)
-}
-
-/// Formats an action as the inline table that `read` accepts.
-pub(super) fn write(action: &Action) -> String {
-    let (name, mut blank, mut action) = (action.key(), action.blank(), action.clone());
-    let (fields, mut keys) = (action.fields(), Vec::new());
-    for (keyed, default) in fields.iter().zip(blank.fields()) {
-        let text = field::write(&keyed.field);
-        if keyed.presence != Presence::Rare || text != field::write(&default.field) {
-            keys.extend(text.map(|text| format!("{} = {text}", keyed.key)));
-        }
-    }
-    let keys = keys.join(", ");
-    match fields.first() {
-        None => format!("{{ {name} = true }}"),
-        Some(first) if first.key == name => format!("{{ {keys} }}"),
-        Some(_) => format!("{{ {name} = {{ {keys} }} }}"),
-    }
 }

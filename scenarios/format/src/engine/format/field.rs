@@ -1,19 +1,11 @@
 //! Converts the typed fields of faults and settings to and from TOML.
 
-use super::reader::{FormatError, Value};
-use super::{duration_text, quoted, target};
-use zabsim_simulator::internal::spec::fields::Field;
-use zabsim_simulator::internal::spec::{Target, Unsynced};
+pub(super) use zabsim_driver::internal::syntax::{UNSYNCED, field as write, range};
 
-/// The keywords of a crash's `unsynced` key, which selects what happens to unsynced writes. If a
-/// value has several keywords, the first is written.
-pub(super) const UNSYNCED: [(&str, Unsynced); 5] = [
-    ("random", Unsynced::Drawn),
-    ("drawn", Unsynced::Drawn),
-    ("lost", Unsynced::Lost),
-    ("kept", Unsynced::Kept),
-    ("torn", Unsynced::Torn),
-];
+use super::reader::{FormatError, Value};
+use super::target;
+use zabsim_simulator::internal::spec::Target;
+use zabsim_simulator::internal::spec::fields::Field;
 
 /// Parses `value` according to the field's type and stores it.
 pub(super) fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatError> {
@@ -38,36 +30,6 @@ pub(super) fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatErro
         Field::Text(to) => *to = Some(value.str()?.into()),
     }
     Ok(())
-}
-
-/// Formats the field's value for [`read`], or returns `None` if the field is unset.
-pub(super) fn write(field: &Field<'_>) -> Option<String> {
-    let list = |items: Vec<String>| format!("[{}]", items.join(", "));
-    let time = |us: u64| format!("\"{}\"", duration_text(us));
-    Some(match field {
-        Field::Servers(target) | Field::OtherEnd(target) => target::write(target),
-        Field::MaybeServers(target) => target::write(target.as_ref()?),
-        Field::Groups(groups) => list(groups.iter().map(|of| target::write_list(of)).collect()),
-        Field::Clients(clients, _) if clients.is_empty() => "\"any\"".into(),
-        Field::Clients(clients, _) => format!("{clients:?}"),
-        Field::Programs(names) if names.is_empty() => "\"any\"".into(),
-        Field::Programs(names) => list(names.iter().map(|name| quoted(name)).collect()),
-        Field::Micros(us) => time(**us),
-        Field::Millis(ms) => time(u64::from(**ms) * 1_000),
-        Field::Range(ends) => range(**ends),
-        Field::Number(number, _) => number.get().to_string(),
-        Field::Flag(flag) => flag.to_string(),
-        Field::Unsynced(unsynced) => quoted(UNSYNCED.iter().find(|(_, one)| one == *unsynced)?.0),
-        Field::Word(word, _) => quoted(word),
-        Field::File(text) => quoted(text.as_deref()?),
-        Field::Date(date) => quoted(&date.as_ref()?.to_string()),
-        Field::Text(text) => quoted(text.as_deref()?),
-    })
-}
-
-/// Formats a range of microseconds as a pair of durations.
-pub(super) fn range((low, high): (u64, u64)) -> String {
-    format!("[\"{}\", \"{}\"]", duration_text(low), duration_text(high))
 }
 
 /// Reads the groups of a partition. Each group is one target or a list of targets.

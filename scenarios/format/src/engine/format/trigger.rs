@@ -1,12 +1,11 @@
 //! Reads and writes triggers, which determine when a fault fires or an operation is issued:
 //! `at = "5s"`, `after = "label"` with `delay`, or `when = { send = "NEWLEADER", … }`.
 
-use super::duration_text;
 use super::key_names::KeyNames;
-use super::quoted;
 use super::reader::{FormatError, Table, Value};
 use super::target;
-use zabsim_simulator::internal::spec::{EventPattern, Target, Trigger};
+use zabsim_driver::internal::syntax;
+use zabsim_simulator::internal::spec::{EventPattern, Trigger};
 use zabsim_simulator::internal::{DISK_OPS, MESSAGES, NOTES};
 use zabsim_types::Time;
 
@@ -137,80 +136,5 @@ pub(super) fn notes() -> Vec<(&'static str, &'static str)> {
 
 /// Appends the lines of a trigger in the form that `read` accepts.
 pub(super) fn write(trigger: &Trigger, names: KeyNames, out: &mut String) {
-    match trigger {
-        Trigger::At(at) => out.push_str(&format!("at = \"{}\"\n", duration_text(at.0))),
-        Trigger::After { label, delay_us } => {
-            out.push_str(&format!(
-                "after = {}\ndelay = \"{}\"\n",
-                quoted(label),
-                duration_text(*delay_us)
-            ));
-        }
-        Trigger::On {
-            event,
-            nth,
-            not_before,
-            after,
-        } => {
-            let mut keys = pattern_keys(event, names);
-            if *nth != 1 {
-                keys.push(format!("nth = {nth}"));
-            }
-            if not_before.0 != 0 {
-                keys.push(format!("not_before = \"{}\"", duration_text(not_before.0)));
-            }
-            if let Some(after) = after {
-                keys.push(format!("after = {}", quoted(after)));
-            }
-            out.push_str(&format!("when = {{ {} }}\n", keys.join(", ")));
-        }
-    }
-}
-
-/// Formats an event pattern as the `key = value` entries of `when`.
-fn pattern_keys(event: &EventPattern, names: KeyNames) -> Vec<String> {
-    let mut keys = Vec::new();
-    let filter = |key: &str, target: &Option<Target>, keys: &mut Vec<String>| {
-        if let Some(target) = target {
-            keys.push(format!("{key} = {}", target::write(target)));
-        }
-    };
-    match event {
-        EventPattern::Send { message, from, to } => {
-            keys.push(format!("send = {}", quoted(message)));
-            filter("from", from, &mut keys);
-            filter("to", to, &mut keys);
-        }
-        EventPattern::Receive { message, from, to } => {
-            keys.push(format!("receive = {}", quoted(message)));
-            filter("from", from, &mut keys);
-            filter("to", to, &mut keys);
-        }
-        EventPattern::Disk { op, file, at } => {
-            keys.push(format!("disk = {}", quoted(op)));
-            if let Some(file) = file {
-                keys.push(format!("file = {}", quoted(file)));
-            }
-            filter("server", at, &mut keys);
-        }
-        EventPattern::Note { note, at } => {
-            keys.push(format!("note = {}", quoted(note)));
-            filter("server", at, &mut keys);
-        }
-        EventPattern::Site {
-            site,
-            is_before,
-            at,
-        } => {
-            keys.push(format!("site = {}", quoted(site)));
-            keys.extend(is_before.then(|| "before = true".to_string()));
-            filter("server", at, &mut keys);
-        }
-        EventPattern::Reply { client } => keys.push(format!("reply = {}", client.unwrap_or(0))),
-        EventPattern::Notified { client } => {
-            let key = names.pick("notification", "told");
-            keys.push(format!("{key} = {}", client.unwrap_or(0)));
-        }
-    }
-    keys
+    syntax::trigger(trigger, names.pick("notification", "told"), out);
 }

@@ -21,6 +21,7 @@ mod workloads;
 use super::format::{Expect, Scenario};
 use ensemble::{sample_ensemble, sample_environment, sample_limits};
 use workloads::{add_read_only_clients, sample_recipes, sample_workloads};
+use zabsim_driver::internal::logarithmic_us;
 use zabsim_simulator::internal::spec::{Action, ClientOptions, Fault, Plan, Trigger};
 use zabsim_simulator::internal::{RANDOM_PREFIX, Stream};
 use zabsim_support::streams;
@@ -143,14 +144,6 @@ fn sample_client_options(stream: &mut Stream) -> ClientOptions {
     options.wire = stream.per_mille(500);
     options.varied = stream.per_mille(450);
     options
-}
-
-/// Samples a duration from `min_us` to `max_us`, with the same weight for each power of two.
-pub(crate) fn logarithmic_us(stream: &mut Stream, min_us: u64, max_us: u64) -> u64 {
-    let (min_us, max_us) = (min_us.max(1), max_us.max(min_us).max(1));
-    let doublings = u64::from((max_us / min_us).ilog2());
-    let from_us = min_us << stream.range((0, doublings));
-    stream.range((from_us, max_us.min(2 * from_us)))
 }
 
 /// Regenerates whether the clients use the wire codec and vary their behavior.

@@ -34,13 +34,6 @@ pub(super) fn with_branch_point(scenario: &Scenario, seed: u64) -> Option<Scenar
     Some(out)
 }
 
-/// Returns the scenario without its warm-up and branch points.
-pub(super) fn without_branching(scenario: &Scenario) -> Scenario {
-    let mut out = scenario.clone();
-    out.plan.branching = Branching::default();
-    out
-}
-
 /// Returns a copy of the scenario if it has real processes, and no branching yet.
 fn copy_if_branchable(scenario: &Scenario) -> Option<Scenario> {
     (scenario.has_processes() && scenario.plan.branching.is_empty()).then(|| scenario.clone())

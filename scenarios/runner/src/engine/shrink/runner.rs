@@ -4,15 +4,12 @@
 use crate::engine::run::expectations::EXPECTATION;
 use crate::engine::run::fingerprint::Fingerprint;
 use crate::engine::run::{RunSettings, run_as};
-use crate::engine::verify::{Situation, situation_of_failure};
+use crate::engine::verify::observed;
 use serde::{Deserialize, Serialize};
+use zabsim_driver::internal::shrink::FailingRun;
 use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::spec::Aim;
-use zabsim_simulator::internal::{NOT_EXERCISED, RecordedInputs, RunContext};
-use zabsim_types::internal::run::{Verdict, Violation};
-use zabsim_types::internal::symptom::has_same_first_failure;
-use zabsim_types::timeline::Preemption;
-use zabsim_types::{HistoryEvent, Time};
+use zabsim_simulator::internal::RunContext;
+use zabsim_types::internal::run::Verdict;
 
 /// Executes candidate scenarios in parallel.
 pub trait Runner: Sync {
@@ -63,25 +60,6 @@ pub enum Attempt {
     NoRun,
 }
 
-/// The details of a failed run that the shrinker needs.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct FailingRun {
-    /// The identity of the failure.
-    pub fingerprint: Fingerprint,
-    /// The violated check, with its time and message.
-    pub violation: Violation,
-    /// The client history. Its times count from `Scenario::clients_start_us`, like the times of
-    /// explicit operations. Empty if the scenario has no workload to convert to operations, or if
-    /// the run hung or aborted its process.
-    pub history: Vec<HistoryEvent>,
-    /// The random preemptions up to the violation, each with the name of its host.
-    pub preemptions: Vec<(String, Preemption)>,
-    /// The aimed faults, each with the time at which the run chose it.
-    pub aims: Vec<(Time, Aim)>,
-    /// The conditions under which the run failed.
-    pub situation: Situation,
-}
-
 /// Runs `candidate` with `seed` in the current process. See [`Runner::attempt`].
 pub fn attempt(
     candidate: &Scenario,
@@ -98,25 +76,17 @@ pub fn attempt(
     // Do not shrink a run that failed only because something did not happen, such as a coverage
     // mark or an expected violation. Even an empty scenario would fail in the same way, so the
     // result would show nothing.
-    let is_absence = |check: &str| {
-        check == NOT_EXERCISED
-            || (check == EXPECTATION && candidate.expect.verdict != Verdict::Pass)
-    };
-    let fingerprint = report
-        .fingerprint()
-        .filter(|found| !is_absence(&found.check));
-    let Some((fingerprint, violation)) = fingerprint.zip(report.violation.clone()) else {
+    let failure = FailingRun::of(&observed(&finished), finished.inputs.as_ref());
+    let failure = failure.filter(|it| {
+        it.fingerprint.check != EXPECTATION || candidate.expect.verdict == Verdict::Pass
+    });
+    let Some(failure) = failure else {
         let unmet = (!report.unmet.is_empty()).then(|| report.unmet.join("; "));
         return Attempt::Otherwise(unmet);
     };
-    if target.is_some_and(|target| !has_same_first_failure(target, &fingerprint)) {
+    if target.is_some_and(|target| !failure.matches(target)) {
         return Attempt::Otherwise(None);
     }
-    let entries = (report.timeline.iter()).filter(|it| it.at.as_ms() <= violation.at_ms);
-    let preemptions =
-        entries.filter_map(|entry| Some((entry.who.clone(), entry.preemption()?.clone())));
-    let preemptions = preemptions.filter(|(_, it)| it.random.is_some()).collect();
-    let situation = situation_of_failure(&finished);
     let mut history = match finished.generated.workloads.is_empty() {
         true => Vec::new(),
         false => finished.history,
@@ -126,15 +96,7 @@ pub fn attempt(
     history
         .iter_mut()
         .for_each(|event| event.time.0 -= start_us);
-    let aims = finished.inputs.iter().flat_map(RecordedInputs::aims);
-    Attempt::Shows(Box::new(FailingRun {
-        aims: aims.map(|(at, aim)| (at, aim.clone())).collect(),
-        fingerprint,
-        violation,
-        history,
-        preemptions,
-        situation,
-    }))
+    Attempt::Shows(Box::new(FailingRun { history, ..failure }))
 }
 
 /// A [`Runner`] with the given number of threads in the current process.

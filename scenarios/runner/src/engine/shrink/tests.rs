@@ -1,7 +1,8 @@
 //! Tests each kind of reduction on scenarios parsed from TOML.
 
-use super::{explicit, shorten, simplify};
+use super::{explicit, simplify};
 use crate::engine::run::run_scenario;
+use zabsim_driver::internal::shrink::shorten;
 use zabsim_format::internal::edit::remove;
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library;

@@ -478,7 +478,14 @@ impl Simulator {
             Command::Claim {
                 what,
                 end: Some(end),
-            } => self.claim(Claimant::Client(client), what, end.into()),
+            } => {
+                let grace = self.plan.claim_grace_us.iter().rfind(|it| *it.0 == *what);
+                let terms = super::claims::Terms {
+                    grace_us: grace.map(|it| it.1),
+                    ..end.into()
+                };
+                self.claim(Claimant::Client(client), what, terms);
+            }
             Command::Claim { what, end: None } => {
                 self.release(Claimant::Client(client), what);
             }

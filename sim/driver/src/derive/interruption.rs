@@ -5,9 +5,7 @@
 //! Delays and durations are sampled on a logarithmic scale, because the window of a race can be one
 //! disk write, the time between two heartbeats or a session timeout.
 
-use super::branch::Branch;
-use crate::engine::format::Scenario;
-use crate::engine::random::logarithmic_us;
+use super::branch::{Branch, Derivable};
 use zabsim_simulator::internal::guide::StepFault;
 use zabsim_simulator::internal::spec::limits::{Landmark, LandmarkEvent, Process};
 use zabsim_simulator::internal::spec::{
@@ -35,12 +33,16 @@ const RECURRENCE_PER_MILLE: u32 = 500;
 
 /// Adds an interruption whose first fault is of a random kind. Returns `None` if the landmark's
 /// process is protected from faults.
-pub(super) fn add_any(branch: &mut Branch, landmark: &Landmark, stream: &mut Stream) -> Option<()> {
+pub(super) fn add_any<S: Derivable>(
+    branch: &mut Branch<S>,
+    landmark: &Landmark,
+    stream: &mut Stream,
+) -> Option<()> {
     let mut sampler = Sampler { branch, stream };
     let step = sampler.step_for(landmark.process, landmark.peer)?;
     // Delay a client's fault by up to one round trip, so that the fault fires while the request or
     // its response is in flight.
-    let round_trip_us = 2 * sampler.scenario().plan.environment.client_link_us.1;
+    let round_trip_us = 2 * sampler.scenario().plan().environment.client_link_us.1;
     let delay_us = match landmark.process {
         Process::Server(_) => 0,
         Process::Client(_) | Process::Program(_) => sampler.stream.range((0, round_trip_us)),
@@ -51,8 +53,8 @@ pub(super) fn add_any(branch: &mut Branch, landmark: &Landmark, stream: &mut Str
 
 /// Adds an interruption that starts with `fault` in the landmark's process.
 /// Returns `None` if that process has no disk or is protected from faults.
-pub(super) fn add_step_fault(
-    branch: &mut Branch,
+pub(super) fn add_step_fault<S: Derivable>(
+    branch: &mut Branch<S>,
     landmark: &Landmark,
     fault: StepFault,
     stream: &mut Stream,
@@ -65,7 +67,7 @@ pub(super) fn add_step_fault(
         Process::Client(_) => return None,
     };
     let mut sampler = Sampler { branch, stream };
-    let completion_us = sampler.scenario().plan.environment.fsync_us.1 + 1;
+    let completion_us = sampler.scenario().plan().environment.fsync_us.1 + 1;
     let (delay_us, step) = match fault {
         StepFault::PowerLoss => (0, sampler.crash_with(target, Unsynced::Lost)),
         StepFault::Kill => (0, sampler.crash_with(target, Unsynced::Kept)),
@@ -124,21 +126,21 @@ fn pattern_of(landmark: &Landmark, peer: Option<ServerId>) -> Option<EventPatter
 }
 
 /// Returns the name of the program copy with this index, or `None` if it is protected from faults.
-fn unprotected_name(scenario: &Scenario, index: u32) -> Option<String> {
-    let mut names = ProgramSpec::all_names(&scenario.programs).into_iter();
+fn unprotected_name<S: Derivable>(scenario: &S, index: u32) -> Option<String> {
+    let mut names = ProgramSpec::all_names(scenario.programs()).into_iter();
     let name = names.nth(index as usize)?;
-    let mut protected = scenario.programs.iter().filter(|it| it.host.protected);
+    let mut protected = scenario.programs().iter().filter(|it| it.host.protected);
     (!protected.any(|program| program.names().contains(&name))).then_some(name)
 }
 
 /// Samples the faults of one interruption, and adds them to a branch.
-struct Sampler<'a> {
-    branch: &'a mut Branch,
+struct Sampler<'a, S> {
+    branch: &'a mut Branch<S>,
     stream: &'a mut Stream,
 }
 
-impl Sampler<'_> {
-    fn scenario(&self) -> &Scenario {
+impl<S: Derivable> Sampler<'_, S> {
+    fn scenario(&self) -> &S {
         &self.branch.scenario
     }
 
@@ -154,7 +156,7 @@ impl Sampler<'_> {
                 ..
             }
         );
-        let has_other_quorum = crashes_one_server && self.scenario().plan.ensemble.voters >= 3;
+        let has_other_quorum = crashes_one_server && self.scenario().plan().ensemble.voters >= 3;
         let label = self.add_delayed("interrupt", trigger_at(landmark), delay_us, first.clone());
         if has_other_quorum && self.stream.per_mille(TAKEOVER_PER_MILLE) {
             let takeover = self.add_takeover("takeover", label, overlap_us);
@@ -233,7 +235,7 @@ impl Sampler<'_> {
     /// because the damage to one server often shows only when the others depend on that server.
     fn follow_up(&mut self, landmark: &Landmark) -> Option<Step> {
         let (servers, clients) = {
-            let plan = &self.scenario().plan;
+            let plan = self.scenario().plan();
             (u64::from(plan.ensemble.servers()), u64::from(plan.clients))
         };
         let until_the_end = Some(self.branch.remaining_us());
@@ -269,7 +271,7 @@ impl Sampler<'_> {
     /// links if `peer` is `None`. A fault that the ensemble does not support becomes a crash.
     fn server_step(&mut self, id: ServerId, peer: Option<ServerId>) -> Step {
         let (target, other) = (Target::Server(id), peer.map_or(Target::All, Target::Server));
-        let ensemble = &self.scenario().plan.ensemble;
+        let ensemble = &self.scenario().plan().ensemble;
         let (has_peers, is_built_in) = (ensemble.servers() > 1, ensemble.real_servers.is_none());
         match self.stream.below(16) {
             0 | 1 => self.lasting(Action::Pause { target }),
@@ -326,7 +328,7 @@ impl Sampler<'_> {
 
     /// Samples a fault for the program copy `name`.
     fn program_step(&mut self, name: String) -> Step {
-        let has_servers = self.scenario().plan.ensemble.servers() > 0;
+        let has_servers = self.scenario().plan().ensemble.servers() > 0;
         let target: Target = HostTarget::Program(name.clone()).into();
         let (fault, lasts_us) = match self.stream.below(10) {
             0 | 1 if has_servers => (ProgramFault::Reset, None),
@@ -386,7 +388,7 @@ impl Sampler<'_> {
     /// timeout.
     fn outage_us(&mut self) -> u64 {
         let tick_us = self.branch.tick_us();
-        let plan = &self.scenario().plan;
+        let plan = self.scenario().plan();
         let session_us = plan.ensemble.targeted_timeout_us(plan.session_timeout_ms);
         match self.stream.per_mille(500) {
             true => logarithmic_us(self.stream, tick_us / 10, session_us),
@@ -400,4 +402,12 @@ impl Sampler<'_> {
         let max_us = logarithmic_us(self.stream, tick_us / 20, 4 * tick_us);
         (max_us / 2, max_us)
     }
+}
+
+/// Samples a duration from `min_us` to `max_us`, with the same weight for each power of two.
+pub fn logarithmic_us(stream: &mut Stream, min_us: u64, max_us: u64) -> u64 {
+    let (min_us, max_us) = (min_us.max(1), max_us.max(min_us).max(1));
+    let doublings = u64::from((max_us / min_us).ilog2());
+    let from_us = min_us << stream.range((0, doublings));
+    stream.range((from_us, max_us.min(2 * from_us)))
 }

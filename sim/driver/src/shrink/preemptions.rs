@@ -2,9 +2,9 @@
 //! one.
 
 use super::Shrinker;
+use crate::edit::without_faults;
+use crate::subject::Subject;
 use std::ops::Range;
-use zabsim_format::internal::edit::remove;
-use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::spec::{Action, Fault, HostTarget, Target, Trigger};
 use zabsim_types::internal::RANDOM_PREFIX;
 use zabsim_types::timeline::Preemption;
@@ -12,20 +12,22 @@ use zabsim_types::{ServerId, Time};
 
 /// Returns the scenario with a fault for each of `preemptions`, and without random ones. Each
 /// preemption comes with the name of its host.
-pub(super) fn with_listed(scenario: &Scenario, preemptions: &[(String, Preemption)]) -> Scenario {
+pub(super) fn with_listed<S: Subject>(scenario: &S, preemptions: &[(String, Preemption)]) -> S {
     let mut out = scenario.clone();
-    out.plan.has_random_preemptions = false;
+    out.plan_mut().has_random_preemptions = false;
     for (number, (host, preemption)) in (1..).zip(preemptions) {
         let Some(script) = &preemption.random else {
             continue;
         };
-        let mut servers = (1..=scenario.plan.ensemble.servers()).map(|id| ServerId(id as u8));
+        let mut servers = (1..=scenario.plan().ensemble.servers()).map(|id| ServerId(id as u8));
         let server = servers.find(|id| id.to_string() == *host);
-        out.plan.faults.push(Fault {
+        out.plan_mut().faults.push(Fault {
             label: format!("{RANDOM_PREFIX}preempt-{number}"),
             // A host that runs ahead can be preempted just after the faults have ended.
             trigger: Trigger::At(Time(
-                script.at_us.min(scenario.plan.safety_us.saturating_sub(1)),
+                script
+                    .at_us
+                    .min(scenario.plan().safety_us.saturating_sub(1)),
             )),
             action: Action::Preempt {
                 target: server.map_or(HostTarget::Program(host.clone()).into(), Target::Server),
@@ -42,20 +44,20 @@ pub(super) fn with_listed(scenario: &Scenario, preemptions: &[(String, Preemptio
 }
 
 /// Returns the number of `preempt` faults at the end of the scenario's list.
-pub(super) fn count(scenario: &Scenario) -> usize {
-    let last_first = scenario.plan.faults.iter().rev();
+pub(super) fn count<S: Subject>(scenario: &S) -> usize {
+    let last_first = scenario.plan().faults.iter().rev();
     last_first
         .take_while(|it| matches!(it.action, Action::Preempt { .. }))
         .count()
 }
 
 /// Returns the scenario without a range of the faults that [`count`] counts.
-pub(super) fn without(scenario: &Scenario, range: Range<usize>) -> Scenario {
-    let first = scenario.plan.faults.len() - count(scenario);
-    remove::without_faults(scenario, first + range.start..first + range.end)
+pub(super) fn without<S: Subject>(scenario: &S, range: Range<usize>) -> S {
+    let first = scenario.plan().faults.len() - count(scenario);
+    without_faults(scenario, first + range.start..first + range.end)
 }
 
-impl Shrinker<'_> {
+impl<S: Subject> Shrinker<'_, S> {
     /// Finds the last listed preemption that the failure needs, and tries to keep only that one. As
     /// with aimed faults, removing the late ones leaves the beginning of the run unchanged.
     pub(super) fn remove_late_preemptions(&mut self) {

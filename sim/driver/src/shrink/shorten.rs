@@ -2,9 +2,8 @@
 //! durations of faults. A function that builds a candidate returns `None` if it cannot shorten
 //! anything.
 
-use zabsim_format::internal::edit::remove::without_faults;
-use zabsim_format::internal::edit::visit::{each_duration, each_time};
-use zabsim_format::internal::format::Scenario;
+use crate::edit::{each_duration, each_time, without_faults};
+use crate::subject::Subject;
 use zabsim_simulator::internal::spec::Trigger;
 
 /// Lower bound for halving a duration. Anything shorter is on the scale of simulated latency.
@@ -14,9 +13,9 @@ const DURATION_MIN_US: u64 = 1_000;
 const ROUND_US: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
 
 /// Ends the fault period at `end_us` and removes everything scheduled later.
-pub(super) fn truncate_at(scenario: &Scenario, end_us: u64) -> Option<Scenario> {
+pub fn truncate_at<S: Subject>(scenario: &S, end_us: u64) -> Option<S> {
     let end_us = end_us.max(DURATION_MIN_US);
-    if end_us >= scenario.plan.safety_us {
+    if end_us >= scenario.plan().safety_us {
         return None;
     }
     let mut out = scenario.clone();
@@ -24,24 +23,24 @@ pub(super) fn truncate_at(scenario: &Scenario, end_us: u64) -> Option<Scenario> 
         Trigger::At(at) => at.0 > end_us,
         _ => false,
     };
-    while let Some(at) = out.plan.faults.iter().position(|f| is_late(&f.trigger)) {
+    while let Some(at) = out.plan().faults.iter().position(|f| is_late(&f.trigger)) {
         out = without_faults(&out, at..at + 1);
     }
-    out.retain_holds(|_, hold| hold.at_us <= end_us);
-    out.retain_ops(|_, op| !is_late(&op.at));
-    out.plan.safety_us = end_us;
+    out.forget_after(end_us);
+    out.keep_ops(&|_, op| !is_late(&op.at));
+    out.plan_mut().safety_us = end_us;
     Some(out)
 }
 
 /// Halves every scheduled time.
-pub(super) fn halve_all_times(scenario: &Scenario) -> Option<Scenario> {
+pub fn halve_all_times<S: Subject>(scenario: &S) -> Option<S> {
     let mut out = scenario.clone();
     each_time(&mut out, &mut |at| *at /= 2);
-    (out.plan.safety_us >= DURATION_MIN_US).then_some(out)
+    (out.plan().safety_us >= DURATION_MIN_US).then_some(out)
 }
 
 /// Returns the distinct scheduled times in microseconds, in ascending order.
-pub(super) fn scheduled_times(scenario: &Scenario) -> Vec<u64> {
+pub fn scheduled_times<S: Subject>(scenario: &S) -> Vec<u64> {
     let mut points = Vec::new();
     each_time(&mut scenario.clone(), &mut |at| points.push(*at));
     points.sort_unstable();
@@ -51,7 +50,7 @@ pub(super) fn scheduled_times(scenario: &Scenario) -> Vec<u64> {
 
 /// Halves the gap before entry `point` of [`scheduled_times`]. All later events move earlier by the
 /// same amount.
-pub(super) fn halve_gap(scenario: &Scenario, point: usize) -> Option<Scenario> {
+pub fn halve_gap<S: Subject>(scenario: &S, point: usize) -> Option<S> {
     let points = scheduled_times(scenario);
     let at = *points.get(point)?;
     let before = match point {
@@ -72,14 +71,14 @@ pub(super) fn halve_gap(scenario: &Scenario, point: usize) -> Option<Scenario> {
 }
 
 /// Counts the durations that [`halve_duration`] can select.
-pub(super) fn duration_count(scenario: &Scenario) -> usize {
+pub fn duration_count<S: Subject>(scenario: &S) -> usize {
     let mut count = 0;
     each_duration(&mut scenario.clone(), &mut |_| count += 1);
     count
 }
 
 /// Halves the duration with index `selected`.
-pub(super) fn halve_duration(scenario: &Scenario, selected: usize) -> Option<Scenario> {
+pub fn halve_duration<S: Subject>(scenario: &S, selected: usize) -> Option<S> {
     let mut out = scenario.clone();
     let (mut index, mut is_shorter) = (0, false);
     each_duration(&mut out, &mut |ends| {
@@ -93,7 +92,7 @@ pub(super) fn halve_duration(scenario: &Scenario, selected: usize) -> Option<Sce
 }
 
 /// Counts the candidates that [`round_down`] can select.
-pub(super) fn rounding_count(scenario: &Scenario) -> usize {
+pub fn rounding_count<S: Subject>(scenario: &S) -> usize {
     let mut times = 0;
     each_time(&mut scenario.clone(), &mut |_| times += 1);
     (times + duration_count(scenario)) * ROUND_US.len()
@@ -101,7 +100,7 @@ pub(super) fn rounding_count(scenario: &Scenario) -> usize {
 
 /// Rounds one time or duration down. `selected` is an index below the count that [`rounding_count`]
 /// returns, and determines both the value to round and the unit in `ROUND_US`.
-pub(super) fn round_down(scenario: &Scenario, selected: usize) -> Option<Scenario> {
+pub fn round_down<S: Subject>(scenario: &S, selected: usize) -> Option<S> {
     let (selected, unit) = (
         selected / ROUND_US.len(),
         ROUND_US[selected % ROUND_US.len()],

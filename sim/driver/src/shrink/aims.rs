@@ -5,10 +5,11 @@
 //! that the failure needs. The other causes usually precede it directly, or hit the same host.
 
 use super::{FailingRun, Shrinker, preemptions};
-use zabsim_format::internal::edit::remove::without_aims;
+use crate::edit::without_aims;
+use crate::subject::Subject;
 use zabsim_simulator::internal::spec::Aim;
 
-impl Shrinker<'_> {
+impl<S: Subject> Shrinker<'_, S> {
     /// Removes the aimed faults that the failure of the `original` run is unlikely to need.
     pub(super) fn remove_aims(&mut self, original: &FailingRun) {
         let aims = Vec::from_iter(original.aims.iter().map(|(_, aim)| aim));
@@ -39,14 +40,14 @@ impl Shrinker<'_> {
                 candidates.push(without_aims(&self.best.scenario, removed));
             }
         }
-        candidates.dedup();
+        candidates.dedup_by(|one, other| one.plan() == other.plan());
         // Most failures need no preemption, although removing them from a long run changes too much.
         let undisturbed = Vec::from_iter(
             candidates
                 .iter()
                 .map(|it| preemptions::with_listed(it, &[])),
         );
-        if self.preemptions.is_empty() || !self.accept_first(undisturbed, 1) {
+        if self.best.failure.preemptions.is_empty() || !self.accept_first(undisturbed, 1) {
             self.accept_first(candidates, 1);
         }
     }

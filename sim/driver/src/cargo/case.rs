@@ -1,0 +1,262 @@
+//! A *case* is one run of a test's code: its seed, and the faults that the test does not declare.
+
+use super::script::Script;
+use crate::derive::Derivable;
+use crate::edit::faults_of_seed;
+use crate::shrink::FailingRun;
+use crate::subject::Subject;
+use std::sync::Arc;
+use zabsim_simulator::internal::account::TestSetup;
+use zabsim_simulator::internal::spec::limits::Capture;
+use zabsim_simulator::internal::spec::{Aim, Fault, FaultGoal, FaultSelection, Plan, aims_faults};
+use zabsim_simulator::internal::verification::{ObservedRun, Variation};
+use zabsim_simulator::internal::{
+    ProgramSpec, RequiredHolder, RunOutcome, fault_free_start_us, validate, validate_fault_hosts,
+};
+
+/// Executes a run once, on any thread. The flag asks for a recording.
+pub type Execution<'a> = Box<dyn FnOnce(Option<Capture>, bool) -> RunOutcome + Send + 'a>;
+
+/// Prepares a run of the test's code, on the test's thread.
+pub type Code<'a> = &'a dyn Fn(Variation) -> Execution<'a>;
+
+/// The parts of a test that all its cases share.
+struct Declared {
+    faults: Vec<Fault>,
+    programs: Vec<ProgramSpec>,
+    held: Vec<RequiredHolder>,
+    profile: String,
+}
+
+/// One run of a test.
+#[derive(Clone)]
+pub struct Case {
+    declared: Arc<Declared>,
+    /// Whether the plan lists all faults, so that the profile adds none.
+    is_listed: bool,
+    /// The plan, without the declared faults.
+    pub plan: Plan,
+    /// The seed of the run.
+    pub seed: u64,
+    /// The goals of the aimed faults.
+    pub goals: Vec<FaultGoal>,
+}
+
+impl Case {
+    /// Describes a test, from which the other methods create its cases.
+    pub fn of_test(
+        mut plan: Plan,
+        profile: &str,
+        programs: &[ProgramSpec],
+        held: &[RequiredHolder],
+    ) -> Case {
+        let declared = Arc::new(Declared {
+            faults: std::mem::take(&mut plan.faults),
+            programs: programs.into(),
+            held: held.into(),
+            profile: profile.into(),
+        });
+        Case {
+            declared,
+            is_listed: false,
+            plan,
+            seed: 1,
+            goals: Vec::new(),
+        }
+    }
+
+    /// Returns the test's case for `seed`.
+    pub fn generate(&self, seed: u64) -> Case {
+        let mut case = Case {
+            seed,
+            ..self.clone()
+        };
+        if let Some(profile) = self.profile().filter(|_| !self.is_aimed()) {
+            case.plan.faults = faults_of_seed(self, profile, seed);
+        }
+        case
+    }
+
+    /// Returns the test's case for `script`, or the reason why the script does not fit the test.
+    pub fn with_script(&self, script: &Script) -> Result<Case, String> {
+        let mut case = self.with_aims(&[]);
+        case.seed = script.seed.unwrap_or(self.seed);
+        let plan = &mut case.plan;
+        let starts = script
+            .faults
+            .iter()
+            .filter_map(|it| it.trigger.start_time());
+        plan.safety_us = script
+            .duration_us
+            .unwrap_or(starts.fold(plan.safety_us, |end, it| end.max(it.0)));
+        plan.faults.clone_from(&script.faults);
+        plan.branching.points.clone_from(&script.points);
+        plan.has_random_preemptions &= script.allows_preemptions;
+        case.validate().map(|()| case)
+    }
+
+    /// Returns the same run with the faults that it has aimed, instead of its profile.
+    pub fn with_aims(&self, aims: &[&Aim]) -> Case {
+        let mut case = Case {
+            is_listed: true,
+            ..self.clone()
+        };
+        aims.iter().for_each(|aim| aim.add_to(&mut case.plan));
+        case
+    }
+
+    /// Returns the case of a variation of [`Self::variation`].
+    pub(super) fn with_variation(&self, variation: &Variation) -> Case {
+        let mut case = self.clone();
+        (case.plan, case.seed) = (variation.plan.clone(), variation.seed);
+        case.plan.faults.drain(..self.declared.faults.len());
+        case
+    }
+
+    /// Returns the script of a case that aims no faults.
+    pub fn script(&self) -> Script {
+        Script {
+            seed: Some(self.seed),
+            duration_us: Some(self.plan.safety_us),
+            faults: self.plan.faults.clone(),
+            points: self.plan.branching.points.clone(),
+            allows_preemptions: self.plan.has_random_preemptions,
+        }
+    }
+
+    /// Returns the run with all its faults.
+    pub fn variation(&self) -> Variation {
+        let mut plan = self.plan.clone();
+        plan.faults = [&self.declared.faults[..], &plan.faults].concat();
+        let aimed = self.is_aimed().then(|| FaultSelection {
+            goals: self.goals.clone(),
+            ..FaultSelection::default()
+        });
+        Variation {
+            plan,
+            seed: self.seed,
+            aimed,
+        }
+    }
+
+    /// Describes the failure in this case's `outcome`, if a check failed.
+    pub fn failure(&self, outcome: &RunOutcome) -> Option<FailingRun> {
+        FailingRun::of(
+            &self.observed(&self.variation().plan, outcome),
+            outcome.inputs.as_ref(),
+        )
+    }
+
+    pub(super) fn observed<'a>(
+        &'a self,
+        plan: &'a Plan,
+        outcome: &'a RunOutcome,
+    ) -> ObservedRun<'a> {
+        ObservedRun {
+            plan,
+            aims: Case::aims(outcome),
+            programs: self.programs(),
+            report: &outcome.report,
+            history: &outcome.history,
+        }
+    }
+
+    /// Returns the faults that a run aimed.
+    pub fn aims(outcome: &RunOutcome) -> Vec<&Aim> {
+        outcome
+            .inputs
+            .iter()
+            .flat_map(|it| it.aims())
+            .map(|it| it.1)
+            .collect()
+    }
+
+    pub(super) fn validate(&self) -> Result<(), String> {
+        for fault in &self.plan.faults {
+            validate_fault_hosts(fault, self.programs())
+                .map_err(|it| format!("fault `{}`: {it}", fault.label))?;
+        }
+        validate(&self.variation().plan)
+    }
+
+    pub(super) fn held(&self) -> &[RequiredHolder] {
+        &self.declared.held
+    }
+
+    /// Returns the time before which the profile has no faults, in microseconds.
+    pub(super) fn fault_free_us(&self) -> u64 {
+        fault_free_start_us(&self.declared.profile, &self.plan)
+    }
+
+    /// Returns the time before which no fault may be moved, in microseconds. A test's code often
+    /// unwraps its first results, because no random fault is that early.
+    pub(super) fn earliest_us(&self) -> u64 {
+        let first = self
+            .plan
+            .faults
+            .iter()
+            .filter(|it| it.trigger.predecessor().is_none());
+        let limit_us = if self.programs().is_empty() {
+            self.fault_free_us()
+        } else {
+            0
+        };
+        first
+            .filter_map(|it| it.trigger.start_time())
+            .fold(limit_us, |min, it| min.min(it.0))
+    }
+
+    /// Returns the parts of the test that determine what its runs should exercise.
+    pub(super) fn setup(&self) -> TestSetup<'_> {
+        TestSetup {
+            programs: self.programs(),
+            has_built_in_clients: false,
+            has_servers: self.plan.ensemble.servers() > 0,
+            is_calm: self.profile().is_none()
+                && self.declared.faults.is_empty()
+                && self.plan.faults.is_empty(),
+            has_requirements: !self.held().is_empty(),
+        }
+    }
+}
+
+impl Subject for Case {
+    fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    fn plan_mut(&mut self) -> &mut Plan {
+        &mut self.plan
+    }
+
+    fn programs(&self) -> &[ProgramSpec] {
+        &self.declared.programs
+    }
+}
+
+impl Derivable for Case {
+    fn seed(&self) -> Option<u64> {
+        Some(self.seed)
+    }
+
+    fn profile(&self) -> Option<&str> {
+        Some(&*self.declared.profile).filter(|it| !self.is_listed && *it != "calm")
+    }
+
+    fn is_aimed(&self) -> bool {
+        self.profile()
+            .is_some_and(|it| aims_faults(it, self.programs()))
+    }
+
+    fn goals_mut(&mut self) -> &mut Vec<FaultGoal> {
+        &mut self.goals
+    }
+
+    fn may_shorten(&self, _: &Case) -> bool {
+        false
+    }
+
+    fn finish(self, seed: u64) -> Option<Case> {
+        self.validate().ok().map(|()| Case { seed, ..self })
+    }
+}

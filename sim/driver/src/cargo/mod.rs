@@ -1,0 +1,23 @@
+//! Runs, guides, shrinks and verifies tests whose system is code instead of a scenario file.
+//!
+//! Only a test's own process can execute that code. A failure is therefore stored as a [`Record`],
+//! and the `zabsim` command sends a [`Request`] to the test that the record names.
+
+mod case;
+mod guide;
+mod reading;
+mod record;
+mod request;
+mod runs;
+mod script;
+mod shrinking;
+mod toml;
+mod verifying;
+
+pub use case::{Case, Code, Execution};
+pub use record::{MINIMAL_FILE, REGRESSIONS, Record, SCRIPT_FILE, TestCall};
+pub use request::{Description, REQUEST_FILE, REQUEST_VARIABLE, RESPONSE_FILE, Request, Task};
+pub use runs::{Run, Runs};
+pub use script::Script;
+pub use shrinking::{Limits, Shrunk, shrink};
+pub use verifying::{Effort, verify};

@@ -1,0 +1,150 @@
+//! The file format of a Cargo test's failure: a script, and a table that names the test.
+//!
+//! A record can come from anywhere. It holds names, and never a path or a command.
+
+use super::reading::{Read, Table, count, list, text};
+use super::script::Script;
+use super::toml;
+use crate::shrink::FailingRun;
+use serde_json::{Value, json};
+use std::fmt;
+use zabsim_simulator::internal::verification::Situation;
+use zabsim_types::cause::Cause;
+use zabsim_types::internal::symptom::essential;
+use zabsim_types::text::quoted;
+
+/// The record of a saved run.
+pub const SCRIPT_FILE: &str = "script.toml";
+/// The shrunk record of a saved run.
+pub const MINIMAL_FILE: &str = "minimal.toml";
+/// The directory of a package with the records that its tests must pass.
+pub const REGRESSIONS: &str = "zabsim-regressions";
+
+const SCHEMA: u32 = 1;
+
+/// One call of `check` or `run` in a test. A name is empty if it is unknown.
+#[derive(Clone)]
+pub struct TestCall {
+    /// The name of the package.
+    pub package: String,
+    /// The crate name of the test's executable.
+    pub target: String,
+    /// The path of the test function.
+    pub name: String,
+    /// The name of Cargo's output directory, such as `debug`.
+    pub profile: String,
+    /// The enabled features of the package, or `None` if they are unknown.
+    pub features: Option<Vec<String>>,
+    /// The number of earlier calls in the test.
+    pub call: u32,
+    /// The index of the call's source location, among those that the test has reached.
+    pub location: u32,
+    /// The earlier calls that panicked. They determine how proptest has shrunk the input.
+    pub failed_calls: Vec<u32>,
+}
+
+impl TestCall {
+    /// Whether both calls belong to the same test function of a package.
+    pub fn has_same_test(&self, other: &TestCall) -> bool {
+        self.target == other.target && self.name == other.name
+    }
+}
+
+/// A failure, and all that is needed to run it again.
+#[derive(Clone)]
+pub struct Record {
+    /// The call that failed.
+    pub test: TestCall,
+    /// The faults of the run.
+    pub script: Script,
+    /// The shape of the failure's fingerprint.
+    pub cause: String,
+    /// The conditions under which the run failed.
+    pub situation: Situation,
+}
+
+impl Record {
+    /// Describes a run. `failure` is `None` if it violated no check.
+    pub fn new(test: &TestCall, script: Script, failure: Option<&FailingRun>) -> Record {
+        Record {
+            test: test.clone(),
+            script,
+            cause: failure
+                .map(|it| it.fingerprint.shape.clone())
+                .unwrap_or_default(),
+            situation: failure.map(|it| it.situation.clone()).unwrap_or_default(),
+        }
+    }
+
+    /// Whether `failure` has the recorded cause.
+    pub fn describes(&self, failure: &FailingRun) -> bool {
+        let cause =
+            |shape: &str| Cause::parse(shape).map_or(shape.into(), |it| essential(it).shape());
+        cause(&self.cause) == cause(&failure.fingerprint.shape)
+    }
+
+    /// Whether `text` is meant as a record, and not as a scenario.
+    pub fn is_record(text: &str) -> bool {
+        text.lines().any(|it| it == "[test]")
+            && !text
+                .lines()
+                .any(|it| it.starts_with("[[program]]") || it.starts_with("[server]"))
+    }
+
+    /// Parses the text that `Display` writes.
+    pub fn parse(source: &str) -> Result<Record, String> {
+        let document = toml::parse(source)?;
+        let mut it = Table::of(&document)?.require("test", Table::of)?;
+        if it.require("schema", count)? != SCHEMA {
+            return Err("another version of zabsim wrote it\nhint: upgrade zabsim".into());
+        }
+        let record = Record {
+            test: TestCall {
+                package: it.require("package", name)?,
+                target: it.require("target", name)?,
+                name: it.require("name", name)?,
+                profile: it.require("profile", name)?,
+                features: it.get("features", |it| list(it, name))?,
+                call: it.require("call", count)?,
+                location: it.require("location", count)?,
+                failed_calls: it.require("failed_calls", |it| list(it, count))?,
+            },
+            script: Script::read(&document)?,
+            cause: it.require("cause", text)?,
+            situation: serde_json::from_str(&it.require("situation", text)?)
+                .map_err(|it| format!("`situation`: {it}"))?,
+        };
+        it.finish().map(|()| record)
+    }
+}
+
+/// Reads a name that no command can mistake for an option.
+fn name(value: &Value) -> Read<String> {
+    let name = text(value)?;
+    match name.starts_with('-') || name.contains(char::is_control) {
+        true => Err(format!("invalid name {value}")),
+        false => Ok(name),
+    }
+}
+
+impl fmt::Display for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let test = &self.test;
+        writeln!(f, "{}\n[test]\nschema = {SCHEMA}", self.script)?;
+        for (key, value) in [
+            ("package", &test.package),
+            ("target", &test.target),
+            ("name", &test.name),
+            ("profile", &test.profile),
+            ("cause", &self.cause),
+            ("situation", &json!(self.situation).to_string()),
+        ] {
+            writeln!(f, "{key} = {}", quoted(value))?;
+        }
+        if let Some(features) = &test.features {
+            writeln!(f, "features = {}", json!(features))?;
+        }
+        writeln!(f, "call = {}\nlocation = {}", test.call, test.location)?;
+        writeln!(f, "failed_calls = {:?}", test.failed_calls)
+    }
+}

@@ -1,0 +1,269 @@
+//! The work that the `zabsim` command asks of a test's process.
+//!
+//! The command writes a request to a private directory, and runs the test with that directory in an
+//! environment variable. The test writes a JSON object there, with `error` if it has no result.
+
+use super::case::{Case, Code};
+use super::record::Record;
+use super::script::Script;
+use super::shrinking::{Limits, Shrunk, shrink};
+use super::verifying::{Effort, verify};
+use super::{reading, toml};
+use crate::subject::Subject;
+use crate::verify::verification_json;
+use crate::{pool, syntax};
+use serde_json::{Value, json};
+use std::fs;
+use zabsim_simulator::internal::spec::Plan;
+use zabsim_simulator::internal::spec::limits::Capture;
+use zabsim_simulator::internal::spec::settings::SETTINGS;
+use zabsim_simulator::internal::{divergence, machine, pin_commands, resolve_commands};
+use zabsim_types::cause::Cause;
+use zabsim_types::internal::run::Violation;
+use zabsim_types::text::by_name;
+
+/// The environment variable with the directory of a request.
+pub const REQUEST_VARIABLE: &str = "ZABSIM_REQUEST";
+/// The name of the request in that directory.
+pub const REQUEST_FILE: &str = "request.json";
+/// The name of the response in that directory.
+pub const RESPONSE_FILE: &str = "response.json";
+
+const VERSION: u64 = 1;
+
+/// The kinds of request. Their numbers are part of the protocol.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Task {
+    /// Count the test's calls, and run none of them.
+    Count,
+    /// Run the script once, and compare the hosts' activity with the request's file.
+    Run,
+    /// Shrink the script, and keep the best record in the request's file.
+    Shrink,
+    /// Run variations of the script.
+    Verify,
+    /// Return a [`Description`].
+    Describe,
+}
+
+/// A task for one call of a test.
+#[derive(Clone)]
+pub struct Request {
+    /// The work to do.
+    pub task: Task,
+    /// The failure, and the call that must respond.
+    pub record: Record,
+    /// The absolute path of the task's file, or empty.
+    pub file: String,
+    /// The budget for shrinking, or the number of variations.
+    pub runs: u64,
+    /// The maximum number of concurrent runs, or `None` for the default.
+    pub threads: Option<usize>,
+    /// Whether variations may have longer faults.
+    pub may_stretch: bool,
+}
+
+impl Request {
+    /// Creates a request without options.
+    pub fn new(task: Task, record: &Record) -> Request {
+        Request {
+            task,
+            record: record.clone(),
+            file: String::new(),
+            runs: 1,
+            threads: None,
+            may_stretch: true,
+        }
+    }
+
+    /// Returns the contents of [`REQUEST_FILE`].
+    pub fn to_json(&self) -> Value {
+        json!({
+            "version": VERSION, "task": self.task as u64, "record": self.record.to_string(),
+            "file": self.file, "runs": self.runs, "threads": self.threads,
+            "stretch": self.may_stretch,
+        })
+    }
+
+    /// Reads the result of [`Self::to_json`]. Returns `None` for that of another version.
+    pub fn parse(text: &str) -> Option<Request> {
+        let it = text
+            .parse::<Value>()
+            .ok()
+            .filter(|it| it["version"] == VERSION)?;
+        let tasks = [
+            Task::Count,
+            Task::Run,
+            Task::Shrink,
+            Task::Verify,
+            Task::Describe,
+        ];
+        Some(Request {
+            task: tasks.into_iter().find(|task| it["task"] == *task as u64)?,
+            record: Record::parse(it["record"].as_str()?).ok()?,
+            file: it["file"].as_str()?.into(),
+            runs: it["runs"].as_u64()?,
+            threads: it["threads"].as_u64().map(|it| it as usize),
+            may_stretch: it["stretch"].as_bool()?,
+        })
+    }
+
+    /// Performs the task for `test`, whose declared seeds run on `threads` threads.
+    pub fn perform(&self, test: &Case, code: Code<'_>, threads: usize) -> Result<Value, String> {
+        let case = test
+            .with_script(&self.record.script)
+            .map_err(|it| format!("the faults no longer fit the test: {it}"))?;
+        match self.task {
+            Task::Count => Ok(Value::Null),
+            Task::Run => self.run(&case, code),
+            Task::Shrink => self.shrink(&case, code, self.threads.unwrap_or(threads)),
+            Task::Verify => Ok(self.verify(&case, code)),
+            Task::Describe => Description::of(&case).map(|it| it.0),
+        }
+    }
+
+    fn run(&self, case: &Case, code: Code<'_>) -> Result<Value, String> {
+        let hosts = fs::read_to_string(&self.file).ok();
+        let outcome = code(case.variation())(
+            hosts.as_ref().map(|_| Capture::default().host_activity()),
+            false,
+        );
+        let report = &outcome.report;
+        if let Some(problem) = machine::problem_of(report) {
+            return Err(crate::error::Error::Machine(problem.into()).to_string());
+        }
+        let changes =
+            hosts.and_then(|it| divergence::compare(&it, &outcome.captured.host_activity).ok());
+        let failure = case
+            .failure(&outcome)
+            .filter(|it| self.record.describes(it));
+        Ok(json!({
+            "trace_hash": report.trace_hash, "events": report.events, "changes": changes,
+            "verdict": report.verdict.word(),
+            "fingerprint": failure.as_ref().map(|it| it.fingerprint.id()),
+            "violation": failure.map(|it| in_words(&it.violation)),
+        }))
+    }
+
+    fn shrink(&self, case: &Case, code: Code<'_>, threads: usize) -> Result<Value, String> {
+        let failure = case
+            .failure(&code(case.variation())(None, false))
+            .filter(|it| self.record.describes(it));
+        let failure = failure.ok_or(
+            "cannot reproduce the saved failure\nhint: shrink it with the code that saved it",
+        )?;
+        let limits = Limits {
+            runs: self.runs,
+            threads,
+            ..Limits::default()
+        };
+        let (mut written, partial) = (Ok(()), format!("{}.{}", self.file, std::process::id()));
+        let best = shrink(case, &failure, code, limits, &mut |best: &Shrunk| {
+            let record = Record::new(&self.record.test, best.case.script(), Some(&best.failure));
+            written = fs::write(&partial, record.to_string())
+                .and_then(|()| fs::rename(&partial, &self.file));
+            written.is_ok()
+        });
+        written.map_err(|it| format!("cannot write {}: {it}", self.file))?;
+        Ok(json!({
+            "violation": in_words(&best.failure.violation), "runs": best.runs,
+            "minimal": best.is_minimal, "fingerprint": failure.fingerprint.id(),
+        }))
+    }
+
+    fn verify(&self, case: &Case, code: Code<'_>) -> Value {
+        let record = &self.record;
+        let effort = Effort {
+            runs: self.runs,
+            threads: self.threads.unwrap_or_else(pool::cores),
+            may_stretch: self.may_stretch,
+        };
+        let result = verify(
+            case,
+            Cause::parse(&record.cause),
+            record.situation.clone(),
+            code,
+            effort,
+        );
+        let failed = result.failures.first().map(|it| &it.details);
+        let violation = failed
+            .and_then(|it| it.1.report.violation.as_ref())
+            .map(in_words);
+        let mut response = verification_json(&result, violation.as_deref());
+        if let Some((case, outcome)) = failed {
+            let script = case.with_aims(&Case::aims(outcome)).script();
+            response["text"]["file"] =
+                Record::new(&record.test, script, case.failure(outcome).as_ref())
+                    .to_string()
+                    .into();
+        }
+        response
+    }
+}
+
+fn in_words(violation: &Violation) -> String {
+    format!("{}: {}", violation.check, by_name(&violation.message))
+}
+
+/// The plan and the programs of a run, with which the command executes it under a debugger. It is
+/// never saved, because the programs' settings can contain secrets.
+pub struct Description(pub Value);
+
+impl Description {
+    fn of(case: &Case) -> Result<Description, String> {
+        let (mut plan, mut script) = (case.variation().plan, case.script());
+        script.faults.clone_from(&plan.faults);
+        let (mut defaults, mut settings) = (Plan::for_test(plan.ensemble.voters), String::new());
+        for setting in SETTINGS {
+            let value = syntax::field(&(setting.of)(&mut plan));
+            if value != syntax::field(&(setting.of)(&mut defaults)) {
+                settings.extend(value.map(|it| format!("{} = {it}\n", setting.key)));
+            }
+        }
+        let mut programs = case.programs().to_vec();
+        let commands = resolve_commands(&programs, None).map_err(|it| it.to_string())?;
+        pin_commands(&commands, &mut programs, None);
+        let programs = Value::from_iter(programs.iter().map(|it| {
+            let claims = Value::from_iter(it.claims.iter().map(|it| {
+                json!([
+                    it.what,
+                    it.from,
+                    it.until,
+                    it.lapse,
+                    it.grace_us,
+                    it.within_us
+                ])
+            }));
+            json!([
+                it.name,
+                it.run,
+                it.copies,
+                it.environment,
+                it.restart_us,
+                claims,
+                it.host
+            ])
+        }));
+        let held = Value::from_iter(case.held().iter().map(|it| json!([it.what, it.within_us])));
+        Ok(Description(json!({
+            "voters": plan.ensemble.voters, "observers": plan.ensemble.observers,
+            "settings": settings, "script": script.to_string(), "programs": programs, "held": held,
+        })))
+    }
+
+    /// Returns the plan. The command reads the programs itself, so that tests compile no code for it.
+    pub fn plan(&self) -> Result<Plan, String> {
+        let mut plan = Plan::for_test(reading::count(&self.0["voters"])? as u8);
+        plan.ensemble.observers = reading::count(&self.0["observers"])? as u8;
+        let settings = toml::parse(&reading::text(&self.0["settings"])?)?;
+        for setting in SETTINGS {
+            if let Some(value) = settings.get(setting.key) {
+                reading::field((setting.of)(&mut plan), value)?;
+            }
+        }
+        let script = Script::parse(&reading::text(&self.0["script"])?)?;
+        plan.safety_us = script.duration_us.unwrap_or(plan.safety_us);
+        (plan.faults, plan.branching.points) = (script.faults, script.points);
+        Ok(plan)
+    }
+}

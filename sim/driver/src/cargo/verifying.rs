@@ -1,0 +1,76 @@
+//! Runs variations of a failed case.
+
+use super::case::{Case, Code};
+use crate::pool::Job;
+use crate::subject::Subject;
+use crate::verify::run_variations;
+use std::sync::Arc;
+use zabsim_simulator::internal::RunOutcome;
+use zabsim_simulator::internal::account::missed_goals;
+use zabsim_simulator::internal::spec::Trigger;
+use zabsim_simulator::internal::verification::{
+    Original, Situation, Variation, Verification, Verifier,
+};
+use zabsim_types::cause::Cause;
+
+/// The options of `zabsim verify`.
+#[derive(Clone, Copy)]
+pub struct Effort {
+    /// The number of variations that should reach the situation.
+    pub runs: u64,
+    /// The maximum number of concurrent runs.
+    pub threads: usize,
+    /// Whether faults may last longer.
+    pub may_stretch: bool,
+}
+
+/// Verifies the fix of a `case` that lists its faults, and failed with `cause` in `situation`.
+pub fn verify(
+    case: &Case,
+    cause: Option<Cause>,
+    situation: Situation,
+    code: Code<'_>,
+    effort: Effort,
+) -> Verification<(Case, Arc<RunOutcome>)> {
+    let original = Original {
+        run: case.variation(),
+        programs: case.programs().into(),
+        keeps_scripted_faults: true,
+        may_stretch: effort.may_stretch,
+    };
+    let verifier = &Verifier {
+        original,
+        cause,
+        situation,
+    };
+    let (goals, earliest_us) = (&case.setup().declared_goals(), case.earliest_us());
+    let prepare = |mut variation: Variation| -> Job<'_, _> {
+        for fault in &mut variation.plan.faults {
+            if let Trigger::At(at)
+            | Trigger::On {
+                not_before: at,
+                after: None,
+                ..
+            } = &mut fault.trigger
+            {
+                at.0 = at.0.max(earliest_us);
+            }
+        }
+        let execute = code(variation.clone());
+        Box::new(move |_| {
+            let mut outcome = execute(None, false);
+            let run = (&outcome.report, &outcome.history[..]);
+            let activity = case
+                .setup()
+                .activity(&variation.plan, run, outcome.inputs.as_ref());
+            // A pass does not count if a property examined nothing.
+            outcome.report.as_expected &=
+                missed_goals(goals.iter(), run, activity.as_ref()).is_empty();
+            let outcome = Arc::new(outcome);
+            verifier.evaluate(&case.observed(&variation.plan, &outcome), || {
+                (case.with_variation(&variation), outcome.clone())
+            })
+        })
+    };
+    run_variations(verifier, effort.runs, effort.threads, &prepare, &mut |_| {})
+}

@@ -1,0 +1,59 @@
+//! Schedules the variations that verify a fix. The simulator's `verification` module has the method.
+
+use crate::pool::{Job, Worker, in_order};
+use serde_json::{Value, json};
+use std::ops::ControlFlow::Continue;
+use std::sync::{Mutex, PoisonError};
+use zabsim_simulator::internal::Checkpoints;
+use zabsim_simulator::internal::verification::{Outcome, Variation, Verification, Verifier};
+
+/// Runs variations until `wanted` have reached the situation or the failure recurs, and calls
+/// `on_progress` between batches. `prepare` returns the job that runs and evaluates one.
+pub fn run_variations<'a, T: Send + 'a>(
+    verifier: &Verifier,
+    wanted: u64,
+    threads: usize,
+    prepare: &dyn Fn(Variation) -> Job<'a, Outcome<T>>,
+    on_progress: &mut dyn FnMut(&Verification<T>),
+) -> Verification<T> {
+    // These workers keep their checkpoints from one batch to the next, unlike the pool's.
+    let idle = Mutex::new(Vec::new());
+    let idle = &|| idle.lock().unwrap_or_else(PoisonError::into_inner);
+    verifier.verify(wanted, &mut |so_far, batch| {
+        on_progress(so_far);
+        let mut jobs = batch.iter().map(|variation| -> Job<'_, _> {
+            let run = prepare(variation.clone());
+            Box::new(move |_| {
+                let worker = idle()
+                    .pop()
+                    .unwrap_or_else(|| Worker::new(Checkpoints::tree(1)));
+                let outcome = run(&worker);
+                idle().push(worker);
+                outcome
+            })
+        });
+        let mut outcomes = Vec::new();
+        in_order(threads, &mut jobs, &mut |outcome| {
+            outcomes.push(outcome);
+            Continue(())
+        });
+        outcomes
+    })
+}
+
+/// Returns the fields of `zabsim verify --json`, and those that only its text needs below `text`.
+/// `violation` describes the first failed variation.
+pub fn verification_json<T>(result: &Verification<T>, violation: Option<&str>) -> Value {
+    let (failed, failed_otherwise) = result.failure_counts();
+    let is_stretched = result.failures.first().is_some_and(|it| it.is_stretched);
+    json!({
+        "verdict": result.verdict().word(),
+        "runs": result.runs,
+        "reached": result.reached,
+        "aimed_again": result.is_aimed_again,
+        "failed": failed,
+        "failed_otherwise": failed_otherwise,
+        "violation": violation,
+        "text": { "summary": result.summary(), "stretched": is_stretched },
+    })
+}

@@ -1,0 +1,99 @@
+//! Identifies a call of `check` or `run`, so that another process can find it again.
+
+use std::cell::RefCell;
+use std::fs;
+use std::panic::Location;
+use std::path::{Path, PathBuf};
+use zabsim_driver::internal::cargo::TestCall;
+
+/// The calls that a test has made.
+#[derive(Default)]
+struct Calls {
+    count: u32,
+    locations: Vec<&'static Location<'static>>,
+    /// The calls that have not returned, because they panicked.
+    unfinished: Vec<u32>,
+}
+
+thread_local! {
+    /// Rust's test harness gives each test its own thread.
+    static CALLS: RefCell<Calls> = RefCell::default();
+}
+
+/// Begins a call at `location`. It counts as failed unless [`end`] follows.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the harness names the thread after the test; no run reads it"
+)]
+pub(super) fn begin(location: &'static Location<'static>) -> TestCall {
+    let program = std::env::current_exe().unwrap_or_default();
+    let stem = program.file_stem().unwrap_or_default().to_string_lossy();
+    let (target, hash) = stem.rsplit_once('-').unwrap_or_default();
+    let package = env_var("CARGO_PKG_NAME").unwrap_or_default();
+    let output = output_directory().unwrap_or_default();
+    CALLS.with_borrow_mut(|calls| {
+        if !calls.locations.contains(&location) {
+            calls.locations.push(location);
+        }
+        let call = TestCall {
+            features: features(&output.join(format!(".fingerprint/{package}-{hash}"))),
+            package,
+            target: target.into(),
+            name: std::thread::current()
+                .name()
+                .filter(|it| *it != "main")
+                .unwrap_or_default()
+                .into(),
+            profile: output
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into(),
+            call: calls.count,
+            location: calls
+                .locations
+                .iter()
+                .take_while(|it| **it != location)
+                .count() as u32,
+            failed_calls: calls.unfinished.clone(),
+        };
+        calls.unfinished.push(calls.count);
+        calls.count += 1;
+        call
+    })
+}
+
+/// Ends the latest call without a failure.
+pub(super) fn end() {
+    CALLS.with_borrow_mut(|calls| calls.unfinished.pop());
+}
+
+/// Returns a directory such as `target/debug`, or `None` if the executable is elsewhere, as for a
+/// doctest.
+pub(super) fn output_directory() -> Option<PathBuf> {
+    let program = std::env::current_exe().ok()?;
+    Some(
+        program
+            .parent()
+            .filter(|it| it.ends_with("deps"))?
+            .parent()?
+            .into(),
+    )
+}
+
+/// Reads the test's features from Cargo's notes on its build, because no variable has them. Cargo
+/// may change those files, and a rerun then has the default features.
+fn features(notes: &Path) -> Option<Vec<String>> {
+    let mut files = fs::read_dir(notes).ok()?.flatten().map(|it| it.path());
+    let file = files.find(|it| it.extension().is_some_and(|it| it == "json"))?;
+    let notes: serde_json::Value = fs::read_to_string(file).ok()?.parse().ok()?;
+    serde_json::from_str(notes["features"].as_str()?).ok()
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the environment is read before a run, never during one"
+)]
+pub(super) fn env_var(name: &str) -> Option<String> {
+    std::env::var(name).ok()
+}

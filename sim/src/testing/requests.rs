@@ -1,0 +1,56 @@
+//! Responds to the `zabsim` command, which has started this test for a saved failure.
+//!
+//! The calls before the failed one run nothing. They return or panic as they did originally, which
+//! leads proptest to the same shrunk input even after a fix.
+
+use serde_json::{Value, json};
+use std::fs;
+use std::panic::resume_unwind;
+use std::path::Path;
+use zabsim_driver::internal::Options;
+use zabsim_driver::internal::cargo::{
+    Case, Code, REQUEST_FILE, RESPONSE_FILE, Request, Task, TestCall,
+};
+
+/// Handles the request in `directory` for one `call` of `test`.
+pub(super) fn respond(
+    directory: &Path,
+    call: &TestCall,
+    test: &Case,
+    code: Code<'_>,
+    options: Options,
+) -> Result<(), String> {
+    let failed = |error| format!("{}: {error}", directory.display());
+    let send = |response: Value| {
+        fs::write(directory.join(RESPONSE_FILE), response.to_string()).map_err(failed)
+    };
+    let Some(request) =
+        Request::parse(&fs::read_to_string(directory.join(REQUEST_FILE)).map_err(failed)?)
+    else {
+        let error = "the test uses another version of zabsim\nhint: upgrade the older one";
+        return send(json!({ "error": error }));
+    };
+    let wanted = &request.record.test;
+    if !wanted.has_same_test(call) {
+        return Ok(());
+    }
+    if request.task == Task::Count {
+        return send(json!({ "calls": call.call + 1 }));
+    }
+    if call.call < wanted.call && !wanted.failed_calls.contains(&call.call) {
+        return Ok(());
+    }
+    if (call.call, call.location) == (wanted.call, wanted.location) {
+        let mut response = request
+            .perform(test, code, options.threads)
+            .unwrap_or_else(|it| json!({ "error": it }));
+        if request.task == Task::Describe {
+            response["strict"] = options.is_strict.into();
+            send(response)?;
+            // Unwinding would delete the temporary files that the test created for its programs.
+            std::process::exit(0);
+        }
+        send(response)?;
+    }
+    resume_unwind(Box::new("the zabsim command ended this call".to_string()))
+}

@@ -1,0 +1,321 @@
+//! One call of `check` or `run`: passes the test to the driver, and translates its events.
+
+use super::call::{self, env_var};
+use super::reporter::{Address, Reporter, summary};
+use super::{branch, requests, shrinking, store, verify};
+use std::panic::Location;
+use std::path::Path;
+use zabsim_driver::internal::cargo::{Case, Code, REQUEST_VARIABLE, Run, Runs, Script};
+use zabsim_driver::internal::{
+    Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
+    Summary, Variables, cores,
+};
+use zabsim_types::visible::shown;
+
+/// A test and the user's choices.
+pub(super) struct Session<'a> {
+    /// The test without its script.
+    pub(super) test: Case,
+    pub(super) script: Option<&'a Script>,
+    pub(super) code: Code<'a>,
+    pub(super) is_strict: bool,
+    pub(super) variables: Variables,
+}
+
+/// The origin of a set's faults.
+#[derive(Clone, Copy, PartialEq)]
+enum Source<'a> {
+    Seeds,
+    /// This value of `ZABSIM_BRANCH`.
+    Branch(&'a str),
+    /// This adopted file.
+    Regression(&'a Path),
+}
+
+/// Returns the value, or fails the test with the error.
+#[track_caller]
+pub(super) fn or_fail<T>(result: Result<T, impl std::fmt::Display>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(message) => panic!("{message}"),
+    }
+}
+
+/// Returns `test` with the faults of `script`, if there is one.
+pub(super) fn scripted(test: &Case, script: Option<&Script>) -> Result<Case, String> {
+    script
+        .map_or(Ok(test.clone()), |it| test.with_script(it))
+        .map_err(|it| format!("invalid script: {it}"))
+}
+
+impl Session<'_> {
+    /// Runs the `declared` seeds, or what the environment selects instead. Panics on a failure.
+    #[track_caller]
+    pub(super) fn run(&self, declared: &mut dyn Iterator<Item = u64>, warnings: &[String]) {
+        let reporter = Reporter::new(call::begin(Location::caller()), Location::caller());
+        warnings.iter().for_each(|it| reporter.warn(it));
+        or_fail(self.dispatch(&reporter, declared));
+        call::end();
+    }
+
+    fn options(&self) -> Options {
+        let is_search = self.variables.is_search();
+        // The runs of a closure may share state, so only a search makes them concurrent.
+        let is_concurrent = is_search || !self.test.programs().is_empty();
+        Options {
+            threads: if is_concurrent { cores() } else { 1 },
+            keeps_going: is_search,
+            saves_failures: true,
+            is_strict: self.is_strict,
+        }
+    }
+
+    fn dispatch(
+        &self,
+        reporter: &Reporter,
+        declared: &mut dyn Iterator<Item = u64>,
+    ) -> Result<(), String> {
+        if let Some(directory) = std::env::var_os(REQUEST_VARIABLE) {
+            return requests::respond(
+                directory.as_ref(),
+                &reporter.test,
+                &self.test,
+                self.code,
+                self.options(),
+            );
+        }
+        let mut test = scripted(&self.test, self.script)?;
+        if let Some(seed) = self.variables.verify {
+            return verify::verify(reporter, seed, &test, self.code);
+        }
+        let branch = env_var(branch::VARIABLE);
+        if let Some(text) = &branch {
+            test = self
+                .on_branch(reporter, &test, text)
+                .map_err(|it| it + "\nhint: copy the whole command that the failure printed")?;
+        }
+        let first = self.script.and_then(|it| it.seed);
+        let selection = self.variables.select(|| match self.variables.is_search() {
+            true => (1..=u64::MAX).into(),
+            false => first
+                .into_iter()
+                .chain(declared.filter(|it| Some(*it) != first))
+                .collect(),
+        });
+        if selection.is_declared {
+            self.run_regressions(reporter)?;
+        }
+        let source = branch.as_deref().map_or(Source::Seeds, Source::Branch);
+        let summary = self.run_set(reporter, &test, &selection, source)?;
+        match &summary.outcome {
+            // Rust's test harness cannot skip a test that has started.
+            SetOutcome::Skipped(skip) => {
+                reporter.warn(&format!("every run was skipped: {}", shown(&skip.reason)))
+            }
+            SetOutcome::Passed if self.variables.is_search() => {
+                reporter.print(&format!("{} runs passed", summary.runs))
+            }
+            _ => {}
+        }
+        summary.account.summary().inspect(|it| reporter.print(it));
+        match &summary.conclusion.errors[..] {
+            [] => Ok(()),
+            errors => Err(shown(&errors.join("\n")).to_string()),
+        }
+    }
+
+    fn on_branch(&self, reporter: &Reporter, test: &Case, text: &str) -> Result<Case, String> {
+        let variable = branch::VARIABLE;
+        let seed = self
+            .variables
+            .seed
+            .ok_or(format!("{variable} requires {SEED_VARIABLE}"))?;
+        let saved = reporter.address(seed, None).directory.unwrap_or_default();
+        let case = branch::follow(test, &reporter.test, text, &saved)
+            .map_err(|it| format!("invalid {variable}: {it}"))?;
+        for target in case.goals.iter().map(|it| &it.target) {
+            if !case
+                .programs()
+                .iter()
+                .any(|it| it.name == *target || it.names().contains(target))
+            {
+                reporter.warn(&format!(
+                    "warning: {variable} names the unknown program {target:?}"
+                ));
+            }
+        }
+        Ok(case)
+    }
+
+    /// Runs the regressions of this call's source location. A location can be reached with other
+    /// inputs, as under proptest, and each of them gets the regressions that fit it.
+    fn run_regressions(&self, reporter: &Reporter) -> Result<(), String> {
+        let (call, test) = (&reporter.test, &self.test);
+        for (file, record) in store::regressions(call)? {
+            let (is_same_call, script) = (record.test.call == call.call, &record.script);
+            let expects_faults = test.is_aimed()
+                || test.profile().is_some() && script.duration_us <= Some(test.plan.safety_us);
+            if record.test.location != call.location
+                || !(is_same_call || expects_faults || script.faults.is_empty())
+            {
+                continue;
+            }
+            let name = store::relative_to_working_dir(&file).display().to_string();
+            match test.with_script(script) {
+                Ok(case) => {
+                    let selection = Selection::chosen(case.seed..=case.seed);
+                    let result =
+                        self.run_set(reporter, &case, &selection, Source::Regression(&file));
+                    result.map_err(|it| format!("the regression {name} fails\n{it}"))?;
+                }
+                Err(problem) if is_same_call && record.test.failed_calls.is_empty() => {
+                    return Err(format!(
+                        "{name} no longer fits the test: {problem}\nhint: edit or delete it"
+                    ));
+                }
+                Err(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a set. If a run fails, the error lists the distinct failures, and has the first in full.
+    fn run_set(
+        &self,
+        reporter: &Reporter,
+        test: &Case,
+        selection: &Selection,
+        source: Source<'_>,
+    ) -> Result<Summary, String> {
+        let guide_seed = selection
+            .seeds
+            .iter()
+            .next()
+            .filter(|_| self.variables.is_guided());
+        let (mut lines, mut first) = (Vec::new(), None);
+        let mut on_event = |event: Event<'_, Run>| match event {
+            Event::Run(result, run) => self.report_run(reporter, result, run, source),
+            Event::Failure(result, run) => {
+                let address = source.address(reporter, &run);
+                let known = address
+                    .directory
+                    .as_ref()
+                    .and_then(|it| store::shrunk_before(it, &run.outcome));
+                let reason = result
+                    .failure()
+                    .filter(|it| it.reason != Reason::Violation)
+                    .map(|it| &*it.summary);
+                let failure = reporter.failure(&run.case, &run.outcome, address, reason);
+                if self.variables.is_search() {
+                    // The harness would hold the message back until the test ends, hours later.
+                    reporter.warn(&failure.line);
+                }
+                lines.push((result.seed, failure.line.clone()));
+                first.get_or_insert((failure, run, known, reason.is_none()));
+            }
+        };
+        // The closure shortens the lifetime of the code to that of `test`.
+        let summary = Runs::new(test, &|run| (self.code)(run), guide_seed)
+            .execute(selection, self.options(), &mut on_event)
+            .map_err(|it| it.to_string())?;
+        let is_regression = matches!(source, Source::Regression(_));
+        for warning in summary
+            .conclusion
+            .warnings
+            .iter()
+            .filter(|_| !is_regression)
+        {
+            reporter.warn(&format!("warning: {}", shown(warning)));
+        }
+        let Some((failure, run, known, is_violation)) = first else {
+            return Ok(summary);
+        };
+        let mut message = failure.full;
+        if failure.saved.is_some() && !is_regression {
+            message += &format!(
+                "\nverify a fix with: {}",
+                reporter.verify_command(run.case.seed)
+            );
+        }
+        let is_random = test.profile().is_some() || matches!(source, Source::Branch(_));
+        if is_random
+            && is_violation
+            && let Some(record) = shrinking::shrunk(
+                &reporter.test,
+                &run,
+                known.map(|it| it.script),
+                self.code,
+                self.options().threads,
+            )
+        {
+            message += &shrinking::report(&record, failure.saved.as_deref());
+        }
+        match self.variables.is_search() {
+            true => Err(format!("{}\n\n{message}", list_failures(&summary, &lines))),
+            false => Err(message),
+        }
+    }
+
+    fn report_run(&self, reporter: &Reporter, result: &RunResult, run: &Run, source: Source<'_>) {
+        for warning in &result.warnings {
+            let name = source.address(reporter, run).name;
+            reporter.warn(&format!("warning: {name}: {}", shown(&warning.message)));
+        }
+        if self.variables.seed.is_some()
+            && let Some(saved) = source.address(reporter, run).directory
+            && let Some(changes) = store::explain_divergence(&saved, &run.outcome)
+        {
+            reporter.warn(changes.trim_end());
+        }
+        if self.test.programs().is_empty() && result.failure().is_none() {
+            if !self.variables.is_search() {
+                reporter.print(&summary(&run.outcome));
+            }
+            reporter.warn_if_unchecked(&run.outcome);
+        }
+    }
+}
+
+impl Source<'_> {
+    fn address(self, reporter: &Reporter, run: &Run) -> Address {
+        let seed = run.case.seed;
+        match self {
+            Source::Seeds => reporter.address(seed, run.choice.map(|_| branch::text(&run.case))),
+            Source::Branch(text) => reporter.address(seed, Some(text.replace('\'', "\\u0027"))),
+            Source::Regression(file) => Address {
+                command: reporter.command(false),
+                directory: store::directory(
+                    &reporter.test,
+                    &format!(
+                        "regression-{}",
+                        file.file_stem().unwrap_or_default().display()
+                    ),
+                ),
+                ..reporter.address(seed, None)
+            },
+        }
+    }
+}
+
+/// Lists a search's distinct failures, given the seed and a line for each.
+fn list_failures(summary: &Summary, lines: &[(u64, String)]) -> String {
+    let plural = if lines.len() == 1 { "" } else { "s" };
+    let mut text = format!(
+        "{} distinct failure{plural} in {} runs:",
+        lines.len(),
+        summary.runs
+    );
+    for (seed, line) in lines {
+        let group = summary
+            .failures
+            .all()
+            .iter()
+            .find(|it| it.seed == *seed && it.runs > 1);
+        text += &format!("\n{line}");
+        text.extend(group.map(|it| format!(" ({} runs)", it.runs)));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests;
