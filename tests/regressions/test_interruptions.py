@@ -28,7 +28,8 @@ def results(project):
     """Return a campaign's runs, summary, coverage and saved failures, without wall-clock times."""
 
     def parse(text):
-        timed = {"wall_ms", "at_ms", "slowest"}
+        # Which run is the first with a finding depends on scheduling. coverage.json has their sum.
+        timed = {"wall_ms", "at_ms", "slowest", "new"}
         return json.loads(text, object_hook=lambda it: {key: it[key] for key in it.keys() - timed})
 
     night = project.directory / "night"

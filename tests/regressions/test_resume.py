@@ -4,15 +4,16 @@ import os
 import shutil
 import subprocess
 
+import machine
 import pytest
 from images import PYTHON, job, without_image
 
 RESUME = ["campaign", "--resume", "--out", "night"]
 
 
-def start(project, program):
+def start(project, program, **keys):
     """Run the first of a campaign's three seeds."""
-    project.scenario(program)
+    project.scenario(program, **keys)
     options = ["--seeds", "1..3", "--jobs", "1", "--for", "1ms", "--out", "night"]
     assert project.zabsim("campaign", "app.toml", *options).startswith("1 runs")
 
@@ -41,8 +42,33 @@ def test_a_rebuilt_image_is_named(project):
     start(project, job("true"))
     project.image({"new": "file"})
     assert 'app.tar"\n' in project.zabsim(*RESUME, "--for", "1h", code=2)
-    (project.directory / "night/programs.json").unlink()
+    project.image()
     assert "3 pass" in project.zabsim(*RESUME, "--for", "1h")
+
+
+def test_an_executable_that_a_variable_names_is_compared(project):
+    for name in ["old", "new"]:
+        (project.directory / name).mkdir()
+        shutil.copy("/bin/true", project.directory / name / "tool")
+    project.variables = {"TOOL": "tool", "PATH": str(project.directory / "old")}
+    start(project, without_image(job(run=["{variable:TOOL}"])), variables={"TOOL": {}})
+    project.variables["PATH"] = str(project.directory / "new")
+    assert '"./old/tool"' in project.zabsim(*RESUME, "--for", "1h", code=2)
+
+
+def test_a_change_during_a_campaign_is_a_warning_of_its_merge(project):
+    project.write("main.sh", "true\n")
+    project.scenario(without_image(job(run=["sh", "{here}/main.sh"])))
+    campaign = machine.start(project, "campaign", "app.toml", "--jobs=1", "--for=1h", "--out=night")
+    journal = project.directory / "night/campaign.jsonl"
+    machine.wait_for(campaign, lambda: journal.exists() and journal.read_text().count("\n") > 1)
+    project.write("main.sh", "true; true\n")
+    campaign.terminate()
+    campaign.communicate(timeout=300)
+    project.zabsim("merge", "night", "--out", "merged")
+    texts = [(project.directory / it / "summary.txt").read_text() for it in ["night", "merged"]]
+    assert all('started: "./main.sh"' in it for it in texts)
+    assert len({it.split(" runs in ")[0] for it in texts}) == 1
 
 
 def test_a_moved_checkout_and_the_programs_own_writes_are_no_change(project):

@@ -1,25 +1,22 @@
 //! Executes the pending runs of a campaign, and journals their results.
 
-use super::extras::{DERIVED, Derived};
 use super::guide::Guide;
-use super::insights::{add_coverage, read_insights};
-use super::pool::{self, Job};
-use super::program_versions::ProgramVersions;
+use super::journal::Entry;
+use super::pool::{Job, Pool};
 use super::progress::{Goal, Progress, ResumePoint};
+use super::record::{DERIVED, RunRecord};
 use super::seeds::{Intervals, Item, Items};
-use super::warnings::Warnings;
-use super::worker::RunResult;
+use super::worker::Executed;
 use super::worker_process::WorkerConfig;
-use super::{Campaign, CampaignOptions, Line, Stop};
+use super::{Campaign, CampaignOptions, Stop};
 use std::io::Write;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use zabsim_driver::internal::Deadline;
 use zabsim_simulator::internal::Stream;
-use zabsim_simulator::internal::account::ReportedWarnings;
 use zabsim_support::atomic_file::replace;
 use zabsim_support::streams;
-use zabsim_types::internal::fault_coverage::FaultCoverage;
 
 /// The interval between fsyncs of the journal. Lines survive a killed process even without an
 /// fsync.
@@ -45,8 +42,8 @@ impl Campaign {
             elapsed_ms: self.resumed_at_ms,
         };
         let mut progress = Progress::new(goal, resume_point, log);
-        let time_left = for_ms
-            .map(|limit_ms| Duration::from_millis(limit_ms.saturating_sub(self.resumed_at_ms)));
+        let left_ms = for_ms.map(|limit_ms| limit_ms.saturating_sub(self.elapsed_ms()));
+        let deadline = Deadline::after(left_ms.map(Duration::from_millis));
         let fail_fast_stop = Stop::default();
         if options.fail_fast && self.totals.failures() > 0 {
             fail_fast_stop.set();
@@ -56,26 +53,24 @@ impl Campaign {
             done: self.done.clone(),
             number: 0,
         };
-        let (started, recheck) = (self.started, self.spec.recheck_per_mille);
-        // Each scenario's first run starts even if the time limit has passed. Otherwise a campaign
-        // could pass without testing it.
-        let scenarios = self.spec.scenarios.len() as u64;
-        let mut coverage = read_insights(dir)?.coverage;
-        let guide = Mutex::new(match self.is_guided {
+        let (recheck, scenarios) = (
+            self.spec.recheck_per_mille,
+            self.spec.scenarios.len() as u64,
+        );
+        let guide = Mutex::new(match self.spec.is_guided {
             true => Guide::new(
                 &self.spec,
                 self.corpus.clone(),
                 self.totals.runs(),
-                &coverage,
+                &self.totals.findings.coverage,
             ),
             false => Guide::default(),
         });
         let guide = || guide.lock().unwrap_or_else(PoisonError::into_inner);
         let next = || {
             let item = pending.next()?;
-            let is_past_limit = pending.number > scenarios
-                && time_left.is_some_and(|time_left| started.elapsed() >= time_left);
-            if is_past_limit || fail_fast_stop.is_set() {
+            let earlier_seeds = (pending.number - 1) / scenarios;
+            if !deadline.admits(earlier_seeds) || fail_fast_stop.is_set() {
                 return None;
             }
             Some(guide().plan(Job {
@@ -85,54 +80,20 @@ impl Campaign {
             }))
         };
         let mut synced_ms = 0;
-        let observe = |run: &mut RunResult| {
+        let observe = |run: &mut Executed| {
             guide().learn(run);
-            if options.fail_fast && run.line.failure.is_some() {
+            if options.fail_fast && run.record.failure.is_some() {
                 fail_fast_stop.set();
             }
         };
-        let mut reported = ReportedWarnings::default();
-        let mut unsaved = FaultCoverage::default();
-        let mut versions = ProgramVersions::read(dir)?;
-        let earlier = Warnings::read(dir)?.messages();
-        let is_stored = |message: &str| earlier.iter().any(|it| it.contains(message));
-        let result = pool::run_all(config, stop, next, observe, |run| {
-            if let Some(mut run) = run {
-                unsaved.merge(std::mem::take(&mut run.coverage));
-                let (line, warnings) = (&run.line, &run.warnings);
-                let (name, seed) = (&self.spec.scenarios[line.scenario].name, line.seed);
-                let new = Vec::from_iter(
-                    warnings
-                        .iter()
-                        .filter(|it| reported.insert(it) && !is_stored(&it.message)),
-                );
-                let file = match run.extras.derived.filter(|_| !new.is_empty()) {
-                    Some(it) => format!(
-                        " (in the run of {})",
-                        save_derived(dir, it, &run.derived_toml)?
-                    ),
-                    None => String::new(),
-                };
-                for warning in &new {
-                    self.warnings
-                        .push(format!("{name}, seed {seed}: {}{file}", warning.message));
-                }
-                // A journaled run is never repeated, so store its other results first.
-                if !new.is_empty() {
-                    let mut stored = Warnings::read(dir)?;
-                    stored.add_runs(self.warnings.iter().cloned());
-                    stored.write(dir)?;
-                }
-                if unsaved.has_programs() {
-                    add_coverage(dir, &mut coverage, std::mem::take(&mut unsaved))?;
-                }
-                versions.add(&run.uses, &self.spec, dir)?;
-                self.record_run(dir, run)?;
+        let mut last = None;
+        let result = Pool::new(config.clone(), stop).run_all(next, observe, |run| {
+            if let Some(run) = run {
+                last = Some(self.record_run(dir, run)?);
             }
             let now_ms = self.elapsed_ms();
             if now_ms >= synced_ms + SYNC_EVERY_MS {
                 self.journal.sync()?;
-                add_coverage(dir, &mut coverage, std::mem::take(&mut unsaved))?;
                 synced_ms = now_ms;
             }
             progress.report(&self.totals, now_ms);
@@ -140,38 +101,50 @@ impl Campaign {
         });
         progress.finish();
         self.sites = guide().sites();
-        result.and_then(|()| self.journal.sync())?;
-        add_coverage(dir, &mut coverage, unsaved)
+        result?;
+        self.note_changed_programs(last)?;
+        self.journal.sync()
     }
 
-    /// Sets the run's finish time, appends the run to the journal and adds it to the totals.
-    fn record_run(&mut self, dir: &Path, run: RunResult) -> Result<(), String> {
-        let (mut line, extras) = (run.line, &run.extras);
+    /// Completes the record of a run, appends it to the journal and adds it to the totals.
+    fn record_run(&mut self, dir: &Path, run: Executed) -> Result<RunRecord, String> {
+        let (mut record, known) = (run.record, &mut self.totals.findings);
+        known.keep_new(&mut record.new);
+        record.new.programs = known
+            .programs
+            .unrecorded(&run.uses, &self.spec.scenarios, dir);
         // Write the scenario first, so that a killed campaign can reproduce each journaled failure.
-        if let Some(derived) = extras.derived
-            && self.totals.groups.is_notable(
-                &self.spec.scenarios[line.scenario].name,
-                &line,
-                extras,
-            )
+        let describe = || self.header_index.describe(&record, dir);
+        if let Some(derived) = record.derived
+            && (!record.new.warnings.is_empty() || self.totals.failed.is_notable(&record, describe))
         {
-            save_derived(dir, derived, &run.derived_toml)?;
+            // `replace` reports a missing directory.
+            let _ = std::fs::create_dir(dir.join(DERIVED));
+            replace(&dir.join(derived.file()), &run.derived_toml)?;
         }
-        line.at_ms = self.elapsed_ms();
-        let line = Line::Run(line);
-        self.journal.append(&line, extras)?;
-        let Line::Run(line) = line else {
-            unreachable!("the line was built from a run");
-        };
-        self.totals.add(&self.header_index, &line, extras)
+        record.at_ms = self.elapsed_ms();
+        self.journal.append(&Entry::Run(record.clone().into()))?;
+        self.totals.add(&self.header_index, &record)?;
+        for warning in &record.new.warnings {
+            self.warnings
+                .push(self.header_index.describe_warning(&record, warning));
+        }
+        Ok(record)
     }
-}
 
-/// Writes the scenario of a derived run, and returns its path relative to `dir`.
-fn save_derived(dir: &Path, derived: Derived, toml: &str) -> Result<String, String> {
-    // `replace` reports a missing directory.
-    let _ = std::fs::create_dir(dir.join(DERIVED));
-    replace(&dir.join(derived.file()), toml).map(|()| derived.file())
+    /// Warns if the programs have changed. The warning becomes part of the `last` run that this
+    /// process journaled, so that a merge shows it too.
+    fn note_changed_programs(&mut self, last: Option<RunRecord>) -> Result<(), String> {
+        let changes = self.totals.findings.programs.changes(&self.spec.scenarios);
+        self.warnings.extend(changes.clone());
+        let (Some(changes), Some(mut last)) = (changes, last) else {
+            return Ok(());
+        };
+        self.journal.retract(&Entry::Run(last.clone().into()))?;
+        self.totals.findings.warnings.insert(changes.clone());
+        last.new.notes.insert(changes);
+        self.journal.append(&Entry::Run(last.into()))
+    }
 }
 
 /// Whether a run is executed twice. The decision depends only on its seed.

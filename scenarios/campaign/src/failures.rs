@@ -1,21 +1,21 @@
 //! Saves and shrinks one run of each distinct failure at the end of a campaign. The selected run is
 //! the one with the fewest events, called the *smallest* run.
 
-use super::files::{Directory, WHY, is_saved, write_summary};
-use super::groups::ToSave;
+use super::failed_runs::ToSave;
+use super::files::{Directory, WHY, is_saved};
 use super::pool;
 use super::worker_process::WorkerConfig;
-use super::{Campaign, CampaignScenario, Ended, MINIMAL, ShrinkRuns, Stop};
+use super::{Campaign, CampaignEnd, CampaignScenario, MINIMAL, ShrinkRuns, Stop};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use zabsim_driver::internal::Deadline;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::display_seed;
 use zabsim_runner::internal::shrink::{self, BUDGET, Kept, Request, sizes};
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
-use zabsim_types::campaign::Summary;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::shown;
 
@@ -33,7 +33,7 @@ impl Campaign {
         stop: &Stop,
     ) -> Result<Vec<String>, String> {
         let mut remarks = Vec::new();
-        let until = stop.is_set().then(|| clock::now() + SHUTDOWN_SAVE_LIMIT);
+        let until = Deadline::after(stop.is_set().then_some(SHUTDOWN_SAVE_LIMIT));
         for run in self.totals.to_save() {
             let (path, seed) = (dir.path.join(&run.dir), run.seed);
             if is_saved(&path) {
@@ -53,7 +53,7 @@ impl Campaign {
                         corpus: config.corpus.clone().filter(|_| run.derived_file.is_none()),
                         ..config.clone()
                     };
-                    let error = pool::save(&config, seed, &path, until)?;
+                    let error = pool::save(config, seed, &path, until)?;
                     remarks.extend(
                         error.map(|reason| format!("cannot save {}: {reason}", path.display())),
                     );
@@ -87,13 +87,13 @@ impl Campaign {
     /// failures that are already shrunk, and then updates the summary.
     pub(super) fn shrink_failures(
         &self,
-        ended: &mut Ended,
+        ended: &mut CampaignEnd,
         config: &WorkerConfig,
         stop: &Stop,
         time: Duration,
         log: &mut dyn Write,
     ) -> Result<(), String> {
-        let failures = &ended.summary.failures;
+        let failures = &ended.results.summary.failures;
         let mut pending = Vec::new();
         for run in self.totals.to_save() {
             let file = ended.dir.join(&run.dir).join(MINIMAL);
@@ -120,15 +120,11 @@ impl Campaign {
             });
         }
         (ended.remarks).extend(shrink_all(&runs, config, stop, time, log));
-        let mut cut_short = ended.summary.cut_short.take();
+        let mut cut_short = ended.results.summary.cut_short.take();
         if stop.is_set() {
             cut_short = Some("interrupted while shrinking failures".to_string());
         }
-        ended.summary = Summary {
-            cut_short,
-            ..self.totals.summary(ended.summary.wall_ms, &ended.dir)
-        };
-        write_summary(&ended.dir, &ended.summary)
+        self.update_results(ended, cut_short)
     }
 }
 
@@ -153,16 +149,15 @@ fn shrink_all(
     time: Duration,
     log: &mut dyn Write,
 ) -> Vec<String> {
-    let (total, end) = (runs.len(), clock::now() + time);
+    let (total, end) = (runs.len(), Deadline::after(Some(time)));
     let mut remarks = Vec::new();
     for (at, run) in runs.iter().enumerate() {
-        // Divide the remaining time equally among the remaining failures.
-        let time_left = end.saturating_duration_since(clock::now());
-        if stop.is_set() || time_left.is_zero() {
+        if stop.is_set() || end.has_passed() {
             break;
         }
-        let until = clock::now() + time_left / (total - at) as u32;
-        let shrink_runs = ShrinkRuns::new(config, stop, Some(until));
+        // Divide the remaining time equally among the remaining failures.
+        let until = Deadline::after(end.left().map(|it| it / (total - at) as u32));
+        let shrink_runs = ShrinkRuns::new(config, stop, until);
         let request = Request {
             scenario: &run.scenario,
             named: &run.named,

@@ -1,39 +1,37 @@
 //! Manages a campaign's directory.
 //!
-//! The directory contains the journal and three summaries that are derived from it: `summary.json`,
-//! `summary.txt` and `junit.xml`. `failures/` has one saved run per distinct failure. The running
-//! process holds a lock on `campaign.lock`.
+//! The directory contains the journal and the results that are derived from it. `failures/` has one
+//! saved run per distinct failure. The running process holds a lock on `campaign.lock`.
 
-use super::insights::{COVERAGE, INSIGHTS, read_insights, render_junit, render_summary};
-use super::journal::JOURNAL;
-use super::warnings::Warnings;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use serde::de::DeserializeOwned;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
-use zabsim_support::atomic_file::replace;
+use zabsim_support::internal::require_contained;
 use zabsim_types::campaign::{CAMPAIGN_SCHEMA, Summary};
-use zabsim_types::visible::{shown, visible_json};
 
+/// The journal's name in a campaign's directory.
+pub const JOURNAL: &str = "campaign.jsonl";
 /// The file name of the machine-readable summary.
 pub const SUMMARY: &str = "summary.json";
-const SUMMARY_TEXT: &str = "summary.txt";
-const JUNIT: &str = "junit.xml";
+pub(super) const SUMMARY_TEXT: &str = "summary.txt";
+pub(super) const COVERAGE: &str = "coverage.json";
+pub(super) const INSIGHTS: &str = "insights.json";
+pub(super) const WARNINGS: &str = "warnings.json";
+pub(super) const JUNIT: &str = "junit.xml";
 const LOCK: &str = "campaign.lock";
 /// The file that records why a run has no report: it hung or aborted its process.
 pub const WHY: &str = "why.txt";
 
 /// The files of a campaign that has no failures and no corpus.
-pub(super) const PASSED_CAMPAIGN_FILES: [&str; 9] = [
+pub(super) const PASSED_CAMPAIGN_FILES: [&str; 8] = [
     SUMMARY,
     SUMMARY_TEXT,
     JUNIT,
     COVERAGE,
     INSIGHTS,
-    super::warnings::FILE,
-    super::program_versions::FILE,
+    WARNINGS,
     LOCK,
     JOURNAL,
 ];
@@ -180,60 +178,23 @@ pub fn is_saved(dir: &Path) -> bool {
     has_file(WHY) || has_file("run.json") && has_file("scenario.toml")
 }
 
-/// The keys of `summary.json` that the released [`Summary`] has no fields for. `--after` needs them
-/// in that file, because nightly jobs keep no other.
-#[derive(Serialize, Deserialize)]
-pub(super) struct SummaryAdditions {
-    /// The symptoms of the other failures in each group's runs, by the group's fingerprint.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) other_symptoms: BTreeMap<String, Vec<String>>,
-}
-
-/// Writes the JSON, text and JUnit summaries, each atomically. The text ends with the stored
-/// [`Warnings`].
-pub fn write_summary(dir: &Path, summary: &Summary) -> Result<(), String> {
-    write_summary_with(dir, summary, "")
-}
-
-/// Like [`write_summary`], and appends `notes` to `summary.txt`.
-pub(super) fn write_summary_with(dir: &Path, summary: &Summary, notes: &str) -> Result<(), String> {
-    #[derive(Serialize)]
-    struct Stored<'a> {
-        #[serde(flatten)]
-        summary: &'a Summary,
-        #[serde(flatten)]
-        additions: SummaryAdditions,
-    }
-    let insights = read_insights(dir)?;
-    let groups = insights
-        .failures
-        .iter()
-        .filter(|(_, it)| !it.others.is_empty());
-    let symptoms = groups.map(|(id, it)| (id.clone(), it.others.keys().cloned().collect()));
-    let additions = SummaryAdditions {
-        other_symptoms: symptoms.collect(),
-    };
-    let json = serde_json::to_string_pretty(&Stored { summary, additions })
-        .map_err(|error| error.to_string())?;
-    let warnings = Warnings::read(dir)?.messages().into_iter();
-    let notes = warnings.fold(notes.to_owned(), |text, it| {
-        text + "\nwarning: " + &it + "\n"
-    });
-    for (name, text) in [
-        (SUMMARY, visible_json(&json) + "\n"),
-        (
-            SUMMARY_TEXT,
-            render_summary(summary, &insights) + &shown(&notes),
-        ),
-        (JUNIT, render_junit(summary, &insights)?),
-    ] {
-        replace(&dir.join(name), &text)?;
-    }
-    Ok(())
-}
-
-/// The maximum size of `summary.json`.
+/// The maximum size of `summary.json` and of each other file of results.
 const SUMMARY_BYTES_MAX: u64 = 64 << 20;
+
+/// Reads a JSON file of the campaign in `dir`. A missing file has the default value.
+pub(super) fn read_table<T: DeserializeOwned + Default>(
+    dir: &Path,
+    name: &str,
+) -> Result<T, String> {
+    require_contained(dir, &[name])?;
+    let file = dir.join(name);
+    if !file.exists() {
+        return Ok(T::default());
+    }
+    let text = read_bounded(&file, SUMMARY_BYTES_MAX, "table of results");
+    let parsed = text.and_then(|text| serde_json::from_str(&text).map_err(|it| it.to_string()));
+    parsed.map_err(|reason| format!("{}: {reason}\nhint: delete this file", file.display()))
+}
 
 /// Reads a campaign's `summary.json`.
 pub fn read_summary(file: &Path) -> Result<Summary, String> {
@@ -269,9 +230,9 @@ pub fn require_contained_campaign(dir: &Path) -> Result<(), String> {
         "failures",
         "corpus",
         "discoveries",
-        super::extras::DERIVED,
+        super::record::DERIVED,
     ];
-    zabsim_support::internal::require_contained(dir, &names)
+    require_contained(dir, &names)
 }
 
 #[cfg(test)]

@@ -2,14 +2,14 @@
 //! coverage marks by their indices in the header.
 
 use super::corpus_snapshot;
-use super::extras::Extras;
-use super::journal::RunLine;
-use super::spec::CampaignSpec;
-use super::unexercised::HeaderSubjects;
+use super::header::Header;
+use super::record::RunRecord;
+use super::unexercised::Subjects;
 use std::path::Path;
 use std::sync::Arc;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::{added_to, reproduce};
+use zabsim_simulator::internal::account::Warning;
 use zabsim_simulator::internal::seed_text;
 use zabsim_simulator::internal::spec::Plan;
 use zabsim_types::campaign::FailedRun;
@@ -33,15 +33,15 @@ pub struct HeaderIndex {
     run_options: Vec<String>,
     /// The commit of the build that executed the runs.
     pub commit: String,
-    /// The [`CampaignSpec::identity`] of each scenario, in hexadecimal.
+    /// The [`Header::identity`] of each scenario, in hexadecimal.
     pub(super) identities: Vec<String>,
     /// The parts of each scenario that its runs are expected to exercise.
-    pub(super) subjects: HeaderSubjects,
+    pub(super) subjects: Vec<Arc<Subjects>>,
 }
 
 impl HeaderIndex {
     /// Builds the lookup tables for a header.
-    pub fn of(spec: &CampaignSpec) -> HeaderIndex {
+    pub fn of(spec: &Header) -> HeaderIndex {
         let names = spec.scenarios.iter().map(|subject| subject.name.clone());
         let parsed = spec.scenarios.iter().map(crate::spec::parse_scenario);
         let parsed: Vec<Option<Scenario>> = parsed.map(Result::ok).collect();
@@ -61,7 +61,10 @@ impl HeaderIndex {
             run_options: plans()
                 .map(|plan| plan.map(added_to).unwrap_or_default())
                 .collect(),
-            subjects: HeaderSubjects::of(spec),
+            subjects: parsed
+                .iter()
+                .map(|it| it.as_ref().map(Subjects::of).unwrap_or_default().into())
+                .collect(),
             commit: spec.commit.clone(),
             identities: (0..spec.scenarios.len())
                 .filter_map(|index| Some(format!("{:016x}", spec.identity(index)?)))
@@ -70,30 +73,37 @@ impl HeaderIndex {
     }
 
     /// Describes a run for the summary of the campaign in `campaign_dir`.
-    pub(super) fn describe(
-        &self,
-        line: &RunLine,
-        extras: &Extras,
-        campaign_dir: &Path,
-    ) -> FailedRun {
+    pub(super) fn describe(&self, line: &RunRecord, campaign_dir: &Path) -> FailedRun {
         FailedRun {
             events: line.events,
             scenario: self.scenarios[line.scenario].clone(),
-            reproduce: self.command(line, extras, campaign_dir).unwrap_or_default(),
+            reproduce: self.command(line, campaign_dir).unwrap_or_default(),
             seed: seed_text(line.seed),
             commit: self.commit.clone(),
-            of: match extras.derived {
+            of: match line.derived {
                 Some(derived) => format!("{:016x}", derived.id),
                 None => self.identities[line.scenario].clone(),
             },
         }
     }
 
+    /// Returns the text of a warning, with the run that had it.
+    pub(super) fn describe_warning(&self, line: &RunRecord, warning: &Warning) -> String {
+        let (name, seed) = (&self.scenarios[line.scenario], line.seed);
+        let file = line
+            .derived
+            .map(|it| format!(" (in the run of {})", it.file()));
+        format!(
+            "{name}, seed {seed}: {}{}",
+            warning.message,
+            file.unwrap_or_default()
+        )
+    }
+
     /// Like [`Self::reproduce`], for a run that may be derived. Returns `None` for a derived run
     /// that passed, because the campaign does not keep its scenario.
-    #[doc(hidden)]
-    pub fn command(&self, line: &RunLine, extras: &Extras, campaign_dir: &Path) -> Option<String> {
-        let Some(derived) = extras.derived else {
+    pub fn command(&self, line: &RunRecord, campaign_dir: &Path) -> Option<String> {
+        let Some(derived) = line.derived else {
             return self.reproduce(line, campaign_dir);
         };
         let (file, seed) = (campaign_dir.join(derived.file()), seed_text(line.seed));
@@ -102,7 +112,7 @@ impl HeaderIndex {
 
     /// Returns the command that reproduces a run of the campaign in `campaign_dir`, or `None` if
     /// the header lacks its scenario.
-    pub fn reproduce(&self, line: &RunLine, campaign_dir: &Path) -> Option<String> {
+    pub fn reproduce(&self, line: &RunRecord, campaign_dir: &Path) -> Option<String> {
         let scenario = self.scenarios.get(line.scenario)?;
         let is_fully_generated = self.is_fully_generated[line.scenario];
         let corpus = self.corpus.as_ref().filter(|_| is_fully_generated);

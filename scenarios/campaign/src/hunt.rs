@@ -1,4 +1,4 @@
-//! Measures how many seeds of a scenario it takes to detect an injected bug.
+//! Metrics how many seeds of a scenario it takes to detect an injected bug.
 //!
 //! A hunt splits the seeds into nine consecutive ranges. A *catch* is the first run in a range that
 //! detects the bug. The hunt succeeds if five ranges have a catch. Each range needs some number of
@@ -12,12 +12,12 @@
 //! Runs execute in campaign workers. Scheduling does not affect the result, because catches are
 //! ranked in a fixed order.
 
-use super::journal::RunLine;
-use super::pool::{self, Job};
+use super::pool::{Job, Pool};
+use super::record::RunRecord;
 use super::seeds::Item;
 use super::spec::CampaignScenario;
 use super::stop::Stop;
-use super::worker::RunResult;
+use super::worker::Executed;
 use super::worker_process::WorkerConfig;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -111,7 +111,7 @@ impl Hunt {
                 guidance: None,
             })
         };
-        let observe = |run: &mut RunResult| locked().record_run(self, &run.line);
+        let observe = |run: &mut Executed| locked().record_run(self, &run.record);
         let config = WorkerConfig {
             has_checkpoints: true,
             scenarios: vec![self.subject.clone()],
@@ -122,7 +122,7 @@ impl Hunt {
             test_failures: Vec::new(),
         };
         let mut reported_at: Instant = clock::now();
-        pool::run_all(&config, stop, next, observe, |_| {
+        Pool::new(config, stop).run_all(next, observe, |_| {
             if reported_at.elapsed() >= PROGRESS_INTERVAL {
                 reported_at = clock::now();
                 let state = locked();
@@ -152,7 +152,7 @@ impl State {
     }
 
     /// Records the run as its range's catch if it detected the bug with the lowest seed so far.
-    fn record_run(&mut self, hunt: &Hunt, line: &RunLine) {
+    fn record_run(&mut self, hunt: &Hunt, line: &RunRecord) {
         let Some(failure) = &line.failure else { return };
         if !DETECTING_VERDICTS.contains(&line.verdict.as_str()) {
             return;
@@ -186,8 +186,8 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use super::super::journal::FailureLine;
     use super::super::journal::tests::passed;
+    use super::super::record::FailureRecord;
     use super::*;
 
     fn hunt(seeds: u64) -> Hunt {
@@ -205,15 +205,12 @@ mod tests {
         }
     }
 
-    fn line(seed: u64, verdict: &str) -> RunLine {
-        let failure = FailureLine {
-            fingerprint: String::new(),
+    fn line(seed: u64, verdict: &str) -> RunRecord {
+        let failure = FailureRecord {
             check: format!("check-{}", seed % 2),
-            shape: String::new(),
-            phase: String::new(),
-            message: String::new(),
+            ..FailureRecord::default()
         };
-        RunLine {
+        RunRecord {
             verdict: verdict.to_string(),
             failure: Some(failure),
             ..passed(seed)

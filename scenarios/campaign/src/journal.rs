@@ -1,6 +1,6 @@
-//! The append-only journal of a campaign, `campaign.jsonl`.
+//! The journal, `campaign.jsonl`, from which all other results of a campaign are derived.
 //!
-//! The first line is the header (a [`CampaignSpec`] under the key `charter`), followed by one line
+//! The first line is the header (a [`Header`] under the key `charter`), followed by one line
 //! per finished run. Each line is written with a single call, so a killed process leaves at most a
 //! torn last line, which readers drop. A last line that parses but lacks its newline is kept,
 //! because some editors remove a file's final newline.
@@ -11,11 +11,11 @@
 //!
 //! A merged journal has several headers, each of which applies to the runs up to the next one.
 
-use super::extras::{self, EXTRAS_SCHEMA, Extras};
-use super::run_metrics::Measures;
-use super::seeds::hex;
-use super::spec::CampaignSpec;
-use serde::{Deserialize, Deserializer, Serialize};
+pub(super) mod upgrade;
+
+use super::header::{Header, JOURNAL_SCHEMA};
+use super::record::{HUNG, RunRecord, SKIPPED};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufWriter, Write};
@@ -27,106 +27,38 @@ use zabsim_model::intake::text::Utf8;
 use zabsim_reports::internal::write_error_message;
 use zabsim_types::internal::run::Verdict;
 
-/// The journal's name in a campaign's directory.
-pub const JOURNAL: &str = "campaign.jsonl";
-
 /// The maximum line length. The longest line is a header with several large scenarios.
 const LINE_BYTES_MAX: usize = 64 << 20;
 
-/// The valid verdicts of a run line: every [`Verdict`], and `hung` if the watchdog killed the run.
-const VERDICTS: [&str; 7] = [
+/// The valid verdicts of a run line.
+const VERDICTS: [&str; 8] = [
     Verdict::Pass.word(),
     Verdict::Fail.word(),
     Verdict::Stuck.word(),
     Verdict::Diverged.word(),
     Verdict::Crashed.word(),
     Verdict::Undecided.word(),
-    "hung",
+    HUNG,
+    SKIPPED,
 ];
 
 /// A line of the journal.
-#[derive(Clone, PartialEq, Debug, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Line {
-    /// A header, which describes the campaign of the runs that follow it.
-    Charter(CampaignSpec),
-    /// A finished run.
-    Run(RunLine),
-}
-
-/// The stored form of a [`Line`], without its [`Extras`].
-#[derive(Deserialize)]
-#[serde(remote = "Line", rename_all = "snake_case")]
-enum BareLine {
-    Charter(CampaignSpec),
-    Run(RunLine),
-}
-
-impl<'de> Deserialize<'de> for Line {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Line, D::Error> {
-        let (line, _) = split(Value::deserialize(from)?).map_err(serde::de::Error::custom)?;
-        Ok(line)
-    }
-}
-
-/// Converts a line's JSON to its two parts.
-fn split(mut value: Value) -> serde_json::Result<(Line, Extras)> {
-    let content = value.as_object_mut().and_then(|it| it.values_mut().next());
-    let extras = content.and_then(|it| it.as_object_mut()?.remove(extras::KEY));
-    let extras = extras.map(serde_json::from_value).transpose()?;
-    Ok((BareLine::deserialize(value)?, extras.unwrap_or_default()))
-}
-
-/// The journal entry of a finished run.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct RunLine {
-    /// The index of the scenario in the header.
-    pub scenario: usize,
-    /// The seed of the run.
-    #[serde(with = "hex")]
-    pub seed: u64,
-    /// The name of the verdict, or `hung`.
-    pub verdict: String,
-    /// The trace hash. Empty if the run hung or aborted its process.
-    pub hash: String,
-    /// The number of simulator events.
-    pub events: u64,
-    /// The duration in virtual time, in milliseconds.
-    pub virtual_ms: u64,
-    /// The duration in wall-clock time, in milliseconds.
-    pub wall_ms: u64,
-    /// When the run finished, in milliseconds of campaign time. Includes the time before a resume.
-    pub at_ms: u64,
-    /// Whether the run was executed twice to verify determinism.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub rechecked: bool,
-    /// The coverage marks reached, as pairs of an index in the header and a count.
-    #[serde(rename = "probes", default, skip_serializing_if = "Vec::is_empty")]
-    pub marks: Vec<(u16, u64)>,
-    /// Throughput and recovery times.
-    #[serde(default, skip_serializing_if = "Measures::is_empty")]
-    pub measures: Measures,
-    /// The failure, or `None` if the run met the scenario's expectations.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub failure: Option<FailureLine>,
+pub enum Entry {
+    /// A header, which describes the campaign of the runs that follow it.
+    #[serde(rename = "charter")]
+    Header(Box<Header>),
+    /// A finished run.
+    #[serde(rename = "run")]
+    Run(Box<RunRecord>),
 }
 
-/// The journal's description of a failure.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct FailureLine {
-    /// The fingerprint ID, which is equal for failures of the same kind.
-    pub fingerprint: String,
-    /// The name of the check that failed.
-    pub check: String,
-    /// The code and fields of the violation. Before schema 3, the message without names and
-    /// numbers.
-    pub shape: String,
-    /// The phase of the ensemble at the time of the failure.
-    pub phase: String,
-    /// The violation message.
-    pub message: String,
+impl Entry {
+    /// Converts a line of any schema.
+    pub(super) fn from_json(mut line: Value) -> serde_json::Result<Entry> {
+        upgrade::move_extras(&mut line);
+        serde_json::from_value(line)
+    }
 }
 
 /// The size and condition of a journal that was read.
@@ -159,19 +91,26 @@ enum HeaderState {
     Valid,
 }
 
-/// Reads a journal and passes each valid line to `take`. An error from `take` ends the read and is
-/// reported with the line number.
+/// Reads a journal of any release, and passes each valid line to `take` in its current form. An
+/// error from `take` ends the read and is reported with the line number.
 pub fn read(
     path: &Path,
-    mut take: impl FnMut(Line) -> Result<(), String>,
+    mut take: impl FnMut(Entry) -> Result<(), String>,
 ) -> Result<Extent, String> {
-    read_with_extras(path, |line, _| take(line))
+    let mut upgrade = upgrade::Upgrade::new(path.parent());
+    read_stored(path, |mut entry| {
+        match &mut entry {
+            Entry::Header(header) => upgrade.header(header)?,
+            Entry::Run(run) => upgrade.run(run),
+        }
+        take(entry)
+    })
 }
 
-/// Like [`read`], and also passes each line's [`Extras`].
-pub fn read_with_extras(
+/// Like [`read`], but reads no other file, and leaves the marks of earlier releases as they are.
+pub(super) fn read_stored(
     path: &Path,
-    mut take: impl FnMut(Line, Extras) -> Result<(), String>,
+    mut take: impl FnMut(Entry) -> Result<(), String>,
 ) -> Result<Extent, String> {
     let name = path.display();
     let describe_error = |error: io::Error| match error.kind() {
@@ -204,13 +143,11 @@ pub fn read_with_extras(
             continue;
         }
         match parse(text) {
-            Ok((line @ Line::Charter(_), extras)) => {
+            Ok(line @ Entry::Header(_)) => {
                 (state, has_header) = (HeaderState::Valid, true);
-                take(line, extras).map_err(with_location)?;
+                take(line).map_err(with_location)?;
             }
-            Ok((line, extras)) if state == HeaderState::Valid => {
-                take(line, extras).map_err(with_location)?
-            }
+            Ok(line) if state == HeaderState::Valid => take(line).map_err(with_location)?,
             Ok(_) if state == HeaderState::Lost => {}
             Ok(_) => {
                 state = HeaderState::Lost;
@@ -269,7 +206,7 @@ enum ParseError {
 }
 
 /// Parses one line, and validates a header's schema or a run's verdict.
-fn parse(text: &[u8]) -> Result<(Line, Extras), ParseError> {
+fn parse(text: &[u8]) -> Result<Entry, ParseError> {
     let invalid_line = |error| {
         let what = json_error_message(&error);
         ParseError::Damaged(format!("invalid journal line: {what}"))
@@ -278,24 +215,24 @@ fn parse(text: &[u8]) -> Result<(Line, Extras), ParseError> {
     if let Some(spec) = value.get("charter") {
         let schema = spec.get("schema");
         let number = schema.and_then(Value::as_u64);
-        if !number.is_some_and(|schema| (1..=u64::from(EXTRAS_SCHEMA)).contains(&schema)) {
+        if !number.is_some_and(|schema| (1..=u64::from(JOURNAL_SCHEMA)).contains(&schema)) {
             let schema = schema.map_or("no schema".to_string(), |found| format!("schema {found}"));
             return Err(ParseError::UnsupportedSchema(format!(
-                "written with {schema}; this build reads schemas 1 to {EXTRAS_SCHEMA}\n\
+                "written with {schema}; this build reads schemas 1 to {JOURNAL_SCHEMA}\n\
                  hint: use the version of zabsim that wrote it"
             )));
         }
     }
-    let (line, extras) = split(value).map_err(invalid_line)?;
+    let line = Entry::from_json(value).map_err(invalid_line)?;
     match &line {
-        Line::Run(run) if !VERDICTS.contains(&run.verdict.as_str()) => {
+        Entry::Run(run) if !VERDICTS.contains(&run.verdict.as_str()) => {
             Err(ParseError::Damaged(format!(
                 "invalid journal line: unknown verdict `{}` (expected one of {})",
                 run.verdict,
                 VERDICTS.join(", ")
             )))
         }
-        _ => Ok((line, extras)),
+        _ => Ok(line),
     }
 }
 
@@ -332,7 +269,7 @@ pub struct Journal {
 
 impl Journal {
     /// Creates a journal. The file appears atomically, with its header already in it.
-    pub fn begin(path: &Path, spec: &CampaignSpec, extras: &Extras) -> Result<Journal, String> {
+    pub fn begin(path: &Path, spec: &Header) -> Result<Journal, String> {
         let new = path.with_extension("jsonl.new");
         let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
         File::create(&new).map_err(describe_error)?;
@@ -347,7 +284,7 @@ impl Journal {
             file,
             bytes: 0,
         };
-        journal.append(&Line::Charter(spec.clone()), extras)?;
+        journal.append(&Entry::Header(spec.clone().into()))?;
         journal.file.sync_all().map_err(describe_error)?;
         std::fs::rename(&new, path).map_err(describe_error)?;
         Ok(journal)
@@ -377,13 +314,8 @@ impl Journal {
     }
 
     /// Appends a line with a single write. On failure, truncates any partial line.
-    pub fn append(&mut self, line: &Line, extras: &Extras) -> Result<(), String> {
+    pub fn append(&mut self, line: &Entry) -> Result<(), String> {
         let mut text = serde_json::to_vec(line).map_err(|error| error.to_string())?;
-        if *extras != Extras::default() {
-            let json = serde_json::to_string(extras).map_err(|error| error.to_string())?;
-            let end = text.len() - "}}".len();
-            text.splice(end..end, format!(",\"{}\":{json}", extras::KEY).bytes());
-        }
         text.push(b'\n');
         if let Err(error) = self.file.write_all(&text) {
             // If the truncation fails too, a torn last line remains, which readers drop.
@@ -393,6 +325,14 @@ impl Journal {
         }
         self.bytes += text.len() as u64;
         Ok(())
+    }
+
+    /// Removes the last line, which must be `line`.
+    pub fn retract(&mut self, line: &Entry) -> Result<(), String> {
+        let text = serde_json::to_vec(line).map_err(|error| error.to_string())?;
+        self.bytes -= text.len() as u64 + 1;
+        let done = self.file.set_len(self.bytes);
+        done.map_err(|error| format!("cannot write {}: {error}", self.path.display()))
     }
 
     /// Moves the journal to `path`.

@@ -15,39 +15,46 @@
 //!
 //! | module | task |
 //! | --- | --- |
-//! | `spec`, `seeds` | define the campaign and enumerate its runs |
-//! | `execution`, `pool`, `worker_process`, `worker` | execute runs in supervised processes |
-//! | `journal`, `run_metrics` | record each run |
+//! | `header`, `spec`, `seeds` | define the campaign and enumerate its runs |
+//! | `lifecycle`, `execution`, `pool`, `worker` | execute runs in supervised processes |
+//! | `evaluation`, `record`, `findings`, `journal` | record each run |
 //! | `resume`, `program_versions` | rebuild a campaign from its journal |
-//! | `header_index`, `totals`, `insights`, `merge` | aggregate journal lines |
+//! | `header_index`, `totals`, `merge` | aggregate journal lines |
+//! | `results`, `baseline` | write the results, and compare them with earlier campaigns |
 //! | `failures`, `shrink_runs` | save and shrink the smallest run of each distinct failure |
 //! | `guide` | derive runs from earlier runs |
 //! | `search` | present a guided campaign as the released search |
+//! | `compat` | derive the released types |
 //!
 //! The seed determines whether a run is executed twice (`--recheck`). After a stop request, the
 //! campaign writes its summary first, saves failures for at most ten seconds, and leaves shrinking
 //! to `--resume`.
 
+mod baseline;
 mod compat;
 mod cpu_wait;
+mod evaluation;
 mod execution;
-mod extras;
+mod failed_runs;
 mod failures;
 mod files;
-mod groups;
+mod findings;
 mod guide;
+mod header;
 mod header_index;
 mod hunt;
 mod insights;
 #[doc(hidden)]
 pub mod internal;
 mod journal;
-pub mod known;
 mod landmark_filter;
+mod lifecycle;
 mod merge;
 mod pool;
 mod program_versions;
 mod progress;
+mod record;
+mod results;
 mod resume;
 mod run_metrics;
 pub mod search;
@@ -55,27 +62,24 @@ mod seeds;
 mod shrink_runs;
 mod spec;
 pub mod stop;
-mod subject_marks;
 mod test_failure;
 mod totals;
 mod unexercised;
-mod warnings;
 mod worker;
 mod worker_process;
 
-pub use compat::failure;
-pub use files::{SUMMARY, WHY, journal_in, read_summary};
-pub use header_index::HeaderIndex;
+pub use compat::header_index::HeaderIndex;
+pub use compat::journal::{FailureLine, Line, Measures, RunLine, failure, read_journal};
+pub use compat::spec::CampaignSpec;
+pub use compat::{Ended, Merged, known, merge, run, run_without_checkpoints};
+pub use files::{JOURNAL, SUMMARY, WHY, journal_in, read_summary};
 pub use hunt::{Catch, Hunt, MAJORITY, RANGES};
-pub use journal::JOURNAL;
-pub use journal::{FailureLine, Line, RunLine, read as read_journal, without_runs};
-pub use merge::{Merged, merge};
-pub use run_metrics::Measures;
+pub use journal::upgrade::is_subject_mark;
+pub use journal::without_runs;
 pub use seeds::{Seeds, Shard};
 pub use shrink_runs::ShrinkRuns;
-pub use spec::{CampaignScenario, CampaignSpec, CorpusSnapshot};
+pub use spec::{CampaignScenario, CorpusSnapshot};
 pub use stop::Stop;
-pub use subject_marks::is_subject_mark;
 pub use test_failure::TestFailure;
 pub use worker::serve;
 
@@ -83,27 +87,23 @@ pub use worker::serve;
 #[doc(hidden)]
 pub use self::{CampaignOptions as Wanted, CorpusSnapshot as CorpusOf};
 #[doc(hidden)]
-pub use spec::{CampaignScenario as Subject, CampaignSpec as Charter};
+pub use self::{CampaignScenario as Subject, CampaignSpec as Charter};
 #[doc(hidden)]
 pub use test_failure::TestFailure as Plant;
 
-use extras::{EXTRAS_SCHEMA, Extras};
-use files::{Directory, write_summary};
-use insights::write_insights;
+use files::Directory;
+use header::Header;
 use journal::Journal;
-use program_versions::ProgramVersions;
+use results::CampaignEnd;
 use seeds::{Intervals, Items};
 use spec::parse_scenario;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use totals::Totals;
-use warnings::Warnings;
 use worker_process::WorkerConfig;
 use zabsim_format::internal::corpus::{self, Corpus};
 use zabsim_format::internal::format::{Scenario, duration_text};
 use zabsim_support::clock;
-use zabsim_types::campaign::Summary;
 
 /// The options of a campaign. When resuming, an option that is `None` keeps its stored value.
 #[derive(Clone, Debug)]
@@ -142,20 +142,6 @@ pub struct CampaignOptions {
     pub plants: Vec<TestFailure>,
 }
 
-/// The result of a campaign.
-#[derive(Clone, Debug)]
-pub struct Ended {
-    /// The summary, which is also written to `dir`.
-    pub summary: Summary,
-    /// The campaign's directory.
-    pub dir: PathBuf,
-    /// Warnings and notes for the user.
-    pub remarks: Vec<String>,
-    /// The error that ended the campaign early, if any. The summary still covers the runs before
-    /// it.
-    pub broken: Option<String>,
-}
-
 /// The time limit of a campaign or search that has no other limit.
 pub const DEFAULT_DURATION: Duration = Duration::from_secs(60);
 
@@ -170,122 +156,9 @@ pub(crate) fn corpus_snapshot(campaign_dir: &Path, hash: &str) -> PathBuf {
 /// The file name of the shrunk scenario in the directory of a saved run.
 pub const MINIMAL: &str = "minimal.toml";
 
-/// Runs a campaign until it is complete or a signal stops it, and writes its summary. Progress
-/// messages go to `log`.
-pub fn run(options: &CampaignOptions, log: &mut dyn Write) -> Result<Ended, String> {
-    run_with(options, Mode::of(options, true), log).map(|(ended, _)| ended)
-}
-
-/// Like [`run`], but every run starts its real processes, even if its scenario has a warm-up.
-pub fn run_without_checkpoints(
-    options: &CampaignOptions,
-    log: &mut dyn Write,
-) -> Result<Ended, String> {
-    run_with(options, Mode::of(options, false), log).map(|(ended, _)| ended)
-}
-
-/// The settings that the released [`CampaignOptions`] has no fields for.
-#[derive(Clone, Copy)]
-struct Mode {
-    /// Whether runs with real processes may continue from a checkpoint.
-    has_checkpoints: bool,
-    /// Whether a new campaign is guided. A resumed one keeps its setting.
-    is_guided: bool,
-}
-
-impl Mode {
-    fn of(options: &CampaignOptions, has_checkpoints: bool) -> Mode {
-        let is_guided = options.seeds.is_none_or(|seeds| seeds.last == u64::MAX);
-        Mode {
-            has_checkpoints,
-            is_guided,
-        }
-    }
-}
-
-/// Implements [`run`], and also returns the campaign's final state.
-fn run_with(
-    options: &CampaignOptions,
-    mode: Mode,
-    log: &mut dyn Write,
-) -> Result<(Ended, Campaign), String> {
-    let dir = match &options.out {
-        // `--resume` requires an existing campaign, unless the options specify both a shard and
-        // scenarios. The exception is for CI jobs, which pass `--resume` on their first attempt as
-        // well as on a retry.
-        Some(path)
-            if options.resume && (options.shard.is_none() || options.scenarios.is_none()) =>
-        {
-            Directory::open_existing(path)?
-        }
-        Some(path) => Directory::open(path)?,
-        None => Directory::numbered(options.resume)?,
-    };
-    let mut campaign = match Campaign::open(options, mode, &dir) {
-        Ok((campaign, damaged)) => {
-            for line in damaged {
-                let _ = writeln!(log, "warning: {line}");
-            }
-            campaign
-        }
-        Err(reason) => {
-            if !dir.journal().exists() {
-                dir.remove_if_new();
-            }
-            return Err(reason);
-        }
-    };
-    let stop = Stop::on_signals()?;
-    let corpus = campaign.corpus.as_ref();
-    let config = WorkerConfig {
-        scenarios: campaign.spec.scenarios.clone(),
-        corpus: corpus.map(|corpus| corpus.dir().to_path_buf()),
-        jobs: options.jobs,
-        watchdog: options.watchdog,
-        memory_mib: options.memory_mib,
-        test_failures: options.plants.clone(),
-        has_checkpoints: mode.has_checkpoints,
-    };
-    let finished_remark = campaign.already_finished_remark(options);
-    if options.resume && finished_remark.is_none() {
-        campaign.spec.check_programs()?;
-        if let Some(changes) = ProgramVersions::read(&dir.path)?.changes(&campaign.spec) {
-            return Err(format!(
-                "cannot resume: {changes}\n\
-                 hint: start a new campaign with another --out, or delete {} to mix both versions",
-                dir.path.join(program_versions::FILE).display()
-            ));
-        }
-        campaign.remove_corpus_additions(&dir)?;
-    }
-    let broken = campaign
-        .execute_runs(&dir.path, options, &config, &stop, log)
-        .err();
-    let versions = ProgramVersions::read(&dir.path).unwrap_or_default();
-    campaign.warnings.extend(versions.changes(&campaign.spec));
-    let cut_short = campaign.early_end_reason(options, &stop, broken.as_deref());
-    // Write the summary even after an error, so that the results so far are not lost.
-    let mut ended = campaign.write_results(&dir, &config, &stop, cut_short);
-    ended.broken = broken.or(ended.broken);
-    ended.remarks.append(&mut campaign.warnings);
-    ended.remarks.extend(campaign.totals.warnings().0);
-    ended.remarks.extend(finished_remark);
-    if ended.summary.cut_short.is_none() && ended.broken.is_none() {
-        ended.remarks.extend(campaign.add_to_corpus(&dir).err());
-    }
-    if !stop.is_set() && ended.broken.is_none() {
-        let time = options.shrink_for;
-        ended.broken = campaign
-            .shrink_failures(&mut ended, &config, &stop, time, log)
-            .err();
-    }
-    Ok((ended, campaign))
-}
-
 /// The state of a running campaign.
 struct Campaign {
-    spec: CampaignSpec,
-    is_guided: bool,
+    spec: Header,
     /// The number of kinds of events that the guided runs of this process reached.
     sites: usize,
     /// The snapshot of the corpus taken when the campaign started.
@@ -296,12 +169,12 @@ struct Campaign {
     /// The numbers of the runs that were already in the journal when this process started.
     done: Intervals,
     totals: Totals,
-    header_index: HeaderIndex,
+    header_index: header_index::HeaderIndex,
     /// The campaign time that elapsed before this process resumed it.
     resumed_at_ms: u64,
     /// When this process started or resumed the campaign.
     started: Instant,
-    /// The distinct warnings of the runs that this process executed. They are not journaled.
+    /// The warnings that this process has found, which it prints at the end.
     warnings: Vec<String>,
 }
 
@@ -310,7 +183,7 @@ impl Campaign {
     /// line.
     fn open(
         options: &CampaignOptions,
-        mode: Mode,
+        is_guided: bool,
         dir: &Directory,
     ) -> Result<(Campaign, Vec<String>), String> {
         let path = dir.journal();
@@ -323,9 +196,7 @@ impl Campaign {
             (true, true) => Campaign::resume(options, dir),
             // Even with `--resume` there may be no journal, if the earlier process was killed
             // before it created the journal.
-            (false, _) => {
-                Campaign::begin(options, mode.is_guided, dir).map(|begun| (begun, Vec::new()))
-            }
+            (false, _) => Campaign::begin(options, is_guided, dir).map(|begun| (begun, Vec::new())),
         }
     }
 
@@ -344,7 +215,7 @@ impl Campaign {
             )
         })?;
         let seeds = options.seeds.unwrap_or(ALL_SEEDS);
-        let mut spec = CampaignSpec::new(
+        let mut spec = Header::new(
             scenarios,
             seeds,
             options.shard.unwrap_or(Shard::WHOLE),
@@ -373,18 +244,8 @@ impl Campaign {
             }
             None => None,
         };
-        let mut parsed = spec.scenarios.iter().flat_map(parse_scenario);
-        if is_guided || parsed.any(|it| !it.programs.is_empty()) {
-            spec.schema = EXTRAS_SCHEMA;
-        }
-        let journal = Journal::begin(
-            path,
-            &spec,
-            &Extras {
-                is_guided,
-                ..Extras::default()
-            },
-        )?;
+        spec.is_guided = is_guided;
+        let journal = Journal::begin(path, &spec)?;
         let mut totals = Totals::at(&dir.path);
         corpus
             .iter()
@@ -398,7 +259,6 @@ impl Campaign {
             spec,
             journal,
             resumed_at_ms: 0,
-            is_guided,
             sites: 0,
             warnings: Vec::new(),
             started: clock::now(),
@@ -469,40 +329,32 @@ impl Campaign {
         config: &WorkerConfig,
         stop: &Stop,
         cut_short: Option<String>,
-    ) -> Ended {
-        let wall_ms = self.elapsed_ms();
-        let mut ended = Ended {
-            summary: self.summary(dir, wall_ms, cut_short),
+    ) -> CampaignEnd {
+        let mut ended = CampaignEnd {
+            results: self
+                .totals
+                .results(self.elapsed_ms(), cut_short.clone(), &dir.path),
             dir: dir.path.clone(),
             remarks: Vec::new(),
             broken: None,
         };
-        let written = self.write_warnings(&dir.path);
-        let insights = written.and_then(|()| self.totals.insights([&*dir.path]));
-        let written = insights.and_then(|insights| write_insights(&dir.path, &insights));
-        let written = written.and_then(|()| write_summary(&dir.path, &ended.summary));
-        let saved = written.and_then(|()| self.save_failures(dir, config, stop));
-        let rewritten = saved.and_then(|remarks| {
-            ended.remarks = remarks;
-            ended.summary = self.summary(dir, wall_ms, ended.summary.cut_short.take());
-            write_summary(&dir.path, &ended.summary)
+        let written = ended.results.write(&dir.path, "").and_then(|()| {
+            ended.remarks = self.save_failures(dir, config, stop)?;
+            self.update_results(&mut ended, cut_short)
         });
-        ended.broken = rewritten.err();
+        ended.broken = written.err();
         ended
     }
 
-    /// Stores the current warnings, and keeps those that earlier processes found in single runs.
-    fn write_warnings(&self, dir: &Path) -> Result<(), String> {
-        let mut warnings = Warnings::combine(self.totals.warnings(), [dir])?;
-        warnings.add_runs(self.warnings.iter().cloned());
-        warnings.write(dir)
-    }
-
-    fn summary(&self, dir: &Directory, wall_ms: u64, cut_short: Option<String>) -> Summary {
-        Summary {
-            cut_short,
-            ..self.totals.summary(wall_ms, &dir.path)
-        }
+    /// Writes the results again, so that they refer to the runs that are now saved or shrunk.
+    fn update_results(
+        &self,
+        ended: &mut CampaignEnd,
+        cut_short: Option<String>,
+    ) -> Result<(), String> {
+        let wall_ms = ended.results.summary.wall_ms;
+        ended.results = self.totals.results(wall_ms, cut_short, &ended.dir);
+        ended.results.write(&ended.dir, "")
     }
 
     /// Generates the concrete scenario for `seed`.

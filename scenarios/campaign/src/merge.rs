@@ -7,17 +7,16 @@
 mod shards;
 pub(super) mod upgrade;
 
-use super::extras::{DERIVED, Extras};
-use super::files::{Directory, is_saved, journal_in, require_contained_campaign, write_summary};
-use super::groups::ToSave;
+use super::failed_runs::ToSave;
+use super::files::{Directory, JOURNAL, is_saved, journal_in, require_contained_campaign};
+use super::findings::{Findings, is_default};
+use super::header::Header;
 use super::header_index::HeaderIndex;
-use super::insights::write_insights;
-use super::journal::{self, JOURNAL, Journal, Line, RunLine};
+use super::journal::{self, Entry, Journal};
+use super::record::{DERIVED, RunRecord};
+use super::results::Results;
 use super::seeds::Intervals;
-use super::spec::CampaignSpec;
 use super::totals::Totals;
-use super::warnings::Warnings;
-use super::worker::failure_of;
 use super::{DISCOVERIES, corpus_snapshot};
 use shards::Shards;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,33 +27,12 @@ use upgrade::SavedRuns;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_runner::internal::host_files;
-use zabsim_runner::internal::run::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_simulator::internal::seed_text;
-use zabsim_types::campaign::Summary;
-use zabsim_types::cause::Cause;
-use zabsim_types::internal::insights::Insights;
-use zabsim_types::internal::run::Verdict;
-
-/// The result of a merge.
-#[derive(Clone, Debug)]
-pub struct Merged {
-    /// The summary of all runs.
-    pub summary: Summary,
-    /// Warnings about the input journals, such as damaged lines.
-    pub remarks: Vec<String>,
-}
 
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
-pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
-    merge_with_insights(inputs, out).map(|(merged, ..)| merged)
-}
-
-/// Like [`merge`], and also returns the results that the summary lacks.
-pub fn merge_with_insights(
-    inputs: &[PathBuf],
-    out: Option<&Path>,
-) -> Result<(Merged, Insights, Warnings), String> {
+/// Also returns the warnings of the results and those about the inputs, such as damaged lines.
+pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<(Results, Vec<String>), String> {
     let journals = in_canonical_order(inputs)?;
     let (resolved, mut remarks) = ResolvedConflicts::of(&journals)?;
     if let Some(out) = out
@@ -67,16 +45,13 @@ pub fn merge_with_insights(
     }
     let Some(out) = out else {
         let merger = Merger::read(&journals, &resolved, None)?;
-        let summary = merger.summary(Path::new(""));
-        let dirs = journals.iter().filter_map(|journal| journal.parent());
-        let insights = merger.totals.insights(dirs.clone())?;
-        let warnings = Warnings::combine(merger.totals.warnings(), dirs)?;
-        remarks.extend(warnings.messages());
-        return Ok((Merged { summary, remarks }, insights, warnings));
+        let results = merger.results(Path::new(""));
+        remarks.extend(results.warnings.messages());
+        return Ok((results, remarks));
     };
     let dir = Directory::open(out)?;
     match write_campaign(&journals, &resolved, &dir, &mut remarks) {
-        Ok((summary, insights, warnings)) => Ok((Merged { summary, remarks }, insights, warnings)),
+        Ok(results) => Ok((results, remarks)),
         Err(reason) => {
             let _ = fs::remove_file(temporary_journal(&dir));
             dir.remove_if_new();
@@ -92,7 +67,7 @@ fn write_campaign(
     resolved: &ResolvedConflicts,
     dir: &Directory,
     remarks: &mut Vec<String>,
-) -> Result<(Summary, Insights, Warnings), String> {
+) -> Result<Results, String> {
     let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
     for ToSave { dir: saved, .. } in merger.totals.to_save() {
         let campaign_dirs = journals.iter().filter_map(|journal| journal.parent());
@@ -126,19 +101,15 @@ fn write_campaign(
     {
         Corpus::read(&campaign_dir)?.copy_entries(&dir.path.join(DISCOVERIES), &found)?;
     }
-    let summary = merger.summary(&dir.path);
-    let warnings = Warnings::combine(merger.totals.warnings(), campaign_dirs())?;
-    remarks.extend(warnings.messages());
-    warnings.write(&dir.path)?;
-    let insights = merger.totals.insights(campaign_dirs())?;
-    write_insights(&dir.path, &insights)?;
-    write_summary(&dir.path, &summary)?;
+    let results = merger.results(&dir.path);
+    remarks.extend(results.warnings.messages());
+    results.write(&dir.path, "")?;
     // Rename the journal last, because its presence marks the directory as a campaign.
     if let Some(mut journal) = merger.output {
         journal.sync()?;
         journal.rename(&dir.journal())?;
     }
-    Ok((summary, insights, warnings))
+    Ok(results)
 }
 
 /// Returns the temporary path of the merged journal.
@@ -184,25 +155,25 @@ fn hash_file(path: &Path) -> Result<u128, String> {
 /// Identifies a run across campaigns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct RunKey {
-    /// The hash of the build, the scenario and the corpus. See [`CampaignSpec::identity`].
+    /// The hash of the build, the scenario and the corpus. See [`Header::identity`].
     identity: u64,
     /// The seed, or for a derived run, the hash of its scenario, which includes the seed.
     seed: u64,
 }
 
 impl RunKey {
-    fn of(spec: Option<&CampaignSpec>, run: &RunLine, extras: &Extras) -> Result<RunKey, String> {
+    fn of(spec: Option<&Header>, run: &RunRecord) -> Result<RunKey, String> {
         let identity = spec.and_then(|spec| spec.identity(run.scenario));
         Ok(RunKey {
             identity: identity.ok_or("the run's scenario is not in the journal's header")?,
-            seed: extras.derived.map_or(run.seed, |derived| derived.id),
+            seed: run.derived.map_or(run.seed, |derived| derived.id),
         })
     }
 }
 
 /// The resolved result of each run on which the journals disagree.
 #[derive(Default)]
-struct ResolvedConflicts(BTreeMap<RunKey, RunLine>);
+struct ResolvedConflicts(BTreeMap<RunKey, RunRecord>);
 
 impl ResolvedConflicts {
     /// Validates the journals and resolves their disagreements. Also returns warnings.
@@ -252,7 +223,7 @@ impl ResolvedConflicts {
                 .is_some_and(|seeds| seeds.has(key.seed))
         };
         let (mut hashes, mut conflicting) = (BTreeMap::new(), BTreeSet::new());
-        let for_each_duplicate = |visit: &mut dyn FnMut(RunKey, RunLine)| -> Result<(), String> {
+        let for_each_duplicate = |visit: &mut dyn FnMut(RunKey, RunRecord)| -> Result<(), String> {
             for path in journals.iter().filter(|_| !duplicates.is_empty()) {
                 each_run(path, |key, run| {
                     if is_duplicate(key) {
@@ -268,7 +239,7 @@ impl ResolvedConflicts {
                 conflicting.insert(key);
             }
         })?;
-        let mut resolved: BTreeMap<RunKey, RunLine> = BTreeMap::new();
+        let mut resolved: BTreeMap<RunKey, RunRecord> = BTreeMap::new();
         if !conflicting.is_empty() {
             for_each_duplicate(&mut |key, run| {
                 if conflicting.contains(&key) {
@@ -287,41 +258,44 @@ impl ResolvedConflicts {
 /// Calls `visit` with each run in the journal at `path`.
 fn each_run(
     path: &Path,
-    mut visit: impl FnMut(RunKey, RunLine),
+    mut visit: impl FnMut(RunKey, RunRecord),
 ) -> Result<journal::Extent, String> {
-    let mut spec: Option<CampaignSpec> = None;
-    journal::read_with_extras(path, |line, extras| {
+    let mut spec: Option<Header> = None;
+    journal::read(path, |line| {
         match line {
-            Line::Charter(next) => spec = Some(next),
-            Line::Run(run) => visit(RunKey::of(spec.as_ref(), &run, &extras)?, run),
+            Entry::Header(next) => spec = Some(*next),
+            Entry::Run(run) => visit(RunKey::of(spec.as_ref(), &run)?, *run),
         }
         Ok(())
     })
 }
 
 /// Hashes a run line, ignoring its wall-clock times.
-fn hash_without_times(run: &RunLine) -> u64 {
-    xxh3_64(&canonical_bytes(run)) ^ u64::from(run.rechecked)
+fn hash_without_times(run: &RunRecord) -> u64 {
+    let findings = serde_json::to_vec(&run.new).expect("a line parsed from JSON serializes");
+    xxh3_64(&[canonical_bytes(run), findings].concat()) ^ u64::from(run.rechecked)
 }
 
 /// Serializes the fields of a run line that depend only on the run itself.
-fn canonical_bytes(run: &RunLine) -> Vec<u8> {
-    let untimed = RunLine {
+fn canonical_bytes(run: &RunRecord) -> Vec<u8> {
+    let untimed = RunRecord {
         scenario: 0,
         wall_ms: 0,
         at_ms: 0,
         rechecked: false,
+        new: Findings::default(),
         ..run.clone()
     };
     serde_json::to_vec(&untimed).expect("a line parsed from JSON serializes")
 }
 
 /// Combines two results of the same run into the worse one. Different trace hashes make the run
-/// `diverged`, whatever its verdicts. The operation is commutative and associative.
-fn worse_result(one: RunLine, other: RunLine) -> RunLine {
+/// `diverged`, whatever its verdicts. The result has the findings of both. The operation is
+/// commutative and associative.
+fn worse_result(one: RunRecord, other: RunRecord) -> RunRecord {
     let rechecked = one.rechecked || other.rechecked;
     let hashes_differ = one.hash != other.hash && !one.hash.is_empty() && !other.hash.is_empty();
-    let order = |run: &RunLine| match hashes_differ {
+    let order = |run: &RunRecord| match hashes_differ {
         true => (0, canonical_bytes(run)),
         false => (severity(run), canonical_bytes(run)),
     };
@@ -336,15 +310,18 @@ fn worse_result(one: RunLine, other: RunLine) -> RunLine {
         _ => (other, one),
     };
     kept.rechecked = rechecked;
+    kept.new.merge(discarded.new);
     if kept.hash.is_empty() {
         // The worse result has no report, because its run hung or crashed the worker. Take the
         // trace hash and the statistics from the other result.
-        kept = RunLine {
+        kept = RunRecord {
             hash: discarded.hash,
             events: discarded.events,
             virtual_ms: discarded.virtual_ms,
             marks: discarded.marks,
             measures: discarded.measures,
+            missed: discarded.missed,
+            downtime_ms: discarded.downtime_ms,
             ..kept
         };
     }
@@ -353,16 +330,13 @@ fn worse_result(one: RunLine, other: RunLine) -> RunLine {
             "trace hash {} ({} events) differs from another execution of the same run",
             kept.hash, kept.events
         );
-        kept.verdict = Verdict::Diverged.word().to_string();
-        let cause = Cause::new("trace-hash-differs");
-        let fingerprint = Fingerprint::of_cause("determinism", &cause, EnsemblePhase::Unknown);
-        kept.failure = Some(failure_of(fingerprint, message));
+        kept.set_diverged(message);
     }
     kept
 }
 
 /// Ranks a result by severity, where 0 is the most severe.
-fn severity(run: &RunLine) -> usize {
+fn severity(run: &RunRecord) -> usize {
     let by_severity = ["diverged", "fail", "crashed", "stuck", "hung", "undecided"];
     let index = by_severity
         .iter()
@@ -381,12 +355,12 @@ struct Merger<'a> {
     resolved: &'a ResolvedConflicts,
     /// The runs that the input campaigns saved, which help to recompute outdated fingerprints.
     saved_runs: SavedRuns,
-    /// The seeds merged so far, by [`CampaignSpec::identity`].
+    /// The seeds merged so far, by [`Header::identity`].
     seen: BTreeMap<u64, Intervals>,
     shards: Shards,
     /// The total duration of the sections merged so far.
     wall_ms: u64,
-    /// The merged journal. `None` until its first run is written.
+    /// The merged journal. `None` until its first header is written.
     output: Option<Journal>,
     /// The path of the merged journal. `None` if the result is not written.
     path: Option<PathBuf>,
@@ -394,9 +368,7 @@ struct Merger<'a> {
 
 /// The part of an input journal that consists of one header and the runs that follow it.
 struct Section {
-    spec: CampaignSpec,
-    /// The extras of the header.
-    extras: Extras,
+    spec: Header,
     header_index: HeaderIndex,
     /// The campaign time at which the section's last merged run finished.
     last_ms: u64,
@@ -437,45 +409,39 @@ impl<'a> Merger<'a> {
             {
                 merger.totals.move_to(campaign_dir);
             }
-            journal::read_with_extras(journal, |line, extras| {
-                merger.add_line(line, extras, &mut section)
-            })?;
+            journal::read(journal, |line| merger.add_line(line, &mut section))?;
             merger.end_section(section);
             merger.shards.end_journal(journal);
         }
         Ok(merger)
     }
 
-    /// Builds the summary for a merged campaign in `dir`.
-    fn summary(&self, dir: &Path) -> Summary {
-        Summary {
-            cut_short: self.shards.describe_gaps(&self.seen),
-            ..self.totals.summary(self.wall_ms, dir)
-        }
+    /// Returns the results of a merged campaign in `dir`.
+    fn results(&self, dir: &Path) -> Results {
+        self.totals
+            .results(self.wall_ms, self.shards.describe_gaps(&self.seen), dir)
     }
 
     /// Handles one journal line. A header ends the current `section` and starts the next one.
-    fn add_line(
-        &mut self,
-        line: Line,
-        extras: Extras,
-        section: &mut Option<Section>,
-    ) -> Result<(), String> {
+    fn add_line(&mut self, line: Entry, section: &mut Option<Section>) -> Result<(), String> {
         match line {
-            Line::Charter(spec) => {
+            Entry::Header(spec) => {
                 self.shards.add_header(&spec);
-                let next = Section {
+                let mut next = Section {
                     header_index: self.totals.begin(&spec),
-                    spec,
-                    extras,
+                    spec: *spec,
                     last_ms: 0,
                     is_header_written: false,
                 };
+                // The header's findings count even if all of its runs are duplicates.
+                if !is_default(&next.spec.inherited) {
+                    self.write_header(&mut next)?;
+                }
                 self.end_section(section.replace(next));
                 Ok(())
             }
-            Line::Run(run) => match section {
-                Some(section) => self.add_run(run, &extras, section),
+            Entry::Run(run) => match section {
+                Some(section) => self.add_run(*run, section),
                 None => Err("a run precedes the journal's header".to_string()),
             },
         }
@@ -483,19 +449,14 @@ impl<'a> Merger<'a> {
 
     /// Counts a run and writes it to the merged journal, unless it is a duplicate. Uses the
     /// resolved result if the journals disagree about the run.
-    fn add_run(
-        &mut self,
-        mut run: RunLine,
-        extras: &Extras,
-        section: &mut Section,
-    ) -> Result<(), String> {
-        let key @ RunKey { identity, seed } = RunKey::of(Some(&section.spec), &run, extras)?;
+    fn add_run(&mut self, mut run: RunRecord, section: &mut Section) -> Result<(), String> {
+        let key @ RunKey { identity, seed } = RunKey::of(Some(&section.spec), &run)?;
         self.shards.add_run(run.at_ms);
         if !self.seen.entry(identity).or_default().insert(seed) {
             return Ok(());
         }
         if let Some(resolved) = self.resolved.0.get(&key) {
-            run = RunLine {
+            run = RunRecord {
                 scenario: run.scenario,
                 at_ms: run.at_ms,
                 ..resolved.clone()
@@ -508,34 +469,24 @@ impl<'a> Merger<'a> {
                 .upgrade(failure, &seed, &identity)
                 .or(run.failure);
         }
-        self.totals.add(&section.header_index, &run, extras)?;
+        self.totals.add(&section.header_index, &run)?;
         section.last_ms = section.last_ms.max(run.at_ms);
-        self.append_run(run, extras, section)
+        self.write_header(section)?;
+        let journal = self.output.as_mut();
+        journal.map_or(Ok(()), |it| it.append(&Entry::Run(run.into())))
     }
 
-    /// Appends a run to the merged journal, if any. A section's first run also writes its header.
-    fn append_run(
-        &mut self,
-        run: RunLine,
-        extras: &Extras,
-        section: &mut Section,
-    ) -> Result<(), String> {
-        let Some(path) = &self.path else {
+    /// Writes the section's header to the merged journal, if there is one and it lacks the header.
+    fn write_header(&mut self, section: &mut Section) -> Result<(), String> {
+        let Some(path) = self.path.as_ref().filter(|_| !section.is_header_written) else {
             return Ok(());
         };
-        let journal = match &mut self.output {
-            None => {
-                section.is_header_written = true;
-                self.output
-                    .insert(Journal::begin(path, &section.spec, &section.extras)?)
-            }
-            Some(journal) => journal,
-        };
-        if !section.is_header_written {
-            journal.append(&Line::Charter(section.spec.clone()), &section.extras)?;
-            section.is_header_written = true;
+        match &mut self.output {
+            None => self.output = Some(Journal::begin(path, &section.spec)?),
+            Some(journal) => journal.append(&Entry::Header(section.spec.clone().into()))?,
         }
-        journal.append(&Line::Run(run), extras)
+        section.is_header_written = true;
+        Ok(())
     }
 
     /// Adds the section's duration to the total. The duration is the end time of the section's last

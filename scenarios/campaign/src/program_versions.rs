@@ -1,12 +1,11 @@
-//! Records the versions of the programs that a campaign has tested in `programs.json`, so that
+//! The versions of the programs that a campaign has tested. The journal has them, so that
 //! `--resume` does not mix the results of two versions.
 //!
 //! Workers report what their runs use, which includes modules that only some runs load. Only
 //! contents count, and paths below the current directory are relative, so a campaign can resume in
 //! a fresh checkout.
 
-use super::insights::{read, write};
-use super::spec::{CampaignSpec, parse_scenario};
+use super::spec::{CampaignScenario, parse_scenario};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -14,8 +13,6 @@ use std::path::{Path, PathBuf};
 use zabsim_runner::internal::run::commands;
 use zabsim_simulator::internal::spec::limits::HostActivity;
 use zabsim_simulator::internal::{bytecode_source, file_digest, files_below, machine};
-
-pub(super) const FILE: &str = "programs.json";
 
 /// The directories that describe the machine, which a rescheduled job does not keep.
 const MACHINE: [&str; 6] = ["/dev", "/etc", "/proc", "/run", "/sys", "/var/run"];
@@ -43,7 +40,7 @@ pub(super) fn uses(activity: &HostActivity) -> impl Iterator<Item = Use> {
 }
 
 /// The first version of everything that the campaign's runs have used.
-#[derive(PartialEq, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub(super) struct ProgramVersions {
     /// The executables that the commands resolve to, which depend on `PATH`.
     executables: BTreeSet<String>,
@@ -54,56 +51,65 @@ pub(super) struct ProgramVersions {
 }
 
 impl ProgramVersions {
-    /// Reads the versions of the campaign in `dir`. There are none before its first run.
-    pub(super) fn read(dir: &Path) -> Result<ProgramVersions, String> {
-        read(dir, FILE)
+    /// Adds the versions that another run recorded.
+    pub(super) fn merge(&mut self, other: &ProgramVersions) {
+        self.executables.extend(other.executables.iter().cloned());
+        for (all, more) in [
+            (&mut self.files, &other.files),
+            (&mut self.images, &other.images),
+        ] {
+            for (name, digest) in more {
+                // `None` is the lowest value, so a file that any run changed stays exempt.
+                if all.get(name).is_none_or(|known| digest < known) {
+                    all.insert(name.clone(), digest.clone());
+                }
+            }
+        }
     }
 
-    /// Adds the current versions of `uses`, and updates the file in `dir`.
-    pub(super) fn add(
-        &mut self,
+    /// Returns the current versions of those `uses` that are not recorded yet. Ignores the
+    /// campaign's own files, which are in `dir`.
+    pub(super) fn unrecorded(
+        &self,
         uses: &[Use],
-        spec: &CampaignSpec,
+        scenarios: &[CampaignScenario],
         dir: &Path,
-    ) -> Result<(), String> {
+    ) -> ProgramVersions {
+        let mut new = ProgramVersions::default();
         if uses.is_empty() {
-            return Ok(());
+            return new;
         }
         if self.executables.is_empty() {
-            self.executables = executables(spec);
+            new.executables = executables(scenarios);
         }
         let own = dir.canonicalize().unwrap_or_else(|_| dir.into());
         for used in uses {
             match used {
                 Use::Read(path) => {
                     let files = files_below(path.as_ref()).into_iter();
-                    files
+                    let names = files
                         .filter(|it| !it.starts_with(&own))
-                        .for_each(|it| self.add_file(it));
+                        .filter_map(source_name);
+                    for name in names.filter(|it| !self.files.contains_key(it)) {
+                        new.files
+                            .entry(name)
+                            .or_insert_with_key(|it| file_digest(it.as_ref()));
+                    }
                 }
-                Use::Wrote(path) => _ = self.files.insert(relative(path.as_ref()), None),
+                Use::Wrote(path) => _ = new.files.insert(relative(path.as_ref()), None),
                 Use::Image(reference) => {
-                    self.images
-                        .entry(relative(reference.as_ref()))
-                        .or_insert_with(|| machine::image_id(reference));
+                    let name = relative(reference.as_ref());
+                    if !self.images.contains_key(&name) {
+                        new.images.insert(name, machine::image_id(reference));
+                    }
                 }
             }
         }
-        write(dir, FILE, self)
-    }
-
-    fn add_file(&mut self, path: PathBuf) {
-        // Bytecode and class archives are caches, which may be built again with other contents.
-        let name = relative(&bytecode_source(&path).unwrap_or(path));
-        if !name.ends_with(".jsa") && !MACHINE.iter().any(|it| Path::new(&name).starts_with(it)) {
-            self.files
-                .entry(name)
-                .or_insert_with_key(|it| file_digest(it.as_ref()));
-        }
+        new
     }
 
     /// Names what has changed since the runs used it, or returns `None` if nothing has.
-    pub(super) fn changes(&self, spec: &CampaignSpec) -> Option<String> {
+    pub(super) fn changes(&self, scenarios: &[CampaignScenario]) -> Option<String> {
         let files = self
             .files
             .iter()
@@ -112,7 +118,7 @@ impl ProgramVersions {
             .images
             .iter()
             .filter(|(name, old)| **old != machine::image_id(name));
-        let replaced = &self.executables - &executables(spec);
+        let replaced = &self.executables - &executables(scenarios);
         let changed =
             BTreeSet::from_iter(files.chain(images).map(|(name, _)| name).chain(&replaced));
         let mut names = Vec::from_iter(changed.iter().take(LISTED_MAX).map(|it| format!("{it:?}")));
@@ -128,9 +134,17 @@ impl ProgramVersions {
     }
 }
 
-fn executables(spec: &CampaignSpec) -> BTreeSet<String> {
-    let scenarios = spec.scenarios.iter().flat_map(parse_scenario);
-    let resolved = scenarios.flat_map(|it| commands::resolve(&it));
+/// Returns the name of the file whose version counts if a run reads `path`, if there is one.
+fn source_name(path: PathBuf) -> Option<String> {
+    // Bytecode and class archives are caches, which may be built again with other contents.
+    let name = relative(&bytecode_source(&path).unwrap_or(path));
+    let is_of_machine = MACHINE.iter().any(|it| Path::new(&name).starts_with(it));
+    (!name.ends_with(".jsa") && !is_of_machine).then_some(name)
+}
+
+fn executables(scenarios: &[CampaignScenario]) -> BTreeSet<String> {
+    let scenarios = scenarios.iter().flat_map(parse_scenario);
+    let resolved = scenarios.flat_map(|it| it.check_resolved(commands::resolve));
     resolved
         .flat_map(|it| it.commands)
         .map(|it| relative(&it.path))

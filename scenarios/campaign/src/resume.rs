@@ -1,14 +1,13 @@
 //! Rebuilds a campaign from its journal, after verifying that the options, the build and the corpus
 //! snapshot are the ones that it started with.
 
-use super::extras::Extras;
-use super::files::Directory;
-use super::journal::{self, Journal, Line};
+use super::files::{Directory, JOURNAL};
+use super::header::Header;
+use super::header_index::HeaderIndex;
+use super::journal::{self, Entry, Journal};
 use super::seeds::{Intervals, Item, Items};
 use super::totals::Totals;
-use super::{
-    Campaign, CampaignOptions, CampaignScenario, CampaignSpec, HeaderIndex, corpus_snapshot,
-};
+use super::{Campaign, CampaignOptions, CampaignScenario, corpus_snapshot};
 use std::path::Path;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_support::clock;
@@ -17,8 +16,8 @@ use zabsim_support::clock;
 pub fn stored_scenarios(dir: &Path) -> Vec<CampaignScenario> {
     let mut scenarios = Vec::new();
     // The error stops the reading after the header.
-    let _ = journal::read(&dir.join(journal::JOURNAL), |line| {
-        if let Line::Charter(spec) = line {
+    let _ = journal::read_stored(&dir.join(JOURNAL), |line| {
+        if let Entry::Header(spec) = line {
             scenarios = spec.scenarios;
         }
         Err(String::new())
@@ -37,13 +36,12 @@ impl Campaign {
             totals: Totals::at(&dir.path),
             ..JournalState::default()
         };
-        let extent = journal::read_with_extras(path, |line, extras| read.add_line(line, &extras))?;
+        let extent = journal::read(path, |line| read.add_line(line))?;
         let JournalState {
             header: Some((spec, items, header_index)),
             mut totals,
             done,
             last_ms,
-            is_guided,
         } = read
         else {
             return Err(format!(
@@ -53,7 +51,7 @@ impl Campaign {
                 path.display()
             ));
         };
-        let requested = CampaignSpec::new(
+        let requested = Header::new(
             options.scenarios.clone().unwrap_or(spec.scenarios.clone()),
             options.seeds.unwrap_or(spec.seeds),
             options.shard.unwrap_or(spec.shard),
@@ -103,7 +101,6 @@ impl Campaign {
         let damaged = extent.damaged.clone();
         let resumed = Campaign {
             warnings: Vec::new(),
-            is_guided,
             sites: 0,
             corpus,
             journal: Journal::resume(path, extent)?,
@@ -129,30 +126,29 @@ fn is_same_path(one: &Path, other: &Path) -> bool {
 #[derive(Default)]
 struct JournalState {
     /// The journal's header and the tables derived from it. `None` until the header is read.
-    header: Option<(CampaignSpec, Items, HeaderIndex)>,
+    header: Option<(Header, Items, HeaderIndex)>,
     totals: Totals,
     /// The numbers of the runs in the journal.
     done: Intervals,
     /// The campaign time at which the last run finished.
     last_ms: u64,
-    is_guided: bool,
 }
 
 impl JournalState {
-    fn add_line(&mut self, line: Line, extras: &Extras) -> Result<(), String> {
+    fn add_line(&mut self, line: Entry) -> Result<(), String> {
         match (line, &self.header) {
-            (Line::Charter(spec), None) => {
-                self.is_guided = extras.is_guided;
+            (Entry::Header(spec), None) => {
                 let header_index = self.totals.begin(&spec);
-                self.header = Some((spec.clone(), spec.items(), header_index));
+                let items = spec.items();
+                self.header = Some((*spec, items, header_index));
                 Ok(())
             }
-            (Line::Charter(_), Some(_)) => Err(
+            (Entry::Header(_), Some(_)) => Err(
                 "cannot resume a merged campaign\nhint: resume its shards, then merge them again"
                     .to_string(),
             ),
-            (Line::Run(_), None) => Err("a run precedes the journal's header".to_string()),
-            (Line::Run(run), Some((_, items, header_index))) => {
+            (Entry::Run(_), None) => Err("a run precedes the journal's header".to_string()),
+            (Entry::Run(run), Some((_, items, header_index))) => {
                 let item = Item {
                     scenario: run.scenario,
                     seed: run.seed,
@@ -163,7 +159,7 @@ impl JournalState {
                     return Err("duplicate run".to_string());
                 }
                 self.last_ms = self.last_ms.max(run.at_ms);
-                self.totals.add(header_index, &run, extras)
+                self.totals.add(header_index, &run)
             }
         }
     }
@@ -179,12 +175,11 @@ mod tests {
     fn a_journal_with_duplicate_or_unrelated_runs_is_not_resumed() {
         let journal = |runs: &[u64]| {
             let mut read = JournalState::default();
-            read.add_line(
-                Line::Charter(spec((1, 6), Shard { index: 1, of: 2 })),
-                &Extras::default(),
-            )?;
+            read.add_line(Entry::Header(
+                spec((1, 6), Shard { index: 1, of: 2 }).into(),
+            ))?;
             runs.iter()
-                .try_for_each(|seed| read.add_line(Line::Run(passed(*seed)), &Extras::default()))
+                .try_for_each(|seed| read.add_line(Entry::Run(passed(*seed).into())))
         };
         assert_eq!(journal(&[1, 5, 3]), Ok(()));
         assert!(

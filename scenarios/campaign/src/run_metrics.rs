@@ -12,7 +12,7 @@ use zabsim_types::{HistoryEvent, HistoryKind, Time};
 /// The metrics of one run.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Measures {
+pub struct Metrics {
     /// The number of operations that received a response.
     pub ops: u64,
     /// The length of each period without a leader, in milliseconds. Excludes a period that lasts
@@ -31,20 +31,13 @@ pub struct Measures {
 }
 
 /// Computes the metrics of a finished run.
-pub fn measure(finished: &Finished) -> Measures {
+pub fn measure(finished: &Finished) -> Metrics {
     let report = &finished.report;
-    Measures {
+    Metrics {
         ops: report.client_ops.ok + report.client_ops.failed,
         election_ms: leaderless_periods_ms(&report.timeline),
         recovery_ms: recovery_times_ms(&report.faults, &finished.history),
         assertions: BTreeMap::new(),
-    }
-}
-
-impl Measures {
-    /// Whether nothing was measured, as for a run that hung or aborted.
-    pub fn is_empty(&self) -> bool {
-        *self == Measures::default()
     }
 }
 
@@ -81,7 +74,7 @@ fn longest_gap_ms(terms: &[Term]) -> u64 {
     gaps_us.max().unwrap_or(0) / 1_000
 }
 
-/// Computes [`Measures::election_ms`].
+/// Computes [`Metrics::election_ms`].
 fn leaderless_periods_ms(timeline: &[TimelineEntry]) -> Vec<u64> {
     let (mut leading, mut since) = (BTreeSet::new(), Some(Time(0)));
     let mut gaps = Vec::new();
@@ -101,7 +94,7 @@ fn leaderless_periods_ms(timeline: &[TimelineEntry]) -> Vec<u64> {
     gaps
 }
 
-/// Computes [`Measures::recovery_ms`].
+/// Computes [`Metrics::recovery_ms`].
 fn recovery_times_ms(
     faults: &[FaultRecord],
     history: &[HistoryEvent],

@@ -32,6 +32,21 @@ impl Shard {
     pub const WHOLE: Shard = Shard { index: 1, of: 1 };
 }
 
+impl std::fmt::Display for Seeds {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.last {
+            u64::MAX => write!(f, "{}..", self.first),
+            last => write!(f, "{}..{last}", self.first),
+        }
+    }
+}
+
+impl std::fmt::Display for Shard {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.index, self.of)
+    }
+}
+
 impl FromStr for Shard {
     type Err = String;
 

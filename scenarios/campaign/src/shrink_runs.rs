@@ -2,15 +2,16 @@
 //! smaller variants of a failing scenario. A candidate may hang or abort its process, and such a
 //! failure can be shrunk like any other.
 
+use super::pool::Pool;
 use super::stop::Stop;
 use super::worker::{Request, Response};
 use super::worker_process::{Outcome, Worker, WorkerConfig, WorkerFailure, timeout_failure};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::OnceLock;
+use std::time::Duration;
+use zabsim_driver::internal::Deadline;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::fingerprint::Fingerprint;
 use zabsim_runner::internal::shrink::{Attempt, FailingRun, Runner};
-use zabsim_support::clock;
 use zabsim_types::internal::run::Violation;
 
 /// The longest wall-clock limit of a candidate that starts no process. Such a candidate typically
@@ -27,33 +28,22 @@ const PROCESS_WATCHDOG: Duration = Duration::from_secs(10 * 60);
 
 /// A [`Runner`] that uses worker processes.
 pub struct ShrinkRuns<'a> {
-    config: WorkerConfig,
-    stop: &'a Stop,
-    deadline: Option<Instant>,
-    /// One slot per parallel run. A slot is `None` until its worker starts, and after the worker
-    /// fails.
-    workers: Vec<Mutex<Option<Worker>>>,
+    pool: Pool<'a>,
+    deadline: Deadline,
     /// The reason why no worker could execute a run, if there is one.
     worker_error: OnceLock<String>,
 }
 
 impl<'a> ShrinkRuns<'a> {
     /// Creates a runner that stops when `stop` is set or `deadline` passes.
-    pub(super) fn new(
-        config: &WorkerConfig,
-        stop: &'a Stop,
-        deadline: Option<Instant>,
-    ) -> ShrinkRuns<'a> {
+    pub(super) fn new(config: &WorkerConfig, stop: &'a Stop, deadline: Deadline) -> ShrinkRuns<'a> {
         let config = WorkerConfig {
             scenarios: Vec::new(),
             corpus: None,
             ..config.clone()
         };
-        let workers = (0..config.jobs.max(1)).map(|_| Mutex::default());
         ShrinkRuns {
-            workers: workers.collect(),
-            config,
-            stop,
+            pool: Pool::new(config, stop),
             deadline,
             worker_error: OnceLock::new(),
         }
@@ -71,19 +61,19 @@ impl<'a> ShrinkRuns<'a> {
             test_failures: Vec::new(),
             has_checkpoints: true,
         };
-        ShrinkRuns::new(&config, stop, None)
+        ShrinkRuns::new(&config, stop, Deadline::default())
     }
 
     /// Sets the wall-clock limit of a run with programs or real servers. Other runs get at most
     /// this limit.
     pub fn with_watchdog(mut self, watchdog: Duration) -> ShrinkRuns<'a> {
-        self.config.watchdog = watchdog;
+        self.pool.config.watchdog = watchdog;
         self
     }
 
     /// Makes every run start its processes, instead of continuing from a checkpoint.
     pub fn without_checkpoints(mut self) -> ShrinkRuns<'a> {
-        self.config.has_checkpoints = false;
+        self.pool.config.has_checkpoints = false;
         self
     }
 
@@ -103,25 +93,21 @@ impl<'a> ShrinkRuns<'a> {
         may_use_checkpoint: bool,
     ) -> Attempt {
         let text = candidate.to_toml();
-        let limit = time_limit(candidate, target, self.config.watchdog);
+        let limit = time_limit(candidate, target, self.pool.config.watchdog);
         let request = Request::Try {
             seed,
             wanted: target.cloned(),
             may_use_checkpoint,
         };
-        let time_left = self.deadline.map_or(Duration::MAX, |deadline| {
-            deadline.saturating_duration_since(clock::now())
-        });
-        let allowed = limit.min(time_left);
+        let allowed = limit.min(self.deadline.left().unwrap_or(limit));
         let call = |worker: &mut Worker| {
             if worker.candidate != text {
                 worker.send(&Request::Candidate(text.clone()));
                 worker.candidate.clone_from(&text);
             }
-            worker.call(&request, allowed, Some(self.stop))
+            worker.call(&request, allowed, Some(self.pool.stop))
         };
-        let slot = &mut self.lock_slot(worker);
-        match Worker::call_until_undisturbed(slot, &self.config, self.stop, call) {
+        match self.pool.call(worker, call) {
             Ok(Outcome::Response(Response::Tried(tried))) => tried,
             Ok(Outcome::TimedOut) if allowed == limit => {
                 to_attempt(candidate, timeout_failure(limit), target)
@@ -136,16 +122,11 @@ impl<'a> ShrinkRuns<'a> {
             }
         }
     }
-
-    fn lock_slot(&self, worker: usize) -> MutexGuard<'_, Option<Worker>> {
-        let slot = &self.workers[worker % self.workers.len()];
-        slot.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Runner for ShrinkRuns<'_> {
     fn count(&self) -> usize {
-        self.workers.len()
+        self.pool.size()
     }
 
     fn attempt(
@@ -155,7 +136,13 @@ impl Runner for ShrinkRuns<'_> {
         seed: u64,
         target: Option<&Fingerprint>,
     ) -> Attempt {
-        self.execute(worker, candidate, seed, target, self.config.has_checkpoints)
+        self.execute(
+            worker,
+            candidate,
+            seed,
+            target,
+            self.pool.config.has_checkpoints,
+        )
     }
 
     fn attempt_without_checkpoint(
@@ -168,14 +155,11 @@ impl Runner for ShrinkRuns<'_> {
     }
 
     fn has_checkpoints(&self) -> bool {
-        self.config.has_checkpoints
+        self.pool.config.has_checkpoints
     }
 
     fn is_over(&self) -> bool {
-        let is_late = self
-            .deadline
-            .is_some_and(|deadline| clock::now() >= deadline);
-        is_late || self.stop.is_set() || self.worker_error.get().is_some()
+        self.deadline.has_passed() || self.pool.stop.is_set() || self.worker_error.get().is_some()
     }
 }
 

@@ -3,14 +3,14 @@
 //! The totals depend only on the set of runs, not on their order or sharding. The totals do not
 //! grow with the number of runs: they keep seed ranges, counts, and a few runs of each failure.
 
-use super::extras::Extras;
-use super::groups::{Groups, ToSave};
+use super::failed_runs::{FailedRuns, ToSave};
+use super::findings::FindingTotals;
+use super::header::Header;
 use super::header_index::HeaderIndex;
 use super::insights::InsightTotals;
-use super::journal::RunLine;
-use super::run_metrics::Measures;
-use super::spec::CampaignSpec;
-use super::subject_marks::is_subject_mark;
+use super::record::RunRecord;
+use super::results::{Results, Warnings};
+use super::run_metrics::Metrics;
 use super::unexercised::Unexercised;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ use zabsim_types::internal::insights::Insights;
 type MarkPair = (Arc<str>, Arc<str>);
 
 /// The aggregate of a set of runs.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct Totals {
     insights: InsightTotals,
     commits: BTreeSet<String>,
@@ -36,7 +36,8 @@ pub struct Totals {
     rechecked: u64,
     /// Keyed by the scenario's name and its injected bugs.
     scenarios: BTreeMap<(String, Vec<String>), ScenarioTotals>,
-    pub(super) groups: Groups,
+    pub(super) failed: FailedRuns,
+    pub(super) findings: FindingTotals,
     /// The parts of each scenario that no run has exercised.
     unexercised: Unexercised,
     /// How often each coverage mark was reached.
@@ -114,37 +115,33 @@ impl Totals {
 
     /// Registers a header before its runs are added, so that its marks are reported even if no run
     /// reaches them.
-    pub fn begin(&mut self, spec: &CampaignSpec) -> HeaderIndex {
+    pub fn begin(&mut self, spec: &Header) -> HeaderIndex {
         self.commits.insert(spec.commit.clone());
         let header_index = HeaderIndex::of(spec);
-        for (identity, name) in header_index.identities.iter().zip(&header_index.scenarios) {
-            self.unexercised.begin(identity, name);
+        for (index, identity) in header_index.identities.iter().enumerate() {
+            let (name, subjects) = (
+                &header_index.scenarios[index],
+                &header_index.subjects[index],
+            );
+            self.unexercised.begin(identity, name, subjects);
         }
-        for mark in header_index
-            .marks
-            .iter()
-            .filter(|mark| !is_subject_mark(mark))
-        {
+        self.findings.add(&spec.inherited, |it| it.message.clone());
+        for mark in &header_index.marks {
             self.marks.entry(mark.clone()).or_default();
         }
         header_index
     }
 
     /// Adds a run. Fails if it refers to a scenario or mark that the header lacks.
-    pub fn add(
-        &mut self,
-        header_index: &HeaderIndex,
-        line: &RunLine,
-        extras: &Extras,
-    ) -> Result<(), String> {
+    pub fn add(&mut self, header_index: &HeaderIndex, line: &RunRecord) -> Result<(), String> {
         let scenario = header_index
             .scenarios
             .get(line.scenario)
             .ok_or_else(|| format!("scenario {} is not in the journal's header", line.scenario))?;
         // Only a plain run can be reproduced if it passes.
-        let is_plain = extras.derived.is_none();
+        let is_plain = line.derived.is_none();
         self.add_marks(header_index, line, is_plain)?;
-        self.insights.add(line, extras);
+        self.insights.add(line);
         self.runs += 1;
         *self.verdicts.entry(line.verdict.clone()).or_default() += 1;
         self.rechecked += u64::from(line.rechecked);
@@ -165,13 +162,11 @@ impl Totals {
         seen.highest_seed = seen.highest_seed.max(line.seed);
         self.add_measures(line);
         let identity = &header_index.identities[line.scenario];
-        let describe = || is_plain.then(|| header_index.describe(line, extras, &self.campaign_dir));
-        self.unexercised
-            .add(&header_index.subjects, identity, line, extras, describe);
-        if let Some(failure) = &line.failure {
-            let run = header_index.describe(line, extras, &self.campaign_dir);
-            self.groups.add(run, failure, &line.verdict, extras);
-        }
+        let describe = || header_index.describe(line, &self.campaign_dir);
+        self.unexercised.add(identity, line, describe);
+        self.failed.add(line, describe);
+        self.findings
+            .add(&line.new, |it| header_index.describe_warning(line, it));
         let is_slower = |last: &Reverse<SlowRun>| line.wall_ms >= last.0.wall_ms;
         let is_slow =
             self.slowest.len() < SLOWEST_KEPT || self.slowest.last().is_some_and(is_slower);
@@ -196,20 +191,35 @@ impl Totals {
         Ok(())
     }
 
-    /// Returns the insights of the runs, which belong to the campaigns in `dirs`.
-    pub(super) fn insights<'a>(
+    /// Returns the results of a campaign that took `wall_ms`. `cut_short` is the reason if it is
+    /// incomplete.
+    pub(super) fn results(
         &self,
-        dirs: impl IntoIterator<Item = &'a Path>,
-    ) -> Result<Insights, String> {
-        Ok(Insights {
-            failures: self.groups.details(),
-            ..self.insights.finish(dirs)?
-        })
+        wall_ms: u64,
+        cut_short: Option<String>,
+        campaign_dir: &Path,
+    ) -> Results {
+        Results {
+            summary: Summary {
+                cut_short,
+                ..self.summary(wall_ms, campaign_dir)
+            },
+            insights: Insights {
+                failures: self.failed.details(),
+                coverage: self.findings.coverage.clone(),
+                ..self.insights.finish()
+            },
+            warnings: Warnings {
+                untested: self.unexercised.warnings(),
+                untested_scenarios: self.unexercised.untested(),
+                runs: self.findings.warnings.clone(),
+            },
+        }
     }
 
     /// Adds a run's throughput, election times, recovery times and assertion counts.
-    fn add_measures(&mut self, line: &RunLine) {
-        let Measures {
+    fn add_measures(&mut self, line: &RunRecord) {
+        let Metrics {
             ops,
             election_ms,
             recovery_ms,
@@ -232,17 +242,11 @@ impl Totals {
         }
     }
 
-    /// Returns the warnings about what all runs of a scenario left untested, and those about the
-    /// scenarios that tested nothing.
-    pub(super) fn warnings(&self) -> (Vec<String>, Vec<String>) {
-        (self.unexercised.warnings(), self.unexercised.untested())
-    }
-
     /// Counts a run's marks and their pairs, and considers a plain run for the corpus.
     fn add_marks(
         &mut self,
         header_index: &HeaderIndex,
-        line: &RunLine,
+        line: &RunRecord,
         is_plain: bool,
     ) -> Result<(), String> {
         let mut reached = Vec::with_capacity(line.marks.len());
@@ -250,9 +254,7 @@ impl Totals {
             let mark = header_index.marks.get(usize::from(*index));
             let mark =
                 mark.ok_or_else(|| format!("mark {index} is not in the journal's header"))?;
-            if !is_subject_mark(mark) {
-                reached.push((mark, *count));
-            }
+            reached.push((mark, *count));
         }
         for (mark, count) in &reached {
             *self.marks.entry((*mark).clone()).or_default() += count;
@@ -264,7 +266,7 @@ impl Totals {
         }
         if header_index.corpus.is_some()
             && is_plain
-            && line.failure.is_none()
+            && line.has_passed()
             && header_index.is_fully_generated[line.scenario]
         {
             let candidate = Arc::new(CorpusRun {
@@ -293,7 +295,7 @@ impl Totals {
 
     /// Returns the number of distinct failures.
     pub fn failures(&self) -> usize {
-        self.groups.count()
+        self.failed.count()
     }
 
     /// Returns the number of coverage marks reached, and the total number of marks.
@@ -314,12 +316,12 @@ impl Totals {
 
     /// Returns the run with the fewest events for each failure.
     pub fn to_save(&self) -> Vec<ToSave> {
-        self.groups.to_save()
+        self.failed.to_save()
     }
 
     /// Builds the summary. It refers to the saved runs and minimal scenarios that exist in
     /// `campaign_dir`.
-    pub fn summary(&self, wall_ms: u64, campaign_dir: &Path) -> Summary {
+    fn summary(&self, wall_ms: u64, campaign_dir: &Path) -> Summary {
         let scenarios = self.scenarios.iter();
         let scenarios = scenarios.map(|((name, injected), seen)| ScenarioSummary {
             name: name.clone(),
@@ -328,7 +330,7 @@ impl Totals {
             first: seed_text(seen.lowest_seed),
             last: seed_text(seen.highest_seed),
         });
-        let mut failures = self.groups.summarize(campaign_dir);
+        let mut failures = self.failed.summarize(campaign_dir);
         failures.extend(self.unexercised.failures());
         failures.sort_by(|a, b| (b.runs, &a.fingerprint).cmp(&(a.runs, &b.fingerprint)));
         let marks = self.marks.iter();
@@ -380,17 +382,18 @@ mod tests {
     use super::super::journal::tests::{passed, spec};
     use super::super::seeds::Shard;
     use super::*;
-    use crate::journal::FailureLine;
+    use crate::record::FailureRecord;
 
-    fn failed_run(seed: u64, events: u64, fingerprint: &str) -> RunLine {
-        let failure = FailureLine {
+    fn failed_run(seed: u64, events: u64, fingerprint: &str) -> RunRecord {
+        let failure = FailureRecord {
             fingerprint: fingerprint.to_string(),
             check: "agreement".to_string(),
             shape: "s differs".to_string(),
             phase: "broadcast".to_string(),
             message: format!("of seed {seed}"),
+            ..FailureRecord::default()
         };
-        RunLine {
+        RunRecord {
             verdict: "fail".to_string(),
             events,
             failure: Some(failure),
@@ -399,20 +402,20 @@ mod tests {
     }
 
     /// Returns 20 passing runs, ten runs with the fingerprint `a` and one with the fingerprint `b`.
-    fn runs() -> Vec<RunLine> {
-        let mut runs: Vec<RunLine> = (1..=20).map(passed).collect();
+    fn runs() -> Vec<RunRecord> {
+        let mut runs: Vec<RunRecord> = (1..=20).map(passed).collect();
         runs.extend((21..=30).map(|seed| failed_run(seed, 1_000 - seed, "a")));
         runs.push(failed_run(31, 5, "b"));
         runs[3].marks = vec![(7, 2), (1, 1)];
         runs
     }
 
-    fn summary_of(runs: &[RunLine]) -> Summary {
+    fn summary_of(runs: &[RunRecord]) -> Summary {
         let mut totals = Totals::default();
         let header_index = totals.begin(&spec((1, 40), Shard::WHOLE));
         for run in runs {
             totals
-                .add(&header_index, run, &Extras::default())
+                .add(&header_index, run)
                 .expect("a run of this campaign");
         }
         totals.summary(7, Path::new("nowhere"))
@@ -461,11 +464,7 @@ mod tests {
             for &seed in &seeds {
                 let header_index = totals.begin(if seed < 7 { &small } else { &large });
                 totals
-                    .add(
-                        &header_index,
-                        &failed_run(seed, 100 + seed, "a"),
-                        &Extras::default(),
-                    )
+                    .add(&header_index, &failed_run(seed, 100 + seed, "a"))
                     .expect("a run of this campaign");
             }
             let summary = totals.summary(7, Path::new("nowhere"));
@@ -495,19 +494,19 @@ mod tests {
     fn a_line_of_another_campaign_is_refused() {
         let mut totals = Totals::default();
         let header_index = totals.begin(&spec((1, 40), Shard::WHOLE));
-        let no_scenario = RunLine {
+        let no_scenario = RunRecord {
             scenario: 1,
             ..passed(1)
         };
         totals
-            .add(&header_index, &no_scenario, &Extras::default())
+            .add(&header_index, &no_scenario)
             .expect_err("the scenario index is out of range");
-        let no_mark = RunLine {
+        let no_mark = RunRecord {
             marks: vec![(9_999, 1)],
             ..passed(1)
         };
         totals
-            .add(&header_index, &no_mark, &Extras::default())
+            .add(&header_index, &no_mark)
             .expect_err("the mark index is out of range");
         assert_eq!(totals.runs(), 0);
     }

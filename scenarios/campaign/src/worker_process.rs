@@ -21,7 +21,7 @@ use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 
 /// The interval at which a supervisor thread polls for a stop request. The caller of
-/// `pool::run_all` receives a tick at the same interval.
+/// `Pool::run_all` receives a tick at the same interval.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The time limit for a worker to start.

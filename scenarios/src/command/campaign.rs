@@ -7,15 +7,13 @@ use super::worker_options::WorkerArguments;
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_campaign::internal::{Warnings, read_insights, render_summary};
-use zabsim_campaign::known::Known;
-use zabsim_campaign::{
-    self as campaign, CampaignOptions, CampaignScenario, Ended, Seeds, Shard, TestFailure,
-};
+use zabsim_campaign::internal::{Baseline, CampaignEnd, Warnings, run_campaign};
+use zabsim_campaign::{CampaignOptions, CampaignScenario, Seeds, Shard, TestFailure};
+use zabsim_driver::internal::parse_open_range;
 use zabsim_format::internal::library::GENERATOR;
 use zabsim_runner::internal::run::shell_word;
+use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_simulator::internal::spec::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
-use zabsim_simulator::internal::{NOT_EXERCISED, parse_seed, parse_seeds};
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::Verdict;
@@ -90,32 +88,23 @@ pub(super) struct Arguments {
 
 pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let options = parse_options(arguments, output)?;
-    let known = Known::read(&arguments.after)?;
-    let run = match arguments.cold {
-        true => campaign::run_without_checkpoints,
-        false => campaign::run,
+    let baseline = Baseline::read(&arguments.after)?;
+    let mut outcome = run_campaign(&options, !arguments.cold, &mut output.log())?;
+    let notes = match baseline {
+        Some(baseline) => baseline.mark(&mut outcome.results, Some(&outcome.dir))?,
+        None => String::new(),
     };
-    let mut outcome = run(&options, &mut output.log())?;
-    let mut notes = String::new();
-    if let Some(known) = &known {
-        let insights = read_insights(&outcome.dir)?;
-        known.mark_with(&mut outcome.summary, &insights, Some(&outcome.dir))?;
-        notes = known.notes_with(&outcome.summary, &insights);
-    }
     print_summary(&outcome, arguments.json, &notes, output)?;
     // The warnings come last, so that a long summary does not push them out of view.
     for remark in &outcome.remarks {
         output.warning(remark);
     }
-    let warnings = arguments
-        .allow_known
-        .then(|| Warnings::read(&outcome.dir))
-        .transpose()?;
-    let code = exit_code(&outcome.summary, warnings.as_ref(), output);
+    let warnings = arguments.allow_known.then_some(&outcome.results.warnings);
+    let code = exit_code(&outcome.results.summary, warnings, output);
     match outcome.broken {
         Some(reason) => Err(reason),
         // An interrupted campaign has not passed, because its remaining runs might have failed.
-        None if code == 0 && outcome.summary.cut_short.is_some() => {
+        None if code == 0 && outcome.results.summary.cut_short.is_some() => {
             Ok(Verdict::Undecided.exit_code())
         }
         None => Ok(code),
@@ -125,13 +114,14 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
 /// Prints the campaign's summary, as JSON if `json` is set. `notes` lists the new failures that
 /// resemble a failure of an earlier campaign, and goes to stderr if the summary is JSON.
 pub(super) fn print_summary(
-    outcome: &Ended,
+    outcome: &CampaignEnd,
     json: bool,
     notes: &str,
     output: &mut Output<'_>,
 ) -> Result<(), String> {
     if json {
-        let json = serde_json::to_string(&outcome.summary).map_err(|error| error.to_string())?;
+        let json =
+            serde_json::to_string(&outcome.results.summary).map_err(|error| error.to_string())?;
         output.print_json(&json);
         let _ = write!(output.log(), "{notes}");
         return Ok(());
@@ -139,9 +129,9 @@ pub(super) fn print_summary(
     let dir = outcome.dir.display();
     output.print(&format!(
         "{}{notes}\nWritten to {dir}\n",
-        render_summary(&outcome.summary, &read_insights(&outcome.dir)?)
+        outcome.results.render()
     ));
-    if outcome.summary.cut_short.is_some() {
+    if outcome.results.summary.cut_short.is_some() {
         output.print(&format!(
             "Resume with `zabsim campaign --resume --out {}`\n",
             shell_word(&outcome.dir)
@@ -304,12 +294,7 @@ fn load_scenarios(
 
 /// Parses `FIRST..LAST`, or `FIRST..` for a range without an end.
 fn parse_seed_range(text: &str) -> Result<Seeds, String> {
-    if let Some(first) = text.strip_suffix("..") {
-        let (first, last) = (parse_seed(first)?, u64::MAX);
-        return Ok(Seeds { first, last });
-    }
-    let range = parse_seeds(text)?;
-    let (first, last) = range.into_inner();
+    let (first, last) = parse_open_range(text)?.into_inner();
     Ok(Seeds { first, last })
 }
 

@@ -4,9 +4,8 @@ use super::Output;
 use super::campaign::exit_code;
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_campaign::internal::{merge_with_insights, render_summary};
-use zabsim_campaign::known::Known;
-use zabsim_campaign::{Merged, journal_in};
+use zabsim_campaign::internal::{Baseline, Results, merge_campaigns};
+use zabsim_campaign::journal_in;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -33,41 +32,35 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let known = Known::read(&arguments.after)?;
+    let baseline = Baseline::read(&arguments.after)?;
     let out = arguments.out.as_deref();
     // A shard that never started has no journal. That must not cost the results of the others.
     let has_journal = |it: &PathBuf| it.is_file() || journal_in(it).exists();
     let may_skip = arguments.require_complete && arguments.dirs.iter().any(has_journal);
     let (inputs, skipped): (Vec<_>, Vec<_>) =
         (arguments.dirs.iter().cloned()).partition(|it| !may_skip || has_journal(it));
-    let (
-        Merged {
-            mut summary,
-            remarks,
-        },
-        insights,
-        warnings,
-    ) = merge_with_insights(&inputs, out)?;
-    if let Some(known) = &known {
-        known.mark_with(&mut summary, &insights, out)?;
-    }
+    let (mut results, remarks) = merge_campaigns(&inputs, out)?;
+    let notes = match baseline {
+        Some(baseline) => baseline.mark(&mut results, out)?,
+        None => String::new(),
+    };
     for remark in &remarks {
         output.warning(remark);
     }
-    let notes = known
-        .map(|known| known.notes_with(&summary, &insights))
-        .unwrap_or_default();
+    let Results {
+        summary, warnings, ..
+    } = &results;
     if arguments.json {
-        let json = serde_json::to_string(&summary).map_err(|error| error.to_string())?;
+        let json = serde_json::to_string(summary).map_err(|error| error.to_string())?;
         output.print_json(&json);
         let _ = write!(output.log(), "{notes}");
     } else {
-        output.print(&(render_summary(&summary, &insights) + &notes));
+        output.print(&(results.render() + &notes));
         if let Some(dir) = &arguments.out {
             output.print(&format!("\nWritten to {}\n", dir.display()));
         }
     }
-    let code = exit_code(&summary, arguments.allow_known.then_some(&warnings), output);
+    let code = exit_code(summary, arguments.allow_known.then_some(warnings), output);
     let skipped = skipped
         .iter()
         .map(|it| format!("{} has no campaign", it.display()));

@@ -10,9 +10,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
-use zabsim_campaign::internal::{
-    read_insights, remove_passed_search, render_summary, search_campaign,
-};
+use zabsim_campaign::internal::{remove_passed_search, search_campaign};
 use zabsim_campaign::search::SearchOptions;
 use zabsim_campaign::{CampaignScenario, DEFAULT_DURATION};
 use zabsim_format::internal::library::GENERATOR;
@@ -85,7 +83,7 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
                 output.print_json(&serde_json::to_string(&summary).map_err(|it| it.to_string())?);
             }
             (false, true) => {
-                output.print(&render_summary(&ended.summary, &read_insights(&ended.dir)?));
+                output.print(&ended.results.render());
             }
             (false, false) => print_summary(&ended, false, "", output)?,
         }

@@ -18,10 +18,15 @@ impl Deadline {
         Some(self.0?.saturating_duration_since(wall::now()))
     }
 
+    /// Whether no time is left.
+    pub fn has_passed(self) -> bool {
+        self.left() == Some(Duration::ZERO)
+    }
+
     /// Whether a test may start a run after `started` others. Its first run always starts, because
     /// a test without runs could not fail.
     pub fn admits(self, started: u64) -> bool {
-        started == 0 || self.left() != Some(Duration::ZERO)
+        started == 0 || !self.has_passed()
     }
 }
 

@@ -3,7 +3,7 @@
 pub use crate::deadline::{Deadline, parse_time_limit};
 pub use crate::derive::{Derivable, Moves, logarithmic_us};
 pub use crate::error::Error;
-pub use crate::groups::{Group, Groups};
+pub use crate::groups::{Example, Group, Groups};
 pub use crate::host_lines::{HostOutput, Skip};
 pub use crate::pool::{Job, Worker, cores, in_order, map};
 pub use crate::result::{Failure, Outcome, Reason, RunResult};
@@ -11,7 +11,9 @@ pub use crate::seeds::{
     SEED_VARIABLE, Seeds, Selection, VERIFY_VARIABLE, Variables, parse_open_range,
 };
 pub use crate::set::{Event, Options, Purpose, Test, run_set};
+pub use crate::skips::Skips;
 pub use crate::subject::Subject;
+pub use crate::symptoms::{Symptom, Symptoms, fingerprint_of};
 pub use crate::tally::{SetOutcome, Summary, Tally};
 pub use crate::verify::{run_variations, verification_json};
 

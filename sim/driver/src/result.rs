@@ -1,10 +1,12 @@
 //! Decides whether one run passed, failed or was skipped.
 
 use crate::host_lines::{self, HostOutput, Process, Remarks, SKIP_STATUS, Skip};
+use crate::symptoms::{Symptoms, fingerprint_of, other_failures, unmet};
+use std::collections::BTreeMap;
 use zabsim_simulator::internal::account::{Account, Warning};
 use zabsim_simulator::internal::{ProgramEnd, RecordedInputs, machine};
 use zabsim_types::cause::Cause;
-use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// Everything that one run contributes to its set.
@@ -48,8 +50,17 @@ pub struct Failure {
     pub fingerprint: Fingerprint,
     /// The failed check and its message.
     pub summary: String,
+    /// The messages of the run's other failures, by symptom.
+    pub others: BTreeMap<String, String>,
     /// Each traceback, or else the last output of the first process that failed.
     pub hosts: Vec<HostOutput>,
+}
+
+impl Failure {
+    /// Returns the symptoms, by which runs are grouped.
+    pub fn symptoms(&self) -> Symptoms<'_> {
+        Symptoms::new(&self.fingerprint, &self.fingerprint.id(), &self.others)
+    }
 }
 
 /// The kinds of [`Failure`].
@@ -145,19 +156,18 @@ fn decide(report: &RunReport, processes: &[Process<'_>], expects_progress: bool)
         ),
         None => return skip.cloned().map_or(Outcome::Passed, Outcome::Skipped),
     };
-    let unmet =
-        |code| Fingerprint::of_cause("expectation", &Cause::new(code), EnsemblePhase::Unknown);
     let quoted = match tracebacks.is_empty() {
         true => Vec::from_iter(culprit),
         false => tracebacks,
     };
     Outcome::Failed(Failure {
         reason,
-        fingerprint: match reason {
-            Reason::Violation => report.fingerprint().unwrap_or_else(|| unmet("unmet")),
-            _ => unmet(reason.code()),
+        fingerprint: match report.as_expected {
+            true => unmet(reason.code()),
+            false => fingerprint_of(report),
         },
         summary,
+        others: other_failures(report),
         hosts: quoted.into_iter().map(Process::quote).collect(),
     })
 }

@@ -3,6 +3,7 @@
 use crate::groups::Groups;
 use crate::host_lines::{Remarks, Skip, note_use};
 use crate::result::{Outcome, RunResult};
+use crate::skips::Skips;
 use std::collections::BTreeMap;
 use zabsim_simulator::internal::account::{Account, Conclusion, ReportedWarnings, Rule};
 
@@ -10,8 +11,7 @@ use zabsim_simulator::internal::account::{Account, Conclusion, ReportedWarnings,
 #[derive(Default)]
 pub struct Tally {
     runs: u64,
-    /// The first skip, and the number of skipped runs.
-    skips: Option<(Skip, u64)>,
+    skips: Skips,
     failures: Groups,
     account: Account,
     reported: ReportedWarnings,
@@ -45,7 +45,7 @@ pub enum SetOutcome {
     Failed,
     /// No run failed, but the conclusion has errors.
     Untested,
-    /// Every run was skipped. This is the first one's skip.
+    /// Every run was skipped. This is the skip of the lowest seed.
     Skipped(Skip),
 }
 
@@ -58,7 +58,7 @@ impl Tally {
             self.checkpoint_refusal = result.checkpoint_refusal.take();
         }
         if let Outcome::Skipped(skip) = &result.outcome {
-            self.skips.get_or_insert_with(|| (skip.clone(), 0)).1 += 1;
+            self.skips.add(result.seed, skip);
             result.warnings.clear();
             return false;
         }
@@ -78,10 +78,10 @@ impl Tally {
     /// Decides the result of the set.
     pub fn conclude(self, rule: Rule) -> Summary {
         let mut conclusion = Conclusion::default();
-        let outcome = match &self.skips {
+        let outcome = match self.skips.of_all(self.runs) {
             // A failure may have cut the runs short, so nothing counts as untested.
             _ if !self.failures.all().is_empty() => SetOutcome::Failed,
-            Some((skip, count)) if *count == self.runs => SetOutcome::Skipped(skip.clone()),
+            Some(skip) => SetOutcome::Skipped(skip.clone()),
             _ => {
                 conclusion = self.untested(rule);
                 match conclusion.errors.is_empty() {
@@ -103,10 +103,7 @@ impl Tally {
 
     fn untested(&self, rule: Rule) -> Conclusion {
         let mut conclusion = self.account.conclude(rule);
-        if let Some((Skip { reason, .. }, count)) = &self.skips {
-            let warning = format!("skipped {count} of {} seeds: {reason}", self.runs);
-            conclusion.warnings.push(warning);
-        }
+        conclusion.warnings.extend(self.skips.warning(self.runs));
         for error in unused(&self.remarks.exceptions) {
             conclusion.warnings.push(format!(
                 "a task raised {error}, and no run retrieved the exception\n\

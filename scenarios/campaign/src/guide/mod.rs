@@ -7,11 +7,12 @@
 
 mod subject;
 
-use super::extras::Derived;
-use super::insights::program_key;
+use super::findings::program_key;
+use super::header::Header;
 use super::pool::Job;
-use super::spec::{CampaignSpec, parse_scenario};
-use super::worker::{Guidance, RunResult};
+use super::record::Derived;
+use super::spec::parse_scenario;
+use super::worker::{Executed, Guidance};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use subject::{Run, Subject};
@@ -49,7 +50,7 @@ pub(super) fn check_subject(name: &str, subject: &Scenario) -> Result<(), String
 /// The search of one scenario.
 struct Search {
     subject: Subject,
-    /// The result of [`CampaignSpec::identity`].
+    /// The result of [`Header::identity`].
     identity: u64,
     planner: Planner<Arc<Run>>,
     /// The only warm-up of derived runs, so that they all continue from one checkpoint. It is that
@@ -82,12 +83,12 @@ impl Search {
         guidance
     }
 
-    fn learn(&mut self, result: &mut RunResult) {
-        let (subject, seed) = (&self.subject, result.line.seed);
+    fn learn(&mut self, result: &mut Executed) {
+        let (subject, seed) = (&self.subject, result.record.seed);
         let (choice, run) = match self.in_flight.remove(&seed) {
             Some((choice @ Choice { strategy, .. }, run, id)) => {
-                result.extras.derived = Some(Derived { strategy, id });
-                if result.line.failure.is_some() || !result.warnings.is_empty() {
+                result.record.derived = Some(Derived { strategy, id });
+                if result.record.failure.is_some() || !result.record.new.warnings.is_empty() {
                     result.derived_toml = subject.scenario_of(&run).to_toml();
                 }
                 (Some(choice), run)
@@ -102,11 +103,11 @@ impl Search {
         };
         let feedback = std::mem::take(&mut result.feedback);
         let new_states = self.planner.learn(seed, choice, feedback, as_parent);
-        result.extras.new_states = new_states.into_iter().map(|hash| hash as u32).collect();
+        result.record.new.states = new_states.into_iter().map(|hash| hash as u32).collect();
         let steps = self.planner.take_disk_coverage();
         if !steps.is_empty() {
             let key = program_key(DISK_STEPS, &subject.scenario.plan.name);
-            result.coverage.0.insert(key, steps);
+            result.record.new.coverage.0.insert(key, steps);
         }
     }
 }
@@ -118,7 +119,7 @@ pub(super) struct Guide(BTreeMap<usize, Search>);
 impl Guide {
     /// Creates the guide of a campaign that has already finished `runs` runs, with `coverage`.
     pub(super) fn new(
-        spec: &CampaignSpec,
+        spec: &Header,
         corpus: Option<Corpus>,
         runs: u64,
         coverage: &FaultCoverage,
@@ -161,8 +162,8 @@ impl Guide {
     }
 
     /// Takes the feedback out of `result`, and records in it how the run was derived.
-    pub(super) fn learn(&mut self, result: &mut RunResult) {
-        if let Some(search) = self.0.get_mut(&result.line.scenario) {
+    pub(super) fn learn(&mut self, result: &mut Executed) {
+        if let Some(search) = self.0.get_mut(&result.record.scenario) {
             search.learn(result);
         }
     }

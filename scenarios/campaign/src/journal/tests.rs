@@ -2,24 +2,26 @@
 
 use super::super::seeds::{Seeds, Shard};
 use super::*;
+use crate::files::JOURNAL;
+use crate::run_metrics::Metrics;
 use crate::spec::CampaignScenario;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::collections::BTreeMap;
 
 /// Returns a header with a placeholder scenario.
-pub(in super::super) fn spec(seeds: (u64, u64), shard: Shard) -> CampaignSpec {
+pub(in super::super) fn spec(seeds: (u64, u64), shard: Shard) -> Header {
     let subject = CampaignScenario {
         name: "standard".to_string(),
         toml: "name = \"standard\"\n".to_string(),
     };
     let (first, last) = seeds;
-    CampaignSpec::new(vec![subject], Seeds { first, last }, shard, 0)
+    Header::new(vec![subject], Seeds { first, last }, shard, 0)
 }
 
 /// A run that passed.
-pub(in super::super) fn passed(seed: u64) -> RunLine {
-    RunLine {
+pub(in super::super) fn passed(seed: u64) -> RunRecord {
+    RunRecord {
         scenario: 0,
         seed,
         verdict: "pass".to_string(),
@@ -30,17 +32,17 @@ pub(in super::super) fn passed(seed: u64) -> RunLine {
         at_ms: seed * 5,
         rechecked: false,
         marks: vec![(0, seed), (3, 1)],
-        measures: Measures {
+        measures: Metrics {
             ops: 40 * seed,
             election_ms: vec![250, 10 * seed],
             recovery_ms: BTreeMap::from([("crash".to_string(), vec![seed])]),
             assertions: BTreeMap::new(),
         },
-        failure: None,
+        ..RunRecord::default()
     }
 }
 
-fn read_lines(path: &Path) -> Result<(Vec<Line>, Extent), String> {
+fn read_lines(path: &Path) -> Result<(Vec<Entry>, Extent), String> {
     let mut lines = Vec::new();
     let extent = read(path, |line| {
         lines.push(line);
@@ -54,14 +56,14 @@ fn read_lines(path: &Path) -> Result<(Vec<Line>, Extent), String> {
 fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE), &Extras::default())
-        .expect("the journal is created");
+    let mut journal =
+        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
     journal
-        .append(&Line::Run(passed(1)), &Extras::default())
+        .append(&Entry::Run(passed(1).into()))
         .expect("the write succeeds");
     let whole = journal.bytes;
     journal
-        .append(&Line::Run(passed(2)), &Extras::default())
+        .append(&Entry::Run(passed(2).into()))
         .expect("the write succeeds");
     let all = std::fs::read(&path).expect("the read succeeds");
     for length in whole..journal.bytes - 1 {
@@ -75,7 +77,7 @@ fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
     let (_, extent) = read_lines(&path).expect("the read succeeds");
     let mut again = Journal::resume(&path, extent).expect("the journal reopens");
     again
-        .append(&Line::Run(passed(2)), &Extras::default())
+        .append(&Entry::Run(passed(2).into()))
         .expect("the write succeeds");
     assert_eq!(std::fs::read(&path).expect("the read succeeds"), all);
 }
@@ -85,14 +87,14 @@ fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
 fn a_reformatted_journal_can_be_resumed() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE), &Extras::default())
-        .expect("the journal is created");
+    let mut journal =
+        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
     journal
-        .append(&Line::Run(passed(1)), &Extras::default())
+        .append(&Entry::Run(passed(1).into()))
         .expect("the write succeeds");
     let before = std::fs::read_to_string(&path).expect("the read succeeds");
     journal
-        .append(&Line::Run(passed(2)), &Extras::default())
+        .append(&Entry::Run(passed(2).into()))
         .expect("the write succeeds");
     let text = std::fs::read_to_string(&path).expect("the read succeeds");
     let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes);
@@ -121,7 +123,7 @@ fn a_reformatted_journal_can_be_resumed() {
         let mut again = Journal::resume(&path, extent).expect("the journal reopens");
         if found.len() == 2 {
             again
-                .append(&Line::Run(passed(2)), &Extras::default())
+                .append(&Entry::Run(passed(2).into()))
                 .expect("the write succeeds");
         }
         // The order of an object's fields does not matter.
@@ -146,7 +148,7 @@ fn a_full_disk_is_an_error_that_names_the_file() {
         bytes: 0,
     };
     let error = journal
-        .append(&Line::Run(passed(1)), &Extras::default())
+        .append(&Entry::Run(passed(1).into()))
         .expect_err("the disk is full");
     assert!(error.starts_with("cannot write /dev/full: "), "{error}");
 }
@@ -156,11 +158,11 @@ fn a_full_disk_is_an_error_that_names_the_file() {
 fn read_edited(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE), &Extras::default())
-        .expect("the journal is created");
+    let mut journal =
+        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
     for seed in 1..=3 {
         journal
-            .append(&Line::Run(passed(seed)), &Extras::default())
+            .append(&Entry::Run(passed(seed).into()))
             .expect("the write succeeds");
     }
     let text = std::fs::read_to_string(&path).expect("the read succeeds");
@@ -207,7 +209,7 @@ fn a_damaged_line_is_skipped_and_reported() {
 fn a_missing_header_or_unknown_schema_is_reported_with_its_line() {
     for (from, to, named) in [
         (
-            "\"schema\":3",
+            "\"schema\":5",
             "\"schema\":9",
             ":1: written with schema 9; this build reads schemas 1 to 5",
         ),
@@ -218,7 +220,7 @@ fn a_missing_header_or_unknown_schema_is_reported_with_its_line() {
     }
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
-    let run = serde_json::to_string(&Line::Run(passed(1))).expect("valid JSON");
+    let run = serde_json::to_string(&Entry::Run(passed(1).into())).expect("valid JSON");
     std::fs::write(&path, run + "\n").expect("the write succeeds");
     let error = read_lines(&path).expect_err("no header");
     assert!(error.contains("missing header"), "{error}");

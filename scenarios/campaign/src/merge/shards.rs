@@ -4,8 +4,8 @@
 //! is finished if the inputs have all its runs, or if it reached its time limit.
 
 use crate::files::{SUMMARY, read_summary};
+use crate::header::Header;
 use crate::seeds::{Intervals, Seeds, Shard};
-use crate::spec::CampaignSpec;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -14,7 +14,7 @@ const LISTED_MAX: usize = 64;
 
 /// One header of an input journal.
 struct Input {
-    spec: CampaignSpec,
+    spec: Header,
     runs: u64,
     is_finished: bool,
 }
@@ -28,7 +28,7 @@ pub(super) struct Shards {
 }
 
 impl Shards {
-    pub(super) fn add_header(&mut self, spec: &CampaignSpec) {
+    pub(super) fn add_header(&mut self, spec: &Header) {
         self.inputs.push(Input {
             spec: spec.clone(),
             runs: 0,
@@ -59,7 +59,7 @@ impl Shards {
     }
 
     /// Names the missing and unfinished shards, or returns `None` if there are none. `seen` has the
-    /// merged seeds, by [`CampaignSpec::identity`].
+    /// merged seeds, by [`Header::identity`].
     pub(super) fn describe_gaps(&self, seen: &BTreeMap<u64, Intervals>) -> Option<String> {
         let mut campaigns: BTreeMap<(String, Seeds, u32), Vec<&Input>> = BTreeMap::new();
         for input @ Input { spec, .. } in &self.inputs {
@@ -107,7 +107,7 @@ fn gaps_of(inputs: &[&Input], seen: &BTreeMap<u64, Intervals>) -> Option<String>
 }
 
 /// Whether `seen` has every run that `spec` would have as `shard`.
-fn has_all_runs(spec: &CampaignSpec, shard: Shard, seen: &BTreeMap<u64, Intervals>) -> bool {
+fn has_all_runs(spec: &Header, shard: Shard, seen: &BTreeMap<u64, Intervals>) -> bool {
     (0..spec.scenarios.len()).all(|scenario| {
         let merged = spec.identity(scenario).and_then(|it| seen.get(&it));
         let seeds = (spec.seeds.first..=spec.seeds.last).skip(shard.index as usize - 1);

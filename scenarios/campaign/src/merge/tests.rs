@@ -1,26 +1,24 @@
 //! Tests merging of shards, separate campaigns and damaged journals.
 
-use super::super::journal::FailureLine;
 use super::super::journal::tests::{passed, spec};
+use super::super::record::FailureRecord;
 use super::super::seeds::Shard;
 use super::*;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::io::Write;
+use zabsim_types::campaign::Summary;
+use zabsim_types::fingerprint::Fingerprint;
 
 /// Creates a campaign directory whose journal has these runs.
-fn journal_of(temp_dir: &Path, name: &str, shard: Shard, runs: &[RunLine]) -> PathBuf {
+fn journal_of(temp_dir: &Path, name: &str, shard: Shard, runs: &[RunRecord]) -> PathBuf {
     let dir = temp_dir.join(name);
     fs::create_dir(&dir).expect("the directory is created");
-    let mut journal = Journal::begin(
-        &dir.join(JOURNAL),
-        &spec((1, 40), shard),
-        &Extras::default(),
-    )
-    .expect("the journal is created");
+    let mut journal =
+        Journal::begin(&dir.join(JOURNAL), &spec((1, 40), shard)).expect("the journal is created");
     for run in runs {
         journal
-            .append(&Line::Run(run.clone()), &Extras::default())
+            .append(&Entry::Run(run.clone().into()))
             .expect("the write succeeds");
     }
     dir
@@ -28,7 +26,7 @@ fn journal_of(temp_dir: &Path, name: &str, shard: Shard, runs: &[RunLine]) -> Pa
 
 /// Creates a campaign directory with one passing run per seed.
 fn campaign(temp_dir: &Path, name: &str, shard: Shard, seeds: &[u64]) -> PathBuf {
-    let runs: Vec<RunLine> = seeds.iter().map(|seed| passed(*seed)).collect();
+    let runs: Vec<RunRecord> = seeds.iter().map(|seed| passed(*seed)).collect();
     journal_of(temp_dir, name, shard, &runs)
 }
 
@@ -40,19 +38,19 @@ fn without_times(mut summary: Summary) -> Summary {
 }
 
 fn merge(named: &[PathBuf], out: Option<&Path>) -> Result<Summary, String> {
-    super::merge(named, out).map(|merged| merged.summary)
+    super::merge(named, out).map(|(results, _)| results.summary)
 }
 
 /// Turns `run` into a failed run with this verdict.
-fn with_verdict(verdict: &str, run: RunLine) -> RunLine {
-    let failure = FailureLine {
+fn with_verdict(verdict: &str, run: RunRecord) -> RunRecord {
+    let failure = FailureRecord {
         fingerprint: format!("of {verdict}"),
-        ..failure_of(
+        ..FailureRecord::new(
             Fingerprint::from_outside("a-check", verdict),
             verdict.to_string(),
         )
     };
-    RunLine {
+    RunRecord {
         verdict: verdict.to_string(),
         failure: Some(failure),
         ..run
@@ -93,7 +91,7 @@ fn merge_in_every_order(temp_dir: &Path, all: &[PathBuf; 3]) -> Summary {
 #[test]
 fn the_worse_result_of_a_run_wins_in_any_order() {
     let temp_dir = tempfile::tempdir().expect("a temporary directory");
-    let hung = RunLine {
+    let hung = RunRecord {
         hash: String::new(),
         events: 0,
         ..with_verdict("hung", passed(2))
@@ -125,7 +123,7 @@ fn the_worse_result_of_a_run_wins_in_any_order() {
 #[test]
 fn one_run_with_two_trace_hashes_is_a_divergence() {
     let temp_dir = tempfile::tempdir().expect("a temporary directory");
-    let other = |hash: &str, events| RunLine {
+    let other = |hash: &str, events| RunRecord {
         hash: hash.to_string(),
         events,
         ..passed(1)
@@ -188,9 +186,9 @@ fn invalid_and_empty_journals_are_rejected() {
     );
     // The last line of a killed campaign's journal may be torn.
     let killed = written("killed.jsonl", &text[..text.len() - 5]);
-    let merged = super::merge(&[one, killed], None).expect("the merge succeeds");
+    let (merged, remarks) = super::merge(&[one, killed], None).expect("the merge succeeds");
     assert_eq!(merged.summary.runs, 1);
-    assert!(merged.remarks[0].contains("killed.jsonl: skipping the incomplete last line"));
+    assert!(remarks[0].contains("killed.jsonl: skipping the incomplete last line"));
 }
 
 #[test]

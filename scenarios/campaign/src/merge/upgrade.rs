@@ -6,13 +6,12 @@
 //! group unrelated failures.
 //!
 //! A run is saved in the directory `failures/FINGERPRINT-SEED-IDENTITY`. `IDENTITY` is the start of
-//! a hash of the build, the scenario and the corpus (`CampaignSpec::identity`). The *run key* is
+//! a hash of the build, the scenario and the corpus (`Header::identity`). The *run key* is
 //! `SEED-IDENTITY`. It identifies the run even if the fingerprint changes.
 
+use crate::failed_runs::IDENTITY_DIGITS;
 use crate::files::is_saved;
-use crate::groups::IDENTITY_DIGITS;
-use crate::journal::FailureLine;
-use crate::worker::failure_of;
+use crate::record::FailureRecord;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -63,10 +62,10 @@ impl SavedRuns {
     /// `identity` is the whole hash in hexadecimal.
     pub(crate) fn upgrade(
         &self,
-        failure: &FailureLine,
+        failure: &FailureRecord,
         seed: &str,
         identity: &str,
-    ) -> Option<FailureLine> {
+    ) -> Option<FailureRecord> {
         let phase = EnsemblePhase::from_word(&failure.phase);
         let from_shape =
             stored::fingerprint_of_shape(&failure.check, (&failure.shape, &failure.message), phase);
@@ -86,7 +85,7 @@ impl SavedRuns {
             None => stored::fingerprint_of_message(&failure.check, &failure.message, phase)
                 .or_else(from_report)?,
         };
-        Some(failure_of(fingerprint, failure.message.clone()))
+        Some(failure.clone().with_fingerprint(fingerprint))
     }
 }
 

@@ -1,11 +1,13 @@
 //! Runs a search as a campaign, and derives the search's summary and files from the journal.
 
 use super::{SearchFailure, SearchOptions, SearchSummary, Strategy};
-use crate::files::{Directory, PASSED_CAMPAIGN_FILES};
-use crate::groups::FIRST_FAILURES_KEPT;
-use crate::journal::{JOURNAL, Line, read_with_extras};
+use crate::failed_runs::FIRST_FAILURES_KEPT;
+use crate::files::{Directory, JOURNAL, PASSED_CAMPAIGN_FILES};
+use crate::journal::{Entry, read_stored};
+use crate::lifecycle::{Mode, run_with};
+use crate::results::CampaignEnd;
 use crate::spec::parse_scenario;
-use crate::{Campaign, CampaignOptions, Ended, Mode, Seeds, guide, run_with};
+use crate::{Campaign, CampaignOptions, Seeds, guide};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
@@ -24,7 +26,7 @@ const NO_STATES: &str = "no run reached a state at which the search could inject
 pub fn search_campaign(
     options: &SearchOptions,
     log: &mut dyn Write,
-) -> Result<(SearchSummary, Ended), String> {
+) -> Result<(SearchSummary, CampaignEnd), String> {
     guide::check_subject(&options.scenario.name, &parse_scenario(&options.scenario)?)?;
     remove_passed_search(&options.out);
     let first = options.first_seed;
@@ -54,7 +56,7 @@ pub fn search_campaign(
     let (mut ended, campaign) = run_with(&campaign_options, mode, log)?;
     let mut summary = summarize(&campaign, &ended)?;
     let has_failed_fast = options.fail_fast && !summary.failures.is_empty();
-    summary.is_interrupted = ended.summary.cut_short.is_some() && !has_failed_fast;
+    summary.is_interrupted = ended.results.summary.cut_short.is_some() && !has_failed_fast;
     match ended.broken.take() {
         Some(reason) if summary.failures.is_empty() => return Err(reason),
         // Report the failures even after an error.
@@ -69,10 +71,10 @@ pub fn search_campaign(
 /// Removes the files of a search in `dir` that has ended without a failure, so that the next search
 /// can use the directory.
 pub fn remove_passed_search(dir: &Path) {
-    let is_passed_search = read_with_extras(&dir.join(JOURNAL), |line, extras| match line {
+    let is_passed_search = read_stored(&dir.join(JOURNAL), |line| match line {
         // Only a search is guided although its seeds have an end.
-        Line::Charter(spec) if extras.is_guided && spec.seeds.last < u64::MAX => Ok(()),
-        Line::Run(run) if run.failure.is_none() => Ok(()),
+        Entry::Header(spec) if spec.is_guided && spec.seeds.last < u64::MAX => Ok(()),
+        Entry::Run(run) if run.failure.is_none() => Ok(()),
         _ => Err(String::new()),
     });
     if is_passed_search.is_ok_and(|it| it.bytes > 0 && it.damaged.is_empty())
@@ -85,7 +87,7 @@ pub fn remove_passed_search(dir: &Path) {
 }
 
 /// Builds the summary, and writes the scenarios of the failed runs under their released names.
-fn summarize(campaign: &Campaign, ended: &Ended) -> Result<SearchSummary, String> {
+fn summarize(campaign: &Campaign, ended: &CampaignEnd) -> Result<SearchSummary, String> {
     let dir = &ended.dir;
     let write_scenario = |to: &Path, derived_file: Option<String>, seed| match derived_file {
         Some(file) => fs::copy(dir.join(file), to)
@@ -99,19 +101,19 @@ fn summarize(campaign: &Campaign, ended: &Ended) -> Result<SearchSummary, String
         ),
     };
     let mut summary = SearchSummary {
-        wall_ms: ended.summary.wall_ms,
+        wall_ms: ended.results.summary.wall_ms,
         sites: campaign.sites,
         ..SearchSummary::default()
     };
     // For each fingerprint, the number of its runs, and the position and the strategy of the first.
     let mut found = BTreeMap::new();
-    read_with_extras(&dir.join(JOURNAL), |line, extras| {
-        let Line::Run(run) = line else { return Ok(()) };
-        let strategy = extras.derived.map_or(Strategy::Generate, |it| it.strategy);
-        summary.count_run(strategy, extras.new_states.len() as u64, &run);
-        summary.states += extras.new_states.len();
-        let groups = &campaign.totals.groups;
-        let Some(fingerprint) = run.failure.and_then(|it| groups.fingerprint(&it, &extras)) else {
+    read_stored(&dir.join(JOURNAL), |line| {
+        let Entry::Run(run) = line else { return Ok(()) };
+        let strategy = run.derived.map_or(Strategy::Generate, |it| it.strategy);
+        summary.count_run(strategy, run.new.states.len() as u64, &run);
+        summary.states += run.new.states.len();
+        let groups = &campaign.totals.failed;
+        let Some(fingerprint) = run.failure.and_then(|it| groups.fingerprint(&it)) else {
             return Ok(());
         };
         let (runs, _) = found
@@ -121,16 +123,12 @@ fn summarize(campaign: &Campaign, ended: &Ended) -> Result<SearchSummary, String
         if *runs <= FIRST_FAILURES_KEPT {
             let _ = fs::create_dir(dir.join(FAILED_RUNS));
             let file = format!("{FAILED_RUNS}/{fingerprint}-{runs}.toml");
-            write_scenario(
-                &dir.join(file),
-                extras.derived.map(|it| it.file()),
-                run.seed,
-            )?;
+            write_scenario(&dir.join(file), run.derived.map(|it| it.file()), run.seed)?;
         }
         Ok(())
     })?;
     let saved_runs = campaign.totals.to_save();
-    for failure in ended.summary.failures.iter().cloned() {
+    for failure in ended.results.summary.failures.iter().cloned() {
         let Some(run) = failure.seeds.first() else {
             continue;
         };

@@ -1,7 +1,7 @@
 //! The results of a search, and their text.
 
 use super::Strategy;
-use crate::journal::RunLine;
+use crate::record::RunRecord;
 use crate::seeds::hex;
 use serde::Serialize;
 use std::fmt;
@@ -79,7 +79,7 @@ pub struct SearchFailure {
 
 impl SearchSummary {
     /// Counts a run of `strategy` that was the first to reach `new_states` states.
-    pub(super) fn count_run(&mut self, strategy: Strategy, new_states: u64, line: &RunLine) {
+    pub(super) fn count_run(&mut self, strategy: Strategy, new_states: u64, line: &RunRecord) {
         let all = &mut self.strategies;
         let position = all.binary_search_by_key(&(strategy as u8), |it| it.strategy as u8);
         let position = position.unwrap_or_else(|position| {

@@ -10,7 +10,7 @@ use crate::command::saved_run::{Execution, Reopened, SavedRun, lacks_report};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
-use zabsim_campaign::internal::{Warnings, merge_with_insights, read_insights, shown_summary};
+use zabsim_campaign::internal::{Warnings, merge_campaigns, read_insights, shown_summary};
 use zabsim_campaign::{MINIMAL, SUMMARY, read_summary};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_reports::internal::{CampaignPage, campaign_page_with};
@@ -62,9 +62,9 @@ fn render_page(
         ),
         // The campaign is still running or was killed, so compute the summary from the journal.
         _ => {
-            let (merged, insights, _) = merge_with_insights(&[journal.to_path_buf()], None)?;
-            remarks.extend(merged.remarks.iter().cloned());
-            (merged.summary, merged.remarks, insights)
+            let (results, warnings) = merge_campaigns(&[journal.to_path_buf()], None)?;
+            remarks.extend(warnings.iter().cloned());
+            (results.summary, warnings, results.insights)
         }
     };
     let canonical_dir = campaign_dir

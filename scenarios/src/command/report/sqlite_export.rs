@@ -6,12 +6,10 @@ use crate::command::saved_run::excerpt;
 use crate::command::saved_run::{Execution, Reopened, SavedRun};
 use std::collections::BTreeMap;
 use std::path::Path;
-use zabsim_campaign::internal::{Extras, read_with_extras};
-use zabsim_campaign::internal::{failure, measure};
-use zabsim_campaign::{
-    FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, is_subject_mark, read_summary,
-    without_runs,
+use zabsim_campaign::internal::{
+    Entry, FailureRecord, HeaderIndex, Metrics, RunRecord, measure, read_journal,
 };
+use zabsim_campaign::{SUMMARY, read_summary, without_runs};
 use zabsim_reports::internal::{RunId, RunRow, Tables, ViolationRow, sqlite};
 use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::version::{COMMIT, build};
@@ -45,14 +43,14 @@ pub(super) fn export_campaign(
         // runs.
         let mut failed: BTreeMap<(String, String), RunId> = BTreeMap::new();
         let mut runs = 0;
-        let extent = read_with_extras(journal, |line, extras| {
+        let extent = read_journal(journal, |line| {
             match (line, &header_index) {
-                (Line::Charter(header), _) => header_index = Some(HeaderIndex::of(&header)),
-                (Line::Run(_), None) => {
+                (Entry::Header(header), _) => header_index = Some(HeaderIndex::of(&header)),
+                (Entry::Run(_), None) => {
                     return Err("a run precedes the journal's header".to_string());
                 }
-                (Line::Run(line), Some(header_index)) => {
-                    let row = row_of_line(&line, &extras, header_index, campaign_dir)?;
+                (Entry::Run(line), Some(header_index)) => {
+                    let row = row_of_line(&line, header_index, campaign_dir)?;
                     let run = tables.add_run(&row)?;
                     runs += 1;
                     if line.failure.is_some() {
@@ -139,7 +137,7 @@ fn row_of_run(finished: &Finished) -> RunRow {
         ops: measures.ops,
         reproduce: report.reproduce.clone(),
         violation: (report.violation.is_some() || !report.as_expected)
-            .then(|| violation_row(failure(report))),
+            .then(|| violation_row(FailureRecord::of(report))),
         probes: probes
             .map(|reached| (reached.mark.clone(), reached.count))
             .collect(),
@@ -158,8 +156,7 @@ fn source_of(version: &str) -> String {
 
 /// Converts a run's line in a campaign journal to a row.
 fn row_of_line(
-    line: &RunLine,
-    extras: &Extras,
+    line: &RunRecord,
     header_index: &HeaderIndex,
     campaign_dir: &Path,
 ) -> Result<RunRow, String> {
@@ -176,9 +173,7 @@ fn row_of_line(
         virtual_ms: line.virtual_ms,
         wall_ms: line.wall_ms as f64,
         ops: line.measures.ops,
-        reproduce: header_index
-            .command(line, extras, campaign_dir)
-            .unwrap_or_default(),
+        reproduce: header_index.command(line, campaign_dir).unwrap_or_default(),
         violation: line.failure.clone().map(violation_row),
         probes: probe_rows(&line.marks, &header_index.marks, &line.measures.assertions)?,
         waits: wait_rows(&line.measures),
@@ -187,8 +182,7 @@ fn row_of_line(
 
 /// Returns the name and count of each coverage mark in a journal line. The database calls these
 /// marks *probes*. `marks` has pairs of an index into `names` and a count, and `assertions` has the
-/// marks of programs. Omits the journal's `not-exercised-N` pseudo marks, which the run's own
-/// report does not list.
+/// marks of programs.
 fn probe_rows(
     marks: &[(u16, u64)],
     names: &[impl AsRef<str>],
@@ -198,15 +192,13 @@ fn probe_rows(
     for (index, count) in marks {
         let name = names.get(usize::from(*index));
         let name = name.ok_or_else(|| format!("mark {index} is not in the journal's header"))?;
-        if !is_subject_mark(name.as_ref()) {
-            rows.push((name.as_ref().to_string(), *count));
-        }
+        rows.push((name.as_ref().to_string(), *count));
     }
     rows.extend(assertions.clone());
     Ok(rows)
 }
 
-fn violation_row(failure: FailureLine) -> ViolationRow {
+fn violation_row(failure: FailureRecord) -> ViolationRow {
     ViolationRow {
         check: failure.check,
         fingerprint: failure.fingerprint,
@@ -216,7 +208,7 @@ fn violation_row(failure: FailureLine) -> ViolationRow {
 }
 
 /// Returns the kind and the duration in milliseconds of each election and recovery.
-fn wait_rows(measures: &Measures) -> Vec<(String, u64)> {
+fn wait_rows(measures: &Metrics) -> Vec<(String, u64)> {
     let elections = measures
         .election_ms
         .iter()
@@ -231,14 +223,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn probes_include_assertions_and_exclude_subject_marks() {
-        let names = ["election-better-vote", "not-exercised-0"];
+    fn probes_include_assertions() {
+        let names = ["election-better-vote"];
         let assertions = BTreeMap::from([("took over".to_string(), 2)]);
         let expected = vec![
             ("election-better-vote".to_string(), 3),
             ("took over".to_string(), 2),
         ];
-        let rows = probe_rows(&[(0, 3), (1, 1)], &names, &assertions);
+        let rows = probe_rows(&[(0, 3)], &names, &assertions);
         assert_eq!(rows, Ok(expected));
         assert!(probe_rows(&[(2, 1)], &names, &assertions).is_err());
     }

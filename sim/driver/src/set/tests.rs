@@ -28,6 +28,7 @@ impl Test for Script {
             ("s", _) => Outcome::Skipped(skip()),
             ("!", _) => Outcome::Disturbed("the disk is full".into()),
             (name, _) => Outcome::Failed(Failure {
+                others: [].into(),
                 reason: Reason::Violation,
                 fingerprint: Fingerprint::from_outside(name, ""),
                 summary: name.into(),

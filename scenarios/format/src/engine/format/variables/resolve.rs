@@ -73,12 +73,13 @@ impl Scenario {
     }
 
     /// Stores a checksum of each variable that has no secret, so that campaigns with different
-    /// settings have different scenarios. A checksum is too short to identify a value.
+    /// settings have different scenarios. A checksum is too short to identify a value. Returns the
+    /// result of [`Scenario::resolve`].
     ///
     /// # Errors
     /// If a variable is missing, or no longer has its stored checksum.
-    pub fn pin_variables(&mut self) -> Result<(), String> {
-        let ((_, mask), variables) = (self.resolve()?, self.variables.clone());
+    pub fn pin_variables(&mut self) -> Result<(Scenario, Mask), String> {
+        let ((resolved, mask), variables) = (self.resolve()?, self.variables.clone());
         let mut lookup = Lookup::new(&variables);
         for (key, variable) in self.variables.iter_mut().filter(|(_, it)| !it.is_secret) {
             let value = lookup.value(key).ok().filter(|it| mask.apply(it) == *it);
@@ -92,7 +93,7 @@ impl Scenario {
             }
             variable.checksum = current;
         }
-        Ok(())
+        Ok((resolved, mask))
     }
 
     /// Points the files of a saved scenario's variables at the current checkout.

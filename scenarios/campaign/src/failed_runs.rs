@@ -1,0 +1,208 @@
+//! Presents the driver's groups of failed runs in a campaign's results.
+//!
+//! The examples of a group are its runs with the fewest events. Choosing them by wall-clock time
+//! would make the results depend on the machine.
+
+use super::MINIMAL;
+use super::files::is_saved;
+use super::record::{Derived, FailureRecord, RunRecord};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use zabsim_driver::internal::{Example, Group, Groups};
+use zabsim_reports::internal::typed;
+use zabsim_runner::internal::shrink::is_minimal;
+use zabsim_types::campaign::{FailedRun, Failure};
+use zabsim_types::internal::insights::{FailureDetails, OtherFailure};
+
+/// The number of a group's runs whose scenarios are kept, apart from the examples. One symptom can
+/// have several causes.
+pub(super) const FIRST_FAILURES_KEPT: u64 = 50;
+
+/// The number of hexadecimal digits of a campaign's identity in the directory name of a saved run.
+pub(crate) const IDENTITY_DIGITS: usize = 8;
+
+/// The failed runs of a campaign.
+#[derive(Debug, Default)]
+pub(super) struct FailedRuns {
+    groups: Groups<Failed>,
+    /// The [`FailureDetails::property`] of each group that has one, by its symptom.
+    properties: BTreeMap<String, String>,
+}
+
+/// A failed run. Runs are ordered by their number of events.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Failed {
+    run: FailedRun,
+    seed: u64,
+    /// Shared, because a group keeps a copy of the run for each of its other failures.
+    failure: Arc<FailureRecord>,
+    verdict: String,
+    derived_file: Option<String>,
+}
+
+impl Example for Failed {
+    fn seed(&self) -> u64 {
+        self.seed
+    }
+
+    fn test(&self) -> &str {
+        &self.run.scenario
+    }
+}
+
+impl Failed {
+    fn of(run: FailedRun, record: &RunRecord, failure: &FailureRecord) -> Failed {
+        Failed {
+            run,
+            seed: record.seed,
+            failure: failure.clone().into(),
+            verdict: record.verdict.clone(),
+            derived_file: record.derived.map(Derived::file),
+        }
+    }
+
+    fn to_save(&self) -> ToSave {
+        let Failed {
+            run,
+            failure,
+            verdict,
+            ..
+        } = self;
+        let (FailureRecord { check, message, .. }, reproduce) = (&**failure, typed(&run.reproduce));
+        ToSave {
+            scenario: run.scenario.clone(),
+            seed: self.seed,
+            dir: saved_run_dir(&failure.fingerprint, run),
+            abort_reason: (run.events == 0)
+                .then(|| format!("{check} ({verdict}): {message}\nReproduce: {reproduce}")),
+            derived_file: self.derived_file.clone(),
+        }
+    }
+}
+
+/// A failed run to save.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ToSave {
+    /// The name of the scenario.
+    pub scenario: String,
+    /// The seed of the run.
+    pub seed: u64,
+    /// The destination, relative to the campaign's directory.
+    pub dir: String,
+    /// The content of `why.txt` if the run hung or aborted, in which case it is not executed again.
+    pub abort_reason: Option<String>,
+    /// The file with the scenario of a derived run, relative to the campaign's directory.
+    pub derived_file: Option<String>,
+}
+
+/// Returns the directory of a saved run, relative to the campaign's. It includes the run's
+/// identity, because the same seed gives a different run with another scenario or build.
+pub fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
+    let identity = String::from_iter(run.of.chars().take(IDENTITY_DIGITS));
+    // The parts may come from an untrusted file, so they must not add path components.
+    let parts = [fingerprint, &run.seed, &identity]
+        .map(|it| it.replace(|c: char| !c.is_ascii_alphanumeric(), "_"));
+    format!("failures/{}", parts.join("-"))
+}
+
+impl FailedRuns {
+    /// Returns the number of groups.
+    pub(super) fn count(&self) -> usize {
+        self.groups.all().len()
+    }
+
+    /// Whether a run that is about to be added is one of the first of its group, or may become an
+    /// example. `describe` names the run.
+    pub(super) fn is_notable(&self, record: &RunRecord, describe: impl Fn() -> FailedRun) -> bool {
+        record.failure.as_ref().is_some_and(|failure| {
+            let (symptoms, run) = (failure.symptoms(), Failed::of(describe(), record, failure));
+            let group = self.groups.get(&symptoms.first);
+            group.is_none_or(|it| it.runs < FIRST_FAILURES_KEPT || it.may_keep(&run, &symptoms))
+        })
+    }
+
+    /// Adds a run if it failed. `describe` names the run.
+    pub(super) fn add(&mut self, record: &RunRecord, describe: impl Fn() -> FailedRun) {
+        let Some(failure) = &record.failure else {
+            return;
+        };
+        let symptoms = failure.symptoms();
+        self.groups
+            .insert(Failed::of(describe(), record, failure), &symptoms);
+        if let Some(property) = &failure.property {
+            let kept = self.properties.entry(symptoms.first).or_default();
+            *kept = property.max(kept).clone();
+        }
+    }
+
+    /// Returns the run that represents each group, and one for each failure without its own group.
+    pub(super) fn to_save(&self) -> Vec<ToSave> {
+        self.groups
+            .to_save()
+            .into_iter()
+            .map(Failed::to_save)
+            .collect()
+    }
+
+    /// Returns the summary's entries. They refer to the saved runs and shrunk scenarios that exist
+    /// in `campaign_dir`.
+    pub(super) fn summarize(&self, campaign_dir: &Path) -> Vec<Failure> {
+        let summarize = |group: &Group<Failed>| {
+            let Failed {
+                run,
+                failure,
+                verdict,
+                ..
+            } = group.representative().clone();
+            let failure = Arc::unwrap_or_clone(failure);
+            let saved = saved_run_dir(&failure.fingerprint, &run);
+            let minimal =
+                Some(format!("{saved}/{MINIMAL}")).filter(|it| campaign_dir.join(it).exists());
+            Failure {
+                fingerprint: failure.fingerprint,
+                check: failure.check,
+                shape: failure.shape,
+                phase: failure.phase,
+                verdict,
+                runs: group.runs,
+                seeds: group.examples.iter().map(|it| it.run.clone()).collect(),
+                message: failure.message,
+                saved: Some(saved).filter(|it| is_saved(&campaign_dir.join(it))),
+                is_minimal: minimal
+                    .as_ref()
+                    .is_some_and(|it| is_minimal(&campaign_dir.join(it))),
+                minimal,
+            }
+        };
+        self.groups.all().iter().map(summarize).collect()
+    }
+
+    /// Returns the fingerprint that represents the group of a run, if the run was added.
+    pub(super) fn fingerprint(&self, failure: &FailureRecord) -> Option<&str> {
+        let group = self.groups.get(&failure.symptoms().first)?;
+        Some(&group.representative().failure.fingerprint)
+    }
+
+    /// Returns the details of the groups that have any, by fingerprint.
+    pub(super) fn details(&self) -> BTreeMap<String, FailureDetails> {
+        let details = self.groups.all().iter().map(|group| {
+            let others = group.others.iter().map(|(symptom, it)| {
+                let other = OtherFailure {
+                    run: it.run.clone(),
+                    fingerprint: it.failure.fingerprint.clone(),
+                    message: it.failure.others[symptom].clone(),
+                };
+                (symptom.clone(), other)
+            });
+            let details = FailureDetails {
+                property: self.properties.get(&group.symptom).cloned(),
+                others: others.collect(),
+            };
+            (group.representative().failure.fingerprint.clone(), details)
+        });
+        details
+            .filter(|(_, it)| *it != FailureDetails::default())
+            .collect()
+    }
+}

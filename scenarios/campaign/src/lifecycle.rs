@@ -1,0 +1,116 @@
+//! Takes a campaign through its stages: it opens the journal, executes the runs, writes the results
+//! and shrinks the failures.
+
+use super::files::Directory;
+use super::results::CampaignEnd;
+use super::worker_process::WorkerConfig;
+use super::{Campaign, CampaignOptions, Stop};
+use std::io::Write;
+
+/// Runs a campaign until it is complete or a signal stops it, and writes its results. Progress
+/// messages go to `log`. Unless `has_checkpoints` is set, every run starts its real processes.
+pub fn run_campaign(
+    options: &CampaignOptions,
+    has_checkpoints: bool,
+    log: &mut dyn Write,
+) -> Result<CampaignEnd, String> {
+    run_with(options, Mode::of(options, has_checkpoints), log).map(|(ended, _)| ended)
+}
+
+/// The settings that the released [`CampaignOptions`] has no fields for.
+#[derive(Clone, Copy)]
+pub(super) struct Mode {
+    /// Whether runs with real processes may continue from a checkpoint.
+    pub(super) has_checkpoints: bool,
+    /// Whether a new campaign is guided. A resumed one keeps its setting.
+    pub(super) is_guided: bool,
+}
+
+impl Mode {
+    fn of(options: &CampaignOptions, has_checkpoints: bool) -> Mode {
+        let is_guided = options.seeds.is_none_or(|seeds| seeds.last == u64::MAX);
+        Mode {
+            has_checkpoints,
+            is_guided,
+        }
+    }
+}
+
+/// Implements [`run_campaign`], and also returns the campaign's final state.
+pub(super) fn run_with(
+    options: &CampaignOptions,
+    mode: Mode,
+    log: &mut dyn Write,
+) -> Result<(CampaignEnd, Campaign), String> {
+    let dir = match &options.out {
+        // `--resume` requires an existing campaign, unless the options specify both a shard and
+        // scenarios. The exception is for CI jobs, which pass `--resume` on their first attempt as
+        // well as on a retry.
+        Some(path)
+            if options.resume && (options.shard.is_none() || options.scenarios.is_none()) =>
+        {
+            Directory::open_existing(path)?
+        }
+        Some(path) => Directory::open(path)?,
+        None => Directory::numbered(options.resume)?,
+    };
+    let mut campaign = match Campaign::open(options, mode.is_guided, &dir) {
+        Ok((campaign, damaged)) => {
+            for line in damaged {
+                let _ = writeln!(log, "warning: {line}");
+            }
+            campaign
+        }
+        Err(reason) => {
+            if !dir.journal().exists() {
+                dir.remove_if_new();
+            }
+            return Err(reason);
+        }
+    };
+    let stop = Stop::on_signals()?;
+    let corpus = campaign.corpus.as_ref();
+    let config = WorkerConfig {
+        scenarios: campaign.spec.scenarios.clone(),
+        corpus: corpus.map(|corpus| corpus.dir().to_path_buf()),
+        jobs: options.jobs,
+        watchdog: options.watchdog,
+        memory_mib: options.memory_mib,
+        test_failures: options.plants.clone(),
+        has_checkpoints: mode.has_checkpoints,
+    };
+    let finished_remark = campaign.already_finished_remark(options);
+    if options.resume && finished_remark.is_none() {
+        campaign.spec.check_programs()?;
+        let programs = &campaign.totals.findings.programs;
+        if let Some(changes) = programs.changes(&campaign.spec.scenarios) {
+            return Err(format!(
+                "cannot resume: {changes}\n\
+                 hint: restore them, or start a new campaign with another --out"
+            ));
+        }
+        campaign.remove_corpus_additions(&dir)?;
+    }
+    let broken = campaign
+        .execute_runs(&dir.path, options, &config, &stop, log)
+        .err();
+    let cut_short = campaign.early_end_reason(options, &stop, broken.as_deref());
+    // Write the summary even after an error, so that the results so far are not lost.
+    let mut ended = campaign.write_results(&dir, &config, &stop, cut_short);
+    ended.broken = broken.or(ended.broken);
+    ended.remarks.append(&mut campaign.warnings);
+    ended
+        .remarks
+        .extend(ended.results.warnings.untested.clone());
+    ended.remarks.extend(finished_remark);
+    if ended.results.summary.cut_short.is_none() && ended.broken.is_none() {
+        ended.remarks.extend(campaign.add_to_corpus(&dir).err());
+    }
+    if !stop.is_set() && ended.broken.is_none() {
+        let time = options.shrink_for;
+        ended.broken = campaign
+            .shrink_failures(&mut ended, &config, &stop, time, log)
+            .err();
+    }
+    Ok((ended, campaign))
+}

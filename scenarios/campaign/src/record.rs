@@ -1,0 +1,176 @@
+//! Everything that a campaign keeps of one run. A record is one line of the journal.
+
+use super::findings::{Findings, is_default};
+use super::run_metrics::Metrics;
+use super::seeds::hex;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use zabsim_driver::internal::Symptoms;
+use zabsim_simulator::internal::guide::Strategy;
+use zabsim_simulator::internal::seed_text;
+use zabsim_types::cause::Cause;
+use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::internal::run::{RunReport, Verdict};
+
+/// The subdirectory with the scenarios of derived runs that failed or had a new warning.
+pub(super) const DERIVED: &str = "derived";
+
+/// The verdict of a run that exceeded its wall-clock limit.
+pub(super) const HUNG: &str = "hung";
+
+/// The verdict of a run in which a host skipped the test.
+pub(super) const SKIPPED: &str = "skipped";
+
+/// The maximum length of a message in the journal. Only long lists of paths or servers exceed it.
+const MESSAGE_CHARS_MAX: usize = 2_000;
+
+/// The journal entry of a finished run.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RunRecord {
+    /// The index of the scenario in the header.
+    pub scenario: usize,
+    /// The seed of the run.
+    #[serde(with = "hex")]
+    pub seed: u64,
+    /// The name of the verdict, `hung` or `skipped`.
+    pub verdict: String,
+    /// The trace hash. Empty if the run hung or aborted its process.
+    pub hash: String,
+    /// The number of simulator events.
+    pub events: u64,
+    /// The duration in virtual time, in milliseconds.
+    pub virtual_ms: u64,
+    /// The duration in wall-clock time, in milliseconds.
+    pub wall_ms: u64,
+    /// When the run finished, in milliseconds of campaign time. Includes the time before a resume.
+    pub at_ms: u64,
+    /// Whether the run was executed twice to verify determinism.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rechecked: bool,
+    /// The coverage marks reached, as pairs of an index in the header and a count.
+    #[serde(rename = "probes", default, skip_serializing_if = "Vec::is_empty")]
+    pub marks: Vec<(u16, u64)>,
+    /// Throughput and recovery times.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub measures: Metrics,
+    /// The failure, or `None` if the run passed or was skipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<FailureRecord>,
+    /// The reason why a host skipped the test, if one did.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) skip: Option<String>,
+    /// The entries of the scenario's checklist that the run did not exercise, in ascending order.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) missed: Vec<usize>,
+    /// The origin of a derived run. `None` if the seed alone determines the run.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) derived: Option<Derived>,
+    /// The longest time between two holders of each claimed resource, in milliseconds.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) downtime_ms: BTreeMap<String, u64>,
+    /// The findings that no earlier line of the journal has.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) new: Findings,
+}
+
+impl RunRecord {
+    /// Whether the run neither failed nor was skipped.
+    pub(super) fn has_passed(&self) -> bool {
+        self.failure.is_none() && self.skip.is_none()
+    }
+
+    /// Replaces the result, because another execution of the run had a different trace hash.
+    pub(super) fn set_diverged(&mut self, message: String) {
+        let cause = Cause::new("trace-hash-differs");
+        let fingerprint = Fingerprint::of_cause("determinism", &cause, EnsemblePhase::Unknown);
+        self.verdict = Verdict::Diverged.word().into();
+        (self.failure, self.skip) = (Some(FailureRecord::new(fingerprint, message)), None);
+    }
+}
+
+/// The journal's description of a failure.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct FailureRecord {
+    /// The fingerprint ID, which is equal for failures of the same kind.
+    pub fingerprint: String,
+    /// The name of the check that failed.
+    pub check: String,
+    /// The code and fields of the violation. Before schema 3, the message without names and
+    /// numbers.
+    pub shape: String,
+    /// The phase of the ensemble at the time of the failure.
+    pub phase: String,
+    /// The violation message.
+    pub message: String,
+    /// The property that the failed program checks, if it is a check command.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) property: Option<String>,
+    /// Whether the run failed before a program got past its startup.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) at_startup: bool,
+    /// The messages of the run's other failures, by symptom. Empty if the run has no programs.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) others: BTreeMap<String, String>,
+}
+
+impl FailureRecord {
+    pub(super) fn new(fingerprint: Fingerprint, message: String) -> FailureRecord {
+        FailureRecord {
+            message,
+            ..FailureRecord::default()
+        }
+        .with_fingerprint(fingerprint)
+    }
+
+    /// Describes the failure of a run that did not meet its scenario's expectations.
+    pub fn of(report: &RunReport) -> FailureRecord {
+        let violation = report.violation.as_ref();
+        let message = violation.map_or_else(|| report.unmet.join("; "), |it| it.message.clone());
+        FailureRecord::new(
+            zabsim_driver::internal::fingerprint_of(report),
+            shortened(&message),
+        )
+    }
+
+    pub(super) fn with_fingerprint(self, fingerprint: Fingerprint) -> FailureRecord {
+        FailureRecord {
+            fingerprint: fingerprint.id(),
+            phase: fingerprint.phase.word().into(),
+            check: fingerprint.check,
+            shape: fingerprint.shape,
+            ..self
+        }
+    }
+
+    pub(super) fn symptoms(&self) -> Symptoms<'_> {
+        let fingerprint = Fingerprint {
+            check: self.check.clone(),
+            shape: self.shape.clone(),
+            phase: EnsemblePhase::from_word(&self.phase),
+        };
+        Symptoms::new(&fingerprint, &self.fingerprint, &self.others)
+    }
+}
+
+/// Returns the part of `message` that the journal keeps.
+pub(super) fn shortened(message: &str) -> String {
+    message.chars().take(MESSAGE_CHARS_MAX).collect()
+}
+
+/// Identifies the scenario of a derived run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(super) struct Derived {
+    pub(super) strategy: Strategy,
+    /// The hash of the scenario's text, or of the inputs that generate it.
+    #[serde(with = "hex")]
+    pub(super) id: u64,
+}
+
+impl Derived {
+    /// Returns the path of the scenario, relative to the campaign's directory.
+    pub(super) fn file(self) -> String {
+        format!("{DERIVED}/{}.toml", seed_text(self.id))
+    }
+}

@@ -1,0 +1,110 @@
+//! Identifies the ways in which a run failed. A *symptom* is a fingerprint without the details that
+//! vary between the runs of one bug. Files store it as text.
+
+use std::collections::BTreeMap;
+use zabsim_types::cause::Cause;
+use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::internal::run::RunReport;
+use zabsim_types::internal::symptom::{has_other_failures, symptom};
+
+/// The maximum length of the message of another failure.
+const OTHER_CHARS_MAX: usize = 300;
+
+/// The codes with which a check reports that it skipped the rest of its input.
+const TRUNCATIONS: [&str; 3] = ["too-many-assertions", "too-many-failures", "unreadable"];
+
+/// The symptoms of one failed run.
+#[derive(Debug)]
+pub struct Symptoms<'a> {
+    /// The symptom of the failure that the run reports, which selects its group.
+    pub first: String,
+    /// The messages of the run's other failures, by symptom.
+    pub others: &'a BTreeMap<String, String>,
+}
+
+impl<'a> Symptoms<'a> {
+    /// Describes a run whose fingerprint has the ID `id`. If `others` does not list the run's other
+    /// failures, only runs with that ID are known to be alike.
+    pub fn new(fingerprint: &Fingerprint, id: &str, others: &'a BTreeMap<String, String>) -> Self {
+        let Fingerprint {
+            check,
+            shape,
+            phase,
+        } = fingerprint;
+        let first = symptom(check, shape, phase.word())
+            .filter(|_| !has_other_failures(shape) || !others.is_empty())
+            .unwrap_or_else(|| id.into());
+        Symptoms { first, others }
+    }
+}
+
+/// The parts of a symptom.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Symptom {
+    check: String,
+    phase: EnsemblePhase,
+    code: String,
+    fields: BTreeMap<String, String>,
+}
+
+impl Symptom {
+    /// Parses the stored form, `CHECK PHASE [CAUSE]`. The name of a check can be any text, but a
+    /// cause escapes the opening brackets in its values.
+    pub fn parse(text: &str) -> Option<Symptom> {
+        let (start, shape) = text.split_at(text.rfind('[')?);
+        let (check, phase) = start.strip_suffix(' ')?.rsplit_once(' ')?;
+        let Cause { code, fields, .. } = Cause::parse(shape)?;
+        Some(Symptom {
+            check: check.into(),
+            phase: EnsemblePhase::from_word(phase),
+            code,
+            fields,
+        })
+    }
+
+    /// Whether the check skipped the rest of its input, which may have further failures.
+    pub fn is_truncation(&self) -> bool {
+        self.phase == EnsemblePhase::Unknown && TRUNCATIONS.contains(&&*self.code)
+    }
+}
+
+/// Returns the fingerprint of a run that did not meet its expectations, even if every check passed.
+pub fn fingerprint_of(report: &RunReport) -> Fingerprint {
+    report.fingerprint().unwrap_or_else(|| unmet("unmet"))
+}
+
+/// Returns the fingerprint of a failure without a violation.
+pub(crate) fn unmet(code: &str) -> Fingerprint {
+    Fingerprint::of_cause("expectation", &Cause::new(code), EnsemblePhase::Unknown)
+}
+
+/// Returns the messages of a run's failures other than the one that it reports, by symptom.
+pub(crate) fn other_failures(report: &RunReport) -> BTreeMap<String, String> {
+    let mut others = BTreeMap::new();
+    let mut failures = report.failures().into_iter().filter_map(|(check, found)| {
+        let phase = EnsemblePhase::Unknown.word();
+        Some((symptom(&check, &found.cause.shape(), phase)?, found.message))
+    });
+    let first = failures.next().map(|(symptom, _)| symptom);
+    for (symptom, message) in failures.filter(|(it, _)| Some(it) != first.as_ref()) {
+        others
+            .entry(symptom)
+            .or_insert_with(|| message.chars().take(OTHER_CHARS_MAX).collect());
+    }
+    others
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_code_makes_a_truncation() {
+        let name = "an unknown [unreadable] key";
+        for (code, expected) in [("unreadable", true), ("stale-read", false)] {
+            let text = symptom(name, &Cause::new(code).with("key", name).shape(), "unknown");
+            let parsed = text.as_deref().and_then(Symptom::parse).expect("a symptom");
+            assert_eq!((&*parsed.check, parsed.is_truncation()), (name, expected));
+        }
+    }
+}
