@@ -1,17 +1,22 @@
 //! The part of the shim that runs inside a program and acts as its kernel.
 //!
 //! Linux turns every system call made outside the shim into a `SIGSYS`
-//! (`PR_SET_SYSCALL_USER_DISPATCH`). The layers, from the top:
+//! (`PR_SET_SYSCALL_USER_DISPATCH`). Each layer imports only from the layers below it:
 //!
-//! - `entry`: process startup, and the traps through which a program enters the shim.
-//! - `checkpoint`: freezes the program between two steps, and restores forks of it.
-//! - `inspection`: a debugger's requests between two steps.
-//! - `preemption`: stops threads at sites in the program's code, to expose races.
-//! - `calls`: the dispatch table, and one module for each family of system calls.
-//! - `kernel`: the state that all processes share, the scheduler and the link to the simulator.
-//!   That state includes the pipes, timers and other objects that `calls` defines, so these two
-//!   layers import each other.
-//! - `sys`: native system calls, registers and memory. It depends on none of the above.
+//! | Layer | Contents |
+//! | --- | --- |
+//! | `entry` | Process startup, and the traps through which a program enters the shim |
+//! | `checkpoint` | Freezes the program between two steps, and restores forks of it |
+//! | `inspection` | A debugger's requests between two steps |
+//! | `preemption` | Stops threads at sites in the program's code, to expose races |
+//! | `calls` | The dispatch table, and one module for each family of system calls |
+//! | `prelude` | The names that the layers above have in common |
+//! | `task` | A thread's handle to the kernel, the scheduler and the link to the simulator |
+//! | `kernel` | The state that all processes share. It has no handle, so it cannot block |
+//! | `sys` | Native system calls, registers and memory |
+//!
+//! The upper layers add methods to the handle. Those methods call each other in both directions,
+//! because a thread that blocks also fires the timers and applies the simulator's inputs.
 //!
 //! Three rules apply everywhere:
 //!
@@ -30,16 +35,6 @@ mod entry;
 mod inspection;
 mod kernel;
 mod preemption;
+mod prelude;
 pub mod sys;
-
-/// The names that nearly every system call handler uses.
-mod prelude {
-    pub use super::kernel::Task;
-    pub use super::kernel::clock::{Clock, Deadline, MILLISECOND, SECOND};
-    pub use super::kernel::file::{FileId, Kind, READABLE, WRITABLE};
-    pub use super::kernel::process::{INIT, Pid, Wait, Woken};
-    pub(crate) use super::sys::native;
-    pub use super::sys::{ALWAYS_RESTART, Errno, RESTART, SysResult, reserved, user};
-    pub use crate::abi::{errno::*, *};
-    pub use crate::protocol::{Event, Output};
-}
+mod task;

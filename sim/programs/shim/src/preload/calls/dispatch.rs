@@ -5,14 +5,14 @@
 use super::fs::metadata::{self, TimeFormat};
 use super::fs::open::lookup_flags;
 use super::fs::path::ENTRY;
-use super::process::credentials::Id::{Group, User};
 use super::time::Format::{Timespec, Timeval};
 use crate::abi::nr::*;
-use crate::preload::kernel::scheduler::{CALL_COST, CLOCK_COST, TIME_SLICE};
+use crate::preload::kernel::credentials::Id::{Group, User};
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
 use crate::preload::sys::context::Context;
 use crate::preload::sys::user::Buffers;
+use crate::preload::task::scheduler::{CALL_COST, CLOCK_COST, TIME_SLICE};
 use crate::protocol::WHOLE_FILE;
 
 /// The number of ordinary system calls that one `fork` or `execve` counts as.

@@ -1,11 +1,12 @@
 //! Emulates futexes, including shared, robust and priority-inheritance (PI) futexes. Waiters wake
 //! in FIFO order.
 
-use super::memory::Location;
 use super::time::Format::Timespec;
-use crate::preload::preemption::CONTENDED_MUTEX;
+use crate::preload::kernel::memory::Location;
 use crate::preload::prelude::*;
 
+/// The value of a contended `pthread_mutex_t`'s futex in glibc.
+pub const CONTENDED_MUTEX: u32 = 2;
 /// The bit set that matches every waiter.
 const ANY_WAITER: u32 = FUTEX_BITSET_MATCH_ANY;
 

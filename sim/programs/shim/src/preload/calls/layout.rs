@@ -6,6 +6,7 @@
 //!
 //! The address of a mapping is only a hint, so Linux picks another one if the range is in use.
 
+use crate::preload::kernel::memory::Layout;
 use crate::preload::prelude::*;
 use crate::preload::sys::{PAGE, arch};
 use std::ops::Range;
@@ -17,15 +18,6 @@ pub const MAPPINGS: Range<usize> = BREAK.end..0x6f00_0000_0000;
 /// The space that Linux keeps free below a mapping with `MAP_GROWSDOWN`.
 const STACK_GAP: usize = 1 << 20;
 const HUGE_PAGE: usize = 2 << 20;
-
-/// The used parts of an address space.
-#[derive(Clone, Default)]
-pub struct Layout {
-    /// The distance from the end of [`MAPPINGS`] to the latest mapping.
-    used_bytes: usize,
-    /// The end of the `brk` heap, or `None` until the program asks for it.
-    program_break: Option<usize>,
-}
 
 impl Task {
     /// Returns the layout of the running process, or `None` if Linux must choose its addresses. A

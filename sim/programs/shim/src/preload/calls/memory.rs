@@ -1,40 +1,14 @@
 //! Handles memory mappings. Linux implements them. The shim tracks which ranges are shared, so that
 //! it can identify a futex that processes map at different addresses.
 
+use crate::preload::kernel::memory::{Backing, Location, SharedMapping};
 use crate::preload::prelude::*;
 use crate::preload::sys::PAGE;
 use crate::preload::sys::context::Stack;
-use crate::preload::sys::fs::InodeKey;
 use crate::protocol::{HEAP_ADDRESS, HEAP_BYTES, MEMORY_LIMIT};
 
 /// The size of the stack on which the shim handles one thread's system calls, in bytes.
 const SHIM_STACK_SIZE: usize = 256 << 10;
-
-/// The object that backs a range of memory.
-#[derive(Clone, Copy, PartialEq)]
-pub enum Backing {
-    /// The address space of this process.
-    Private(Pid),
-    /// A mapped file.
-    File(InodeKey),
-    /// A shared anonymous mapping, identified by a serial number.
-    Anonymous(u64),
-    /// A System V segment.
-    Segment(i32),
-}
-
-/// Identifies a byte of memory by its backing object and its offset in that object. Unlike an
-/// address, a location is the same in all processes that map the memory.
-pub type Location = (Backing, usize);
-
-/// A range of addresses that maps `backing`, starting at `offset`.
-#[derive(Clone, Copy)]
-pub struct SharedMapping {
-    pub start: usize,
-    pub end: usize,
-    pub backing: Backing,
-    pub offset: usize,
-}
 
 impl Task {
     /// Returns the location of address `at` in the running process. If `may_be_shared` is false,

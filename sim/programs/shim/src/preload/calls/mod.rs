@@ -6,7 +6,8 @@
 
 mod dispatch;
 pub mod fs;
-mod futex;
+pub mod futex;
+mod inputs;
 pub mod io;
 pub mod ipc;
 pub mod layout;

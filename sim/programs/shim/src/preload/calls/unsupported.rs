@@ -7,12 +7,12 @@
 //! error. In doubt a call stays suspected, because a wrong failure is worse than an undecided run.
 #![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
 
-use super::fs::path::Area;
 use crate::abi::nr::*;
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::kernel::refusals::{Refusal, Refusals};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::preload::sys::user::Buffers;
-use std::collections::BTreeMap;
 
 /// The time after its first use for which a call can be suspected, in nanoseconds.
 const SUSPICION_NS: u64 = SECOND;
@@ -49,27 +49,6 @@ const SUBSTITUTES: [(&str, &[usize]); 6] = [
 
 /// The endings of the files that a runtime reads to print a stack trace.
 const CODE_FILES: [&str; 8] = [".py", ".pyc", ".class", ".jar", ".js", ".map", ".rb", ".so"];
-
-/// One thread's use of an unsupported call.
-struct Refusal {
-    call: String,
-    error: Errno,
-    thread: Pid,
-    /// The virtual time at which the suspicion ends at the latest, in nanoseconds.
-    until_ns: u64,
-    is_suspected: bool,
-}
-
-/// The unsupported calls that a program has made.
-#[derive(Default)]
-pub struct Refusals {
-    /// The virtual time of each call's first use, in nanoseconds.
-    first_use_ns: BTreeMap<String, u64>,
-    /// The uses that can still be suspected.
-    recent: Vec<Refusal>,
-    /// The call in the latest [`Event::Suspected`], if any.
-    reported: Option<String>,
-}
 
 impl Refusal {
     /// Whether the lowercase `text` names the call or its error.

@@ -4,12 +4,13 @@
 //! wait on a futex until they are scheduled. The coordinator makes each of them save its registers,
 //! one at a time, and saves its own last.
 
-use super::{Advice, report_frozen, thaw};
-use crate::preload::kernel::link;
-use crate::preload::kernel::scheduler::Parking;
+use super::{report_frozen, thaw};
 use crate::preload::prelude::*;
+use crate::preload::sys::advice::Advice;
 use crate::preload::sys::fs::OwnedFd;
 use crate::preload::sys::{kill_program, rights, stash};
+use crate::preload::task::link;
+use crate::preload::task::scheduler::Parking;
 use crate::protocol::{Freezing, FrozenProcess};
 
 impl Task {

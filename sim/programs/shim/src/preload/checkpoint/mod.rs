@@ -10,24 +10,11 @@
 //! simulator therefore copies that heap once, and gives each branch its own copy. The saved stacks
 //! point into the heap, so a frozen program must never change it.
 
-mod advice;
 mod freeze;
 mod thaw;
 
-use super::kernel::process::Pid;
 use super::sys::{native, reserved};
 use crate::abi::MSG_NOSIGNAL;
-pub use advice::Advice;
-use std::sync::atomic::AtomicU32;
-
-/// Coordinates the threads while the program freezes.
-#[derive(Default)]
-pub struct Freezer {
-    /// The thread that is saving its registers.
-    current: Pid,
-    /// The futex through which that thread reports that it is saved.
-    saved: AtomicU32,
-}
 
 /// Sends a *status* to the simulator without allocating. A negative status is a negated error
 /// number.

@@ -2,12 +2,12 @@
 //! defines these terms, and `protocol/checkpoint.rs` lists the messages in order.
 
 use super::send_status;
-use crate::preload::entry::bootstrap::arm_lifeline;
-use crate::preload::kernel::link;
-use crate::preload::kernel::scheduler::Parking;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;
+use crate::preload::sys::lifeline::arm_lifeline;
 use crate::preload::sys::{heap, kill_program, rights, stash};
+use crate::preload::task::link;
+use crate::preload::task::scheduler::Parking;
 use crate::protocol::{LockCall, Restore};
 use std::mem::take;
 

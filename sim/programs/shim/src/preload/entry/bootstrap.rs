@@ -4,12 +4,13 @@
 //! descriptors that it inherited, creates the host's emulated kernel, and starts the command
 //! through the regular `execve` handler.
 
-use crate::preload::calls::process::credentials::Credentials;
-use crate::preload::kernel::link;
+use crate::preload::kernel::credentials::Credentials;
 use crate::preload::kernel::process::{Attributes, Process, Thread};
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Action;
+use crate::preload::sys::lifeline::arm_lifeline;
 use crate::preload::sys::{fs, heap};
+use crate::preload::task::link;
 
 /// Boots the kernel, reports whether the command can start, and executes it.
 pub fn run() -> ! {
@@ -94,19 +95,6 @@ fn reserve_descriptors() -> SysResult {
     let placeholder = fs::open(&fs::descriptor_path(empty.0), O_PATH)?;
     native!(dup2, placeholder.0, reserved::PLACEHOLDER)?;
     arm_lifeline()
-}
-
-/// Makes Linux kill this process group when the simulator closes the lifeline pipe. If the
-/// simulator has already exited, the first message to or from it detects that.
-pub fn arm_lifeline() -> SysResult {
-    native!(
-        fcntl,
-        reserved::LIFELINE,
-        F_SETOWN,
-        native!(getpgrp)?.wrapping_neg()
-    )?;
-    native!(fcntl, reserved::LIFELINE, F_SETSIG, SIGKILL)?;
-    native!(fcntl, reserved::LIFELINE, F_SETFL, FASYNC)
 }
 
 /// Creates the state of process 1, with stdin at `/dev/null`, and with stdout and stderr going to

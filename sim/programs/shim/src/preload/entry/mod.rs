@@ -4,7 +4,6 @@
 mod backtrace;
 pub mod bootstrap;
 mod loader;
-mod loops;
 mod probes;
 mod random_device;
 pub mod stall;

@@ -9,11 +9,13 @@
 //! The value of a counting loop's counter would depend on the moment of the interrupt. Such a loop
 //! is suspended only if it would otherwise be reported as hung, and the run then gets a warning.
 
-use super::loops::{Finding, LoopSearch, MAX_LOOP_LENGTH, State};
-use crate::preload::kernel::scheduler::TIME_SLICE;
+use crate::preload::kernel::loops::{
+    CountingLoop, Finding, LoopSearch, MAX_LOOP_LENGTH, Probe, State,
+};
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Context;
 use crate::preload::sys::heap::watch_word;
+use crate::preload::task::scheduler::TIME_SLICE;
 use crate::protocol::watch;
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -22,26 +24,6 @@ use std::sync::atomic::Ordering::SeqCst;
 const MAX_FORCED_PREEMPTIONS: u32 = 8;
 /// The number of instructions to single-step for each millisecond of a stall.
 const STEPS_PER_MS: u32 = 4;
-
-/// The state of the shim while it single-steps a thread.
-pub struct Probe {
-    search: LoopSearch,
-    /// The system call counter when the probe started. If the counter changes, the thread has read
-    /// a clock through the vDSO, so the probe is canceled.
-    calls: i32,
-    /// The virtual time that the thread has already spent in this loop, in nanoseconds.
-    waited_ns: u64,
-    /// Whether the instruction that is being stepped is `pushf`.
-    pushes_flags: bool,
-}
-
-/// A counting loop that a probe has found.
-pub struct CountingLoop {
-    /// The state to which every iteration returns.
-    start: State,
-    /// The system call counter at the time, which identifies the stall.
-    calls: i32,
-}
 
 impl Task {
     /// Handles the watchdog's signal that the running thread has stalled. Starts a probe, preempts

@@ -5,8 +5,9 @@
 //! and musl unmaps a thread's stack before its last call. The program's own signal actions, masks
 //! and alternate stacks are emulated and never reach Linux.
 
-use crate::preload::calls::signal::{SignalInfo, bit};
+use crate::preload::calls::signal::bit;
 use crate::preload::inspection::remote_call;
+use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::preemption::is_agent_call;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch::{self, CLONE_CHILD_TRAP, CLONE_PARENT_TRAP};

@@ -1,8 +1,8 @@
 //! The debugger's *channels*: emulated pipe ends and sockets that belong to no process. Their other
 //! ends are ordinary descriptors of the program. No operation on a channel blocks.
 
-use crate::preload::calls::io::pipe::{PipeEnd, new_pipe};
-use crate::preload::calls::net::socket::{Packet, Peer};
+use crate::preload::kernel::io::pipe::{PipeEnd, new_pipe};
+use crate::preload::kernel::net::socket::{Packet, Peer};
 use crate::preload::prelude::*;
 use crate::protocol::inspection::Reply;
 use std::mem::take;

@@ -8,9 +8,9 @@ mod python;
 pub mod remote_call;
 mod spawn;
 
-use crate::preload::calls::signal::SignalInfo;
-use crate::preload::kernel::link;
+use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
+use crate::preload::task::link;
 use crate::protocol::inspection::{ProcessInfo, Reply, Request};
 
 impl Task {

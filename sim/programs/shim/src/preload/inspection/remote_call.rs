@@ -9,14 +9,15 @@
     reason = "the remote call's address passes through a signal"
 )]
 
-use crate::preload::calls::signal::SignalInfo;
+use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
 use crate::preload::sys::context::{Context, Stack};
 use crate::protocol::inspection::{Reply, Request};
 use std::cell::Cell;
 use std::mem::{replace, take};
-use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::SeqCst;
 
 /// The native signal that starts a remote call. gdb passes it on without stopping.
 pub const SIGNAL: i32 = SIGPROF;

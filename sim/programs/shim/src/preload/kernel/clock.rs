@@ -2,7 +2,7 @@
 //! All values are in nanoseconds.
 
 use super::Kernel;
-use super::process::Pid;
+use super::ids::Pid;
 
 pub const MILLISECOND: u64 = 1_000_000;
 pub const SECOND: u64 = 1_000_000_000;

@@ -2,29 +2,45 @@
 //! share, and only the scheduled thread may access it.
 
 pub mod clock;
+pub mod credentials;
+pub mod exec;
 pub mod file;
+pub mod freezer;
+pub mod fs;
+pub mod ids;
+pub mod io;
+pub mod ipc;
 pub mod link;
+pub mod loops;
+pub mod memory;
+pub mod net;
+pub mod preemption;
 pub mod process;
 pub mod random;
+pub mod readiness;
+pub mod refusals;
 pub mod scheduler;
+pub mod signal;
+pub mod timers;
 
-use super::calls::fs::FileSystem;
-use super::calls::ipc::Ipc;
-use super::calls::net::Network;
 use super::calls::process::exec::PendingExec;
-use super::calls::time::timers::SignalTimer;
-use super::calls::unsupported::Refusals;
-use super::checkpoint::Freezer;
-use super::entry::stall::{CountingLoop, Probe};
-use super::preemption::{Preemptions, Preloading};
 use super::sys::heap;
 use crate::protocol::Epoch;
 use crate::protocol::internal::Setup;
-use file::{File, FileId};
-use process::{INIT, Pid, Process, Thread};
+use file::File;
+use freezer::Freezer;
+use fs::FileSystem;
+use ids::INIT;
+use ids::{FileId, Pid};
+use ipc::Ipc;
+use loops::{CountingLoop, Probe};
+use net::Network;
+use preemption::{Preemptions, Preloading};
+use process::{Process, Thread};
 use random::Random;
+use refusals::Refusals;
 use std::collections::BTreeMap;
-use std::ops::{Deref, DerefMut};
+use timers::SignalTimer;
 
 // Arbitrary numbers that distinguish the random streams of one seed.
 const ENTROPY: u64 = 2;
@@ -78,46 +94,9 @@ pub struct Kernel {
 const _: () = assert!(size_of::<Kernel>() <= heap::KERNEL_SIZE);
 
 impl Kernel {
-    /// Returns the running thread.
-    pub fn thread(&mut self) -> &mut Thread {
-        self.threads
-            .get_mut(&self.tid)
-            .expect("the running thread exists")
-    }
-
-    /// Returns the running process.
-    pub fn process(&mut self) -> &mut Process {
-        self.processes
-            .get_mut(&self.pid)
-            .expect("the running process exists")
-    }
-
-    /// Derives all later random choices from `seed`. `switches` is the new rate of preemptions.
-    pub fn reseed(&mut self, seed: u64, switches: u32) {
-        (self.setup.seed, self.setup.switches) = (seed, switches);
-        self.entropy = Random::new(seed, ENTROPY);
-        self.disk_latency = Random::new(seed, DISK_LATENCY);
-    }
-
-    /// Returns a number greater than all previous ones.
-    pub fn next_serial(&mut self) -> u64 {
-        self.last_serial += 1;
-        self.last_serial
-    }
-}
-
-/// The running thread's handle to the kernel.
-///
-/// Other threads change the kernel while this thread is blocked. A method that takes the handle by
-/// value may block, so do not hold a reference into the kernel across such a call.
-#[derive(Clone, Copy)]
-pub struct Task;
-
-#[allow(unsafe_code, reason = "the kernel is at a fixed address")]
-impl Task {
-    /// Initializes the kernel. The heap must be mapped.
-    pub fn boot(setup: Setup) -> Self {
-        let kernel = Kernel {
+    /// Returns the state of a host that has no process yet.
+    pub fn new(setup: Setup) -> Self {
+        Self {
             now: 0,
             epoch: Epoch::default(),
             tid: INIT,
@@ -144,28 +123,33 @@ impl Task {
             disk_latency: Random::new(setup.seed, DISK_LATENCY),
             last_serial: 0,
             setup,
-        };
-        // SAFETY: the space is reserved for the kernel, and no other thread exists yet.
-        unsafe { (heap::KERNEL as *mut Kernel).write(kernel) };
-        Self
+        }
     }
-}
 
-#[allow(unsafe_code, reason = "the kernel is at a fixed address")]
-impl Deref for Task {
-    type Target = Kernel;
-    #[inline(always)]
-    fn deref(&self) -> &Kernel {
-        // SAFETY: `boot` has run, and only the scheduled thread accesses the kernel.
-        unsafe { &*(heap::KERNEL as *const Kernel) }
+    /// Returns the running thread.
+    pub fn thread(&mut self) -> &mut Thread {
+        self.threads
+            .get_mut(&self.tid)
+            .expect("the running thread exists")
     }
-}
 
-#[allow(unsafe_code, reason = "the kernel is at a fixed address")]
-impl DerefMut for Task {
-    #[inline(always)]
-    fn deref_mut(&mut self) -> &mut Kernel {
-        // SAFETY: as in `deref`.
-        unsafe { &mut *(heap::KERNEL as *mut Kernel) }
+    /// Returns the running process.
+    pub fn process(&mut self) -> &mut Process {
+        self.processes
+            .get_mut(&self.pid)
+            .expect("the running process exists")
+    }
+
+    /// Derives all later random choices from `seed`. `switches` is the new rate of preemptions.
+    pub fn reseed(&mut self, seed: u64, switches: u32) {
+        (self.setup.seed, self.setup.switches) = (seed, switches);
+        self.entropy = Random::new(seed, ENTROPY);
+        self.disk_latency = Random::new(seed, DISK_LATENCY);
+    }
+
+    /// Returns a number greater than all previous ones.
+    pub fn next_serial(&mut self) -> u64 {
+        self.last_serial += 1;
+        self.last_serial
     }
 }

@@ -4,23 +4,16 @@
 //! the simulator and share one process group, so the program's own hierarchy exists only here.
 
 use super::clock::Deadline;
-use super::file::FileId;
-use crate::preload::calls::layout::Layout;
-use crate::preload::calls::memory::{Location, SharedMapping};
-use crate::preload::calls::process::credentials::Credentials;
-use crate::preload::calls::signal::SignalInfo;
-use crate::preload::checkpoint::Advice;
-use crate::preload::preemption::Instrumentation;
+use super::credentials::Credentials;
+use super::ids::{FileId, Pid};
+use super::memory::{Layout, Location, SharedMapping};
+use super::preemption::instrumentation::Instrumentation;
+use super::signal::SignalInfo;
+use crate::preload::sys::advice::Advice;
 use crate::preload::sys::context::{Action, Stack};
 use crate::preload::sys::continuation::Continuation;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU32;
-
-/// A simulated process or thread ID.
-pub type Pid = i32;
-
-/// The ID of the first process, as in a container.
-pub const INIT: Pid = 1;
 
 /// The event that a blocked thread waits for.
 #[derive(Default, PartialEq)]

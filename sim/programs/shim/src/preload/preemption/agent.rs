@@ -4,7 +4,7 @@
 //! access the shim's heap. It reads one *flag* for each site, which is 0 while the site is armed,
 //! and makes pseudo system calls for everything else.
 
-use super::sites::SiteIndex;
+use crate::preload::kernel::preemption::sites::SiteIndex;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
 

@@ -4,45 +4,16 @@
 //! The simulator disassembles the files. If a site stays armed after a pass, a temporary breakpoint
 //! on the next instruction brings the thread back into the shim, which then restores the site's.
 
-use super::sites::{Place, SiteIndex, Weight};
+use crate::preload::kernel::preemption::instrumentation::{Module, Pass};
+use crate::preload::kernel::preemption::sites::{Place, SiteIndex, Weight};
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Context;
 use crate::preload::sys::{PAGE, fs};
-use crate::protocol::{CodeSite, CodeSites, Query, SiteName};
-use std::collections::BTreeMap;
+use crate::protocol::{CodeSites, Query, SiteName};
 use std::ops::Range;
 use std::rc::Rc;
 
 pub(super) const HLT: u8 = 0xf4;
-
-/// The code that has sites in an address space.
-#[derive(Clone, Default)]
-pub struct Breakpoints {
-    modules: Vec<Rc<Module>>,
-    /// The original byte of each site that the process has reached, by site and address.
-    reached: BTreeMap<(SiteIndex, usize), u8>,
-    /// Whether `modules` has all executable files that the process has mapped.
-    is_complete: bool,
-    /// The pass that a thread is making of a site that stays armed.
-    pass: Option<Pass>,
-}
-
-/// An executable mapping of an ELF file.
-struct Module {
-    path: Rc<str>,
-    range: Range<usize>,
-    /// The difference between addresses in memory and in the file.
-    bias: usize,
-    /// The sites in order of address, each with its original byte.
-    sites: Vec<(CodeSite, u8)>,
-}
-
-#[derive(Clone, Copy)]
-struct Pass {
-    index: SiteIndex,
-    /// The address and the previous byte of the next instruction.
-    next: (usize, u8),
-}
 
 impl Task {
     /// Notes that the running process has mapped code.

@@ -1,8 +1,8 @@
 //! The sites at system calls: before a call, and after a call that blocked. All threads with the
 //! same name share them.
 
-use super::sites::{Place, Weight};
 use super::starts_with_any;
+use crate::preload::kernel::preemption::sites::{Place, Weight};
 use crate::preload::prelude::*;
 use crate::protocol::{SiteName, hash_name};
 

@@ -3,11 +3,11 @@
 //! Only a POSIX mutex records its owner. For other locks, such as Rust's and Python's, the only
 //! sign is a *standstill*, in which all threads wait for each other without a timeout.
 
-use super::{Runtime, python};
+use super::python;
+use crate::preload::calls::futex::CONTENDED_MUTEX;
+use crate::preload::kernel::preemption::instrumentation::Runtime;
 use crate::preload::prelude::*;
 
-/// The value of a contended `pthread_mutex_t`'s futex in glibc.
-pub const CONTENDED_MUTEX: u32 = 2;
 /// The maximum number of threads that a report names.
 const THREADS_MAX: usize = 8;
 

@@ -27,97 +27,13 @@ mod sites;
 mod spin_loops;
 
 pub use agent::is_agent_call;
-pub use deadlock::CONTENDED_MUTEX;
-pub use jvm::Preloading;
 pub use jvm::jvm_exports;
 
-use crate::preload::kernel::scheduler::CLOCK_COST;
+use crate::preload::kernel::preemption::instrumentation::{Instrumentation, Runtime};
+use crate::preload::kernel::preemption::sites::SiteIndex;
 use crate::preload::prelude::*;
+use crate::preload::task::scheduler::CLOCK_COST;
 use crate::protocol::{Preemption, ScriptedPreemption};
-use random::Selection;
-use sites::{SiteIndex, Sites};
-use std::mem::take;
-
-/// The preemptions of a host.
-#[derive(Default)]
-pub struct Preemptions {
-    sites: Sites,
-    /// The seed's current choices, or `None` if there are no random preemptions.
-    selection: Option<Selection>,
-    /// The scripted preemptions that have not happened yet.
-    scripted: Vec<ScriptedPreemption>,
-    /// Changes whenever the processes must look for sites again.
-    round: u64,
-    /// Whether a thread was preempted when that was last checked.
-    has_stopped_thread: bool,
-    /// The process that has reported a deadlock, if any.
-    deadlocked: Option<Pid>,
-}
-
-impl Preemptions {
-    /// Whether a preemption can happen now.
-    fn are_active(&self) -> bool {
-        self.selection.is_some() || !self.scripted.is_empty()
-    }
-
-    /// Takes the IDs of the sites that threads have reached for the first time.
-    pub fn take_reached(&mut self) -> Vec<u64> {
-        take(&mut self.sites.newly_reached)
-    }
-}
-
-/// The breakpoints and flags in an address space.
-#[derive(Clone, Default)]
-pub struct Instrumentation {
-    runtime: Runtime,
-    /// The number of [`Sites::changes`] that have been applied.
-    applied_changes: usize,
-    /// The last [`Preemptions::round`] that the process has seen, or 0 after it created a thread.
-    round: u64,
-    breakpoints: breakpoints::Breakpoints,
-    /// The address of the agent's flags, or `None` if the process has no agent.
-    flags: Option<usize>,
-    python_hooks: python::Hooks,
-    /// A stalled thread, and the report that ends the program once the JVM's agent has its stack.
-    pending_stall: Option<(Pid, Output)>,
-}
-
-/// The runtime that executes the program's own code.
-#[derive(Clone, Copy, Default, PartialEq)]
-enum Runtime {
-    #[default]
-    Native,
-    Jvm,
-    Python,
-}
-
-impl Instrumentation {
-    /// Returns the state for a new executable. `is_jvm` is true for the `java` command.
-    pub fn new(is_jvm: bool) -> Self {
-        Self {
-            runtime: if is_jvm {
-                Runtime::Jvm
-            } else {
-                Runtime::Native
-            },
-            ..Self::default()
-        }
-    }
-
-    pub fn is_jvm(&self) -> bool {
-        self.runtime == Runtime::Jvm
-    }
-
-    /// Whether the JVM's agent is reading the stack of this thread, which would never yield to it.
-    pub fn is_stalled(&self, tid: Pid) -> bool {
-        matches!(self.pending_stall, Some((stalled, _)) if stalled == tid)
-    }
-
-    /// Makes the process look for sites, because it has created a thread.
-    pub fn on_new_thread(&mut self) {
-        self.round = 0;
-    }
-}
 
 fn starts_with_any(name: &[u8], starts: &[&str]) -> bool {
     starts.iter().any(|it| name.starts_with(it.as_bytes()))

@@ -11,7 +11,7 @@
 
 use super::agent::{FLAGS_MAX, call, op};
 use super::breakpoints::{HLT, make_writable, patch};
-use super::sites::{Place, SiteIndex, Weight};
+use crate::preload::kernel::preemption::sites::{Place, SiteIndex, Weight};
 use crate::preload::prelude::*;
 use crate::preload::sys::PAGE;
 use crate::preload::sys::adapter::API;
@@ -19,7 +19,8 @@ use crate::preload::sys::context::Context;
 use crate::preload::sys::imports::{Object, Profiler};
 use crate::protocol::{SiteName, hash_name, source_location};
 use std::ffi::CStr;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The number of calls that the agent sees in each period, and after each new thread.
 const CALLS_MAX: usize = 20_000;
@@ -39,9 +40,6 @@ static CALLS_LEFT: AtomicUsize = AtomicUsize::new(0);
 /// The code object, the line and the site of recent calls. The GIL protects it.
 static SITE_CACHE: [[AtomicUsize; 3]; CACHE_SIZE] =
     [const { [const { AtomicUsize::new(0) }; 3] }; CACHE_SIZE];
-
-/// The original first byte of each hooked function, or `None` if it has no breakpoint.
-pub type Hooks = [Option<u8>; 2];
 
 /// Whether the running process is CPython.
 pub fn is_present() -> bool {

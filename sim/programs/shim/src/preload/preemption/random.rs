@@ -12,7 +12,8 @@
 //! A *large* program has more sites than a run can try. Each period then has a *focus*, a fraction
 //! of the classes, because a race that needs several preemptions is usually within one.
 
-use super::sites::{Place, SiteIndex};
+use crate::preload::kernel::preemption::Selection;
+use crate::preload::kernel::preemption::sites::{Choice, Place, SiteIndex};
 use crate::preload::kernel::random::Random;
 use crate::preload::prelude::*;
 use crate::protocol::{Preemption, ScriptedPreemption};
@@ -63,40 +64,12 @@ const LARGE: Tuning = Tuning {
     preemptions_max: 1,
 };
 
-/// The seed's choices for the current period.
-pub struct Selection {
-    /// The time at which random preemptions began.
-    origin_ns: u64,
-    /// The time since `origin_ns` at which the current selection was due, or `None` if there is
-    /// none yet.
-    selected_ns: Option<u64>,
-    /// The hash from which the current choices derive.
-    key: u64,
-    /// The total delay that each period may have.
-    budget_ns: u64,
-    /// The total delay and the number of the preemptions in this period.
-    spent: (u64, u64),
-}
-
 impl Selection {
     /// Returns the longest delay, and the expected number of selected sites.
     fn scale(&self, tuning: &Tuning) -> (u64, u64) {
         let (divisor, site_count) = tuning.scales[(self.key >> 32) as usize % tuning.scales.len()];
         (self.budget_ns / divisor, site_count)
     }
-}
-
-/// The state of a selected site.
-#[derive(Clone, Copy)]
-pub struct Choice {
-    /// The time since which the site has been armed.
-    armed_ns: u64,
-    passes: u32,
-    /// The number of passes that remain until the site is disarmed.
-    passes_left: u32,
-    preemptions: u32,
-    /// Whether the site was first reached in this period.
-    is_new: bool,
 }
 
 impl Task {

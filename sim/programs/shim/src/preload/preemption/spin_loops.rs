@@ -2,9 +2,9 @@
 //! preempted. The sites of such loops are armed during every preemption, so the spinning thread
 //! stops at the same iteration in every run.
 
-use super::sites::SiteIndex;
-use crate::preload::kernel::scheduler::TIME_SLICE;
+use crate::preload::kernel::preemption::sites::SiteIndex;
 use crate::preload::prelude::*;
+use crate::preload::task::scheduler::TIME_SLICE;
 
 /// The number of passes after which a spinning thread is suspended, each time for longer.
 const PASSES_PER_SUSPENSION: u64 = 100;

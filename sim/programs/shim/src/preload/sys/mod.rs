@@ -1,6 +1,7 @@
 //! The shim's lowest layer: access to the real Linux kernel, the CPU and the program's memory.
 
 pub mod adapter;
+pub mod advice;
 pub mod arch;
 pub mod context;
 pub mod continuation;
@@ -9,6 +10,7 @@ pub mod elf;
 pub mod fs;
 pub mod heap;
 pub mod imports;
+pub mod lifeline;
 pub mod rights;
 pub mod stash;
 pub mod user;

@@ -5,15 +5,6 @@ use super::path::{Node, Path, file_name, join, parent};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::protocol::Query;
-use std::collections::BTreeSet;
-
-/// The state of the search for import hooks in the program's Python modules.
-#[derive(Default)]
-pub struct Modules {
-    /// The source files that have not been passed to [`compiles_modules_itself`].
-    unexamined: BTreeSet<Vec<u8>>,
-    has_import_hook: bool,
-}
 
 /// Whether Python code may define a loader that compiles modules in its own way, but would use
 /// ordinary bytecode if it found any.

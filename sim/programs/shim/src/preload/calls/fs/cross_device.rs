@@ -6,8 +6,8 @@
 //! through all its names are reported.
 
 use super::directory::files_below;
-use super::inodes::Identity;
-use super::path::{Area, Path, Storage, file_name};
+use super::path::{Path, Storage, file_name};
+use crate::preload::kernel::fs::inodes::{Area, Identity};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::protocol::FileEvent;

@@ -1,8 +1,10 @@
 //! Lists directories. Entries are sorted by name, because the native order depends on the disk.
 
-use super::inodes::{Identity, inode_number};
-use super::path::{Area, Node, join};
+use super::inodes::inode_number;
+use super::path::{Node, join};
 use crate::preload::kernel::Kernel;
+use crate::preload::kernel::fs::inodes::{Area, Identity};
+use crate::preload::kernel::fs::open::{Entry, Listing};
 use crate::preload::kernel::random::Random;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
@@ -12,30 +14,6 @@ const NAME_OFFSET: usize = 19;
 
 /// The directories that test tools create in a project. A fresh checkout lacks them.
 const TOOL_DIRECTORIES: [&[u8]; 3] = [b"__pycache__", b".pytest_cache", b".zabsim"];
-
-/// An entry of a directory.
-struct Entry {
-    name: Vec<u8>,
-    inode: u64,
-    /// The file type, as in `d_type` of `struct linux_dirent64`.
-    kind: u8,
-}
-
-impl Entry {
-    /// Some file systems leave the type open.
-    fn may_be_link(&self) -> bool {
-        matches!(u32::from(self.kind) << 12, 0 | S_IFLNK)
-    }
-}
-
-/// The state of reading an open directory.
-#[derive(Default)]
-pub struct Listing {
-    /// A snapshot of the entries, taken when reading starts.
-    entries: Vec<Entry>,
-    /// The index of the next entry to return.
-    position: usize,
-}
 
 impl Kernel {
     /// Returns the read state of the directory that is open as `fd`.

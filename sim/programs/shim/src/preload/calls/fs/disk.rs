@@ -5,9 +5,8 @@
 //! between any two of them.
 
 use super::directory::files_below;
-use super::inodes::Identity;
-use super::path::{Area, Path, file_name};
-use super::sync::MappedFile;
+use super::path::{Path, file_name};
+use crate::preload::kernel::fs::inodes::{Area, Identity};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey};
 use crate::preload::sys::user::Buffers;
@@ -21,29 +20,6 @@ const TRUNCATION_CHUNK_BYTES: usize = 4 << 20;
 const WRITE_NS: (u64, u64) = (2_000, 10_000);
 /// The range of the duration of a change that the journal records, in nanoseconds.
 const METADATA_NS: (u64, u64) = (20_000, 200_000);
-
-/// The state of the simulated disk, including the faults that the simulator has injected.
-#[derive(Default)]
-pub struct Disk {
-    /// The minimum and maximum additional latency of an fsync, in nanoseconds.
-    pub sync_delay: (u64, u64),
-    /// The minimum and maximum additional latency of a write, in nanoseconds.
-    pub write_delay: (u64, u64),
-    pub next_sync_fails: bool,
-    pub is_full: bool,
-    /// The number of reads that succeed before one returns wrong data, or `None` if all succeed.
-    pub reads_before_bad: Option<u32>,
-    /// The duration of the current call's changes, in nanoseconds. It passes when the call returns.
-    pub unpaid_ns: u64,
-    pub(super) mapped: BTreeMap<InodeKey, MappedFile>,
-    /// The ranges that have blocks, for each file that the program has changed.
-    allocated: BTreeMap<InodeKey, Ranges>,
-    /// The serial number of the most recently preserved file. A removed or replaced file is
-    /// preserved under its serial number, so that the simulator can restore it after a crash.
-    last_preserved: u32,
-    /// The number of links of each file among the preserved files, or `None` until it is needed.
-    preserved_links: Option<BTreeMap<InodeKey, u64>>,
-}
 
 /// Returns the range of the blocks that hold `length` bytes at the offset `at`.
 fn blocks(at: usize, length: usize) -> (u64, u64) {

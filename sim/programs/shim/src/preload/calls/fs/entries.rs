@@ -2,8 +2,8 @@
 //! updates the virtual timestamps, notifies `inotify` watchers, and reports changes on the
 //! simulated disk to the simulator.
 
-use super::inodes::Identity;
-use super::path::{Area, Path, Storage, file_name, join, parent, strip_directory};
+use super::path::{Path, Storage, file_name, join, parent, strip_directory};
+use crate::preload::kernel::fs::inodes::{Area, Identity};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, Stat};
 use crate::protocol::FileEvent;

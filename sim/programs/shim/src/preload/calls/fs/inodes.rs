@@ -9,9 +9,10 @@
 //! Files of the real machine keep their real `mtime`, because Python and the JVM use it to validate
 //! caches.
 
-use super::path::{Area, Path, parent};
+use super::path::{Path, parent};
 use crate::preload::calls::time::Format::Timespec;
 use crate::preload::kernel::Kernel;
+use crate::preload::kernel::fs::inodes::{Area, Identity, Inode};
 use crate::preload::kernel::random::Random;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey, Stat};
@@ -24,17 +25,6 @@ pub const BLOCK_SIZE: u64 = 4096;
 /// The seconds of a stamp's `atime` for root. The user ID and half of the group ID are added. The
 /// result is at most early in 2038, which every file system can store.
 const STAMP_SECONDS: i64 = (1 << 31) - (1 << 24);
-
-/// Identifies a native file.
-#[derive(Clone)]
-pub struct Identity {
-    pub key: InodeKey,
-    /// The path at which the program sees the file.
-    pub path: Vec<u8>,
-    pub area: Area,
-    /// The `S_IFMT` bits of the file's mode.
-    pub file_type: u32,
-}
 
 impl Identity {
     pub fn new(path: &Path, stat: &Stat) -> Self {
@@ -50,26 +40,6 @@ impl Identity {
     pub fn is_memfd(&self) -> bool {
         self.area == Area::Temporary && self.path.starts_with(b"/memfd:")
     }
-}
-
-/// The virtual metadata of a file. Times are seconds and nanoseconds, and the owner is a user and a
-/// group ID. A time or owner is `None` until the program changes it.
-#[derive(Clone, Copy, Default)]
-pub struct Inode {
-    pub number: u64,
-    pub accessed: Option<[i64; 2]>,
-    pub modified: Option<[i64; 2]>,
-    pub changed: Option<[i64; 2]>,
-    pub owner: Option<[u32; 2]>,
-    /// The offset at which a temporary file's unsynced data starts, or `None` if it has none.
-    pub unsynced_from: Option<u64>,
-    /// Whether the file has ever been on the simulated disk. Writes to such a file are reported to
-    /// the simulator even if a rename or hard link has put it in a temporary directory.
-    pub is_tracked: bool,
-    /// Whether the file has been truncated to zero bytes since it was last closed.
-    pub was_emptied: bool,
-    /// Whether a temporary file has had a shared mapping that may be writable.
-    pub is_mapped: bool,
 }
 
 /// Derives an inode number from a path, so that the number does not depend on the order of lookups.

@@ -2,11 +2,12 @@
 //! `utimensat`. The program sees virtual inode numbers, timestamps and owners, which are the same
 //! in every run.
 
-use super::inodes::{BLOCK_SIZE, DEVICE, Identity, Inode, inode_number};
+use super::inodes::{BLOCK_SIZE, DEVICE, inode_number};
 use super::links::Target;
-use super::path::{Area, Node, Path};
-use crate::preload::calls::io::terminal::TerminalEnd;
-use crate::preload::calls::process::credentials::UNCHANGED;
+use super::path::{Node, Path};
+use crate::preload::kernel::credentials::UNCHANGED;
+use crate::preload::kernel::fs::inodes::{Area, Identity, Inode};
+use crate::preload::kernel::io::terminal::TerminalEnd;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
 use crate::preload::sys::fs::{self, Stat};

@@ -1,34 +1,16 @@
 //! Opens files. A path leads to a *native* file, which Linux implements, to a *generated* file,
 //! whose contents the shim computes, or to an *emulated* file such as a pipe or terminal.
 
-use super::directory::Listing;
-use super::inodes::Identity;
 use super::links::Target;
-use super::path::{Area, Node, Path, Storage, join, parent};
-use crate::preload::calls::io::pipe::PipeEnd;
+use super::path::{Node, Path, Storage, join, parent};
+use crate::preload::kernel::fs::inodes::{Area, Identity};
+use crate::preload::kernel::fs::open::{Listing, NativeFile};
+use crate::preload::kernel::io::pipe::PipeEnd;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, Stat};
 
 /// The flags that never reach Linux, because the shim emulates or ignores them.
 const EMULATED_FLAGS: usize = O_SYNC | O_DIRECT | O_NOATIME | O_TRUNC | FASYNC;
-
-/// An open file that Linux implements.
-pub struct NativeFile {
-    pub identity: Identity,
-    /// The read position, if the file is a directory.
-    pub listing: Listing,
-    /// The metadata to report for a generated file, because the metadata of its native backing file
-    /// is unrelated. `None` for other files.
-    pub generated_stat: Option<Box<Stat>>,
-    /// The thread that a write renames, if this is a `comm` file in `/proc`.
-    pub named_thread: Option<Pid>,
-    /// Whether a sync through another description has failed since this one's last sync.
-    pub has_sync_error: bool,
-    /// Whether this is a regular file that is open for writing, but is not on the host's disk.
-    pub is_off_disk: bool,
-    /// The mode of its emulated `flock` in a copy-on-write root, or 0.
-    pub lock: usize,
-}
 
 /// Returns the flags with which to resolve the path of an `open` with these `flags`.
 pub fn lookup_flags(flags: usize) -> usize {

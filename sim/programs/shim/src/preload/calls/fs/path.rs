@@ -5,44 +5,15 @@
 //! their targets are translated when they are created and read. A host with copy-on-write files
 //! (`root`) has its own translation.
 
-use crate::preload::calls::io::terminal::TerminalEnd;
 use crate::preload::kernel::Kernel;
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::kernel::io::terminal::TerminalEnd;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, Stat};
 use crate::protocol::Mount;
 
 /// Like `AT_SYMLINK_NOFOLLOW`, even before a trailing slash, for the calls that change a directory.
 pub const ENTRY: usize = AT_SYMLINK_NOFOLLOW | 1 << 30;
-
-/// The kind of directory that contains a file.
-#[derive(Clone, Copy, PartialEq)]
-pub enum Area {
-    /// The host's own directory, or a volume.
-    Private,
-    /// A private directory that bypasses the simulated disk, or an anonymous file.
-    Temporary,
-    /// A directory of the machine that the program is expected to write to.
-    Shared,
-    /// A visible entry of one of the machine's temporary directories. It looks like a shared
-    /// directory, but is copied before a change.
-    Protected,
-    /// `/proc`, `/sys` and `/dev`.
-    System,
-    /// Any other directory of the real machine.
-    Machine,
-}
-
-impl Area {
-    /// Whether the files are the user's, such as those of a project.
-    pub fn is_users(self) -> bool {
-        matches!(self, Area::Shared | Area::Protected)
-    }
-
-    /// Whether the files are ordinary ones of the real machine or of an image.
-    pub fn is_outside(self) -> bool {
-        self.is_users() || self == Area::Machine
-    }
-}
 
 /// Where a file is stored. Unlike [`Area`], it is determined after following symbolic links.
 #[derive(Clone, Copy, PartialEq)]

@@ -2,9 +2,9 @@
 
 use super::path::{Node, Path};
 use crate::preload::calls::layout::{BREAK, MAPPINGS};
-use crate::preload::calls::process::credentials::Id;
 use crate::preload::calls::signal::{IGNORE, bit};
 use crate::preload::kernel::clock::TICK;
+use crate::preload::kernel::credentials::Id;
 use crate::preload::prelude::*;
 use crate::preload::sys::user::Buffers;
 use crate::preload::sys::{PAGE, fs};

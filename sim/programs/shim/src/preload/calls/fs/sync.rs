@@ -1,9 +1,9 @@
 //! The calls that make data durable, and the shared mappings whose stores they cover. The real disk
 //! is never synced: a sync only takes virtual time, and is reported when it starts and ends.
 
-use super::inodes::Identity;
-use super::path::{Area, Storage, file_name};
-use crate::preload::calls::memory::Backing;
+use super::path::{Storage, file_name};
+use crate::preload::kernel::fs::inodes::{Area, Identity};
+use crate::preload::kernel::memory::Backing;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey};
 use crate::protocol::{ALL_FILES, FileEvent, WHOLE_FILE};
@@ -14,17 +14,6 @@ const SYNC_FILE_RANGE_WRITE: usize = 2;
 
 /// The time that a thread takes to return from a completed sync, in nanoseconds.
 const RETURN_NS: u64 = 2_000;
-
-/// A file on the host's disk that a process has mapped with `MAP_SHARED`.
-#[derive(Default)]
-pub struct MappedFile {
-    /// The native path when the file was last mapped.
-    path: Vec<u8>,
-    /// Whether a mapping has been writable.
-    is_written: bool,
-    /// Whether a sync of the file has failed since the last `msync`.
-    has_sync_error: bool,
-}
 
 /// The files and range that a sync covers.
 struct Scope {

@@ -1,6 +1,7 @@
 //! Implements `fcntl`, `ioctl` and file locks. Locks are the kernel's own, so they also exclude
 //! other simulated hosts that share a file.
 
+use crate::preload::kernel::io::pipe::DEFAULT_CAPACITY;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;
 
@@ -33,7 +34,7 @@ impl Task {
             }
             (F_GETPIPE_SZ, Kind::Pipe(end)) => Ok(end.pipe.borrow().capacity),
             (F_SETPIPE_SZ, Kind::Pipe(end)) => end.pipe.borrow_mut().resize(argument),
-            (F_GETPIPE_SZ | F_SETPIPE_SZ, Kind::Console(_)) => Ok(super::pipe::DEFAULT_CAPACITY),
+            (F_GETPIPE_SZ | F_SETPIPE_SZ, Kind::Console(_)) => Ok(DEFAULT_CAPACITY),
             (F_SETOWN | F_GETOWN | F_SETSIG | F_GETSIG, _) => Ok(0),
             (F_SETLK | F_OFD_SETLK | F_ADD_SEALS | F_GET_SEALS, Kind::Native(_)) => {
                 native!(fcntl, fd, command, argument)

@@ -2,7 +2,8 @@
 //! watched files on each query, so there is no ready list.
 
 use crate::preload::kernel::Kernel;
-use crate::preload::kernel::file::{Edges, events_if};
+use crate::preload::kernel::io::epoll::{Epoll, Interest};
+use crate::preload::kernel::readiness::events_if;
 use crate::preload::prelude::*;
 
 /// `struct epoll_event`, which is packed on x86-64.
@@ -11,41 +12,6 @@ use crate::preload::prelude::*;
 struct EpollEvent {
     events: u32,
     data: u64,
-}
-
-/// A descriptor that was registered with `epoll_ctl`.
-#[derive(Clone, Copy)]
-struct Interest {
-    fd: i32,
-    file: FileId,
-    /// The poll events of interest, and flags such as `EPOLLET`. Set to 0 after a one-shot interest
-    /// has fired.
-    events: u32,
-    /// The program's own value, which `epoll_wait` returns with each event.
-    data: u64,
-    /// The file's wakeup counters when this interest was last reported. `None` if the interest is
-    /// level-triggered or has not been reported yet.
-    reported_edges: Option<Edges>,
-}
-
-/// An `epoll` instance.
-#[derive(Default)]
-pub struct Epoll {
-    /// The registered descriptors. An interest moves to the back when it is reported, so that no
-    /// interest is starved.
-    interests: Vec<Interest>,
-}
-
-impl Epoll {
-    /// Returns the watched files.
-    pub fn files(&self) -> impl Iterator<Item = FileId> {
-        self.interests.iter().map(|interest| interest.file)
-    }
-
-    /// Removes every interest in `file`, which has been closed.
-    pub fn forget(&mut self, file: FileId) {
-        self.interests.retain(|interest| interest.file != file);
-    }
 }
 
 impl Kernel {

@@ -5,6 +5,7 @@ mod control;
 mod descriptors;
 pub mod epoll;
 pub mod eventfd;
+mod files;
 pub mod pipe;
 mod poll;
 pub mod terminal;

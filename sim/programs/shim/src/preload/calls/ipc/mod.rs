@@ -4,14 +4,27 @@
 mod queues;
 mod segments;
 mod semaphores;
-mod table;
 
-use table::Table;
+use crate::preload::prelude::*;
 
-/// All System V objects of a host.
-#[derive(Default)]
-pub struct Ipc {
-    segments: Table<segments::Segment>,
-    semaphores: Table<Vec<semaphores::Semaphore>>,
-    queues: Table<queues::Queue>,
+impl Task {
+    /// Runs `attempt` until it returns `Some` or fails. Between attempts, blocks until any IPC
+    /// object changes.
+    pub(super) fn wait_for_ipc(
+        self,
+        deadline: Option<Deadline>,
+        mut attempt: impl FnMut(Self) -> SysResult<Option<usize>>,
+    ) -> SysResult {
+        loop {
+            if let Some(result) = attempt(self)? {
+                self.wake_all(Wait::Ipc);
+                return Ok(result);
+            }
+            match self.block(Wait::Ipc, deadline) {
+                Woken::Event => {}
+                Woken::Timeout => return Err(EAGAIN),
+                Woken::Signal => return Err(EINTR),
+            }
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! Emulates System V message queues, with Linux's default limits.
 
-use super::table::{IPC_NOWAIT, IPC_RMID, IPC_SET, IPC_STAT};
+use crate::preload::kernel::ipc::Queue;
+use crate::preload::kernel::ipc::table::{IPC_NOWAIT, IPC_RMID, IPC_SET, IPC_STAT};
 use crate::preload::prelude::*;
 
 // From `linux/msg.h`.
@@ -10,15 +11,6 @@ const MSG_EXCEPT: usize = 0o20000;
 const MAX_MESSAGE: usize = 8192;
 /// The maximum number of bytes in a queue (`MSGMNB`). It also limits the number of messages.
 const CAPACITY: usize = 16384;
-
-/// A System V message queue.
-#[derive(Default)]
-pub struct Queue {
-    /// The queued messages as (type, text), oldest first.
-    messages: Vec<(i64, Vec<u8>)>,
-    /// The total size of the queued texts.
-    bytes: usize,
-}
 
 impl Task {
     pub fn msgget(mut self, key: i32, flags: usize) -> SysResult {

@@ -1,8 +1,9 @@
 //! Emulates System V shared memory. Each segment is backed by an anonymous file. The file is kept
 //! in the *stash*, a store of open files from which any process of the host can fetch a descriptor.
 
-use super::table::{IPC_PRIVATE, IPC_RMID, IPC_SET, IPC_STAT};
-use crate::preload::calls::memory::Backing;
+use crate::preload::kernel::ipc::Segment;
+use crate::preload::kernel::ipc::table::{IPC_PRIVATE, IPC_RMID, IPC_SET, IPC_STAT};
+use crate::preload::kernel::memory::Backing;
 use crate::preload::prelude::*;
 use crate::preload::sys::{PAGE, fs, stash};
 
@@ -10,17 +11,6 @@ use crate::preload::sys::{PAGE, fs, stash};
 const SHM_HUGETLB: usize = 0o4000;
 const SHM_RDONLY: usize = 0o10000;
 const SHM_RND: usize = 0o20000;
-
-/// A System V shared memory segment.
-#[derive(Clone, Copy, Default)]
-pub struct Segment {
-    /// Identifies the backing file in the [`stash`].
-    ticket: u64,
-    size: usize,
-    creator: Pid,
-    /// Whether `IPC_RMID` was called. The segment is then destroyed when the last process detaches.
-    removed: bool,
-}
 
 impl Task {
     pub fn shmget(mut self, key: i32, size: usize, flags: usize) -> SysResult {

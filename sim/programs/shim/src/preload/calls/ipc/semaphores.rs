@@ -1,6 +1,7 @@
 //! Emulates System V semaphore sets, including `SEM_UNDO`.
 
-use super::table::{IPC_NOWAIT, IPC_RMID, IPC_SET, IPC_STAT};
+use crate::preload::kernel::ipc::Semaphore;
+use crate::preload::kernel::ipc::table::{IPC_NOWAIT, IPC_RMID, IPC_SET, IPC_STAT};
 use crate::preload::prelude::*;
 use std::collections::BTreeMap;
 
@@ -17,16 +18,6 @@ const MAX_VALUE: i32 = 32767;
 const MAX_SET_SIZE: usize = 32000;
 /// The maximum number of operations in one `semop` call (`SEMOPM`).
 const MAX_OPERATIONS: usize = 500;
-
-/// One semaphore of a set.
-#[derive(Clone, Default)]
-pub struct Semaphore {
-    value: i32,
-    /// The process that last operated on the semaphore.
-    last_pid: Pid,
-    /// For each process, the amount to add to `value` when that process exits (`SEM_UNDO`).
-    undo: BTreeMap<Pid, i32>,
-}
 
 /// `struct sembuf`.
 #[repr(C)]

@@ -1,22 +1,9 @@
 //! Socket addresses and their `sockaddr` encoding.
 
+use crate::preload::kernel::net::socket::Address;
 use crate::preload::prelude::*;
 use crate::protocol::ipv6_address;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
-
-/// The address of a socket.
-#[derive(Clone, Default, PartialEq)]
-pub enum Address {
-    /// No address: the socket is unbound or unconnected, or the family is `AF_UNSPEC`.
-    #[default]
-    Unnamed,
-    /// An IPv4 or IPv6 address and a port. IPv4-mapped addresses are stored as IPv4.
-    Inet(SocketAddr),
-    /// A path, or an abstract name that starts with a zero byte.
-    Unix(Vec<u8>),
-    /// A netlink port ID. The kernel's is 0.
-    Netlink(Pid),
-}
 
 /// Returns the `N` bytes at `offset` of a `sockaddr`, or `EINVAL` if it is too short.
 fn field<const N: usize>(bytes: &[u8], offset: usize) -> SysResult<[u8; N]> {

@@ -1,7 +1,7 @@
 //! Reads and writes the control messages of `sendmsg` and `recvmsg`: passed descriptors,
 //! credentials and packet information.
 
-use super::socket::{Packet, PassedFile};
+use crate::preload::kernel::net::socket::{Packet, PassedFile};
 use crate::preload::prelude::*;
 use crate::preload::sys::stash;
 use crate::preload::sys::user::{ControlHeader, MessageHeader};

@@ -1,8 +1,8 @@
 //! Binds sockets to addresses, chooses source addresses, and finds the socket of this host that
 //! receives traffic for a destination.
 
-use super::address::{Address, as_ipv4, wildcard, write_address};
-use super::socket::{Socket, State};
+use super::address::{as_ipv4, wildcard, write_address};
+use crate::preload::kernel::net::socket::{Address, Socket, State};
 use crate::preload::prelude::*;
 use crate::protocol::ipv6_address;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

@@ -2,8 +2,8 @@
 //! within the host is established immediately. A connection to another host goes through the
 //! simulator.
 
-use super::address::{Address, write_address};
-use super::socket::{Peer, Socket, State};
+use super::address::write_address;
+use crate::preload::kernel::net::socket::{Address, Peer, Socket, State};
 use crate::preload::prelude::*;
 use crate::protocol::TIME_WAIT_NS;
 use std::mem::take;

@@ -1,8 +1,8 @@
 //! Sends and delivers UDP and Unix datagrams. The simulator carries UDP datagrams to other hosts,
 //! and all other datagrams go directly into the receiver's queue.
 
-use super::address::{Address, as_ipv4};
-use super::socket::{Packet, Peer, State};
+use super::address::as_ipv4;
+use crate::preload::kernel::net::socket::{Address, Packet, Peer, State};
 use crate::preload::prelude::*;
 use crate::preload::sys::user::Buffers;
 use crate::protocol::WINDOW;

@@ -1,8 +1,7 @@
 //! Describes the host's network interfaces, `lo` and `eth0`, in response to netlink requests and
 //! `ioctl` calls. The program cannot reconfigure them.
 
-use super::address::Address;
-use super::socket::Packet;
+use crate::preload::kernel::net::socket::{Address, Packet};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::nul_terminated;
 use crate::protocol::ipv6_address;

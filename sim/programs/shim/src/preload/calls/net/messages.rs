@@ -1,8 +1,8 @@
 //! Implements the `send` and `recv` families of system calls for all kinds of socket, including
 //! blocking and flow control.
 
-use super::address::{Address, write_address};
-use super::socket::{Packet, Peer, Socket, State};
+use super::address::write_address;
+use crate::preload::kernel::net::socket::{Address, Packet, Peer, Socket, State};
 use crate::preload::prelude::*;
 use crate::preload::sys::user::{Buffers, MessageHeader};
 use crate::protocol::WINDOW;

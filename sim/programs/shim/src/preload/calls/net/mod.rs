@@ -18,21 +18,3 @@ pub mod socket;
 mod table;
 
 pub use address::as_ipv6;
-
-use crate::preload::kernel::file::FileId;
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
-
-/// The network state that all processes of a host share.
-#[derive(Default)]
-pub struct Network {
-    /// The sockets of connections to other hosts, by connection ID.
-    connections: BTreeMap<u32, FileId>,
-    /// The ID of the most recent outgoing connection to another host.
-    last_connection: u32,
-    /// The number of ephemeral ports tried so far, which determines the next one to try.
-    ports_allocated: u64,
-    /// The time at which `TIME_WAIT` ends, by local address and by whether the closed socket had
-    /// `SO_REUSEADDR` or `SO_REUSEPORT`.
-    time_wait: BTreeMap<(SocketAddr, bool), u64>,
-}

@@ -1,8 +1,8 @@
 //! Implements `getsockopt` and `setsockopt`. An option that has no effect in a simulation is only
 //! stored, so that the program can read it back.
 
-use super::socket::{Peer, Socket, State};
 use crate::preload::calls::time::Format::Timeval;
+use crate::preload::kernel::net::socket::{Peer, Socket, State};
 use crate::preload::prelude::*;
 use crate::protocol::WINDOW;
 

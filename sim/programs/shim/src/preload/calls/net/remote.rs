@@ -1,9 +1,9 @@
 //! Handles TCP connections to other hosts, which the simulator carries. Each `on_*` method applies
 //! one input from the simulator. Inputs for a connection that is already closed are ignored.
 
-use super::address::{Address, as_ipv4};
-use super::socket::{Packet, Peer, Socket, State};
+use super::address::as_ipv4;
 use crate::preload::kernel::Kernel;
+use crate::preload::kernel::net::socket::{Address, Packet, Peer, Socket, State};
 use crate::preload::prelude::*;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 

@@ -1,7 +1,6 @@
 //! Generates `/proc/net/tcp` and `/proc/net/tcp6`, which health checks read through `netstat`.
 
-use super::address::Address;
-use super::socket::State;
+use crate::preload::kernel::net::socket::{Address, State};
 use crate::preload::prelude::*;
 use std::net::IpAddr;
 

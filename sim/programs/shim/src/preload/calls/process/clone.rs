@@ -5,9 +5,9 @@
 //! to finish the call.
 
 use crate::preload::kernel::process::{Process, Thread};
-use crate::preload::kernel::scheduler::Parking;
 use crate::preload::prelude::*;
 use crate::preload::sys::context::{Context, Registers, Stack};
+use crate::preload::task::scheduler::Parking;
 use std::rc::Rc;
 
 /// The flags that create namespaces, which the shim does not support.

@@ -4,8 +4,9 @@
 use super::sanitizers::add_default_options;
 use crate::preload::calls::fs::path::{Path, file_name};
 use crate::preload::calls::signal::{DEFAULT, IGNORE};
+use crate::preload::kernel::exec::StringArray;
+use crate::preload::kernel::preemption::instrumentation::Instrumentation;
 use crate::preload::kernel::process::Image;
-use crate::preload::preemption::Instrumentation;
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Action;
 use crate::preload::sys::elf::Executable;
@@ -41,30 +42,6 @@ pub struct PendingExec {
     native_path: Vec<u8>,
     native_arguments: StringArray,
     native_environment: StringArray,
-}
-
-/// A null-terminated array of C strings.
-#[derive(Default)]
-struct StringArray {
-    bytes: Vec<u8>,
-    pointers: Vec<usize>,
-}
-
-impl StringArray {
-    fn new(strings: &[Vec<u8>]) -> Self {
-        let (mut bytes, mut offsets) = (Vec::new(), Vec::new());
-        for string in strings {
-            offsets.push(bytes.len());
-            bytes.extend_from_slice(string);
-            bytes.push(0);
-        }
-        let pointers = offsets
-            .iter()
-            .map(|offset| bytes.as_ptr() as usize + offset)
-            .chain([0])
-            .collect();
-        Self { bytes, pointers }
-    }
 }
 
 /// Reads the null-terminated array of C strings at address `at`, such as `argv`.

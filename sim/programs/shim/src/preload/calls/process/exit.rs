@@ -1,8 +1,9 @@
 //! Ends threads and processes, and implements the calls that wait for children. The exit of the
 //! host's first process ends the whole program.
 
-use crate::preload::calls::signal::{CONTINUED, IGNORE, SignalInfo};
+use crate::preload::calls::signal::{CONTINUED, IGNORE};
 use crate::preload::calls::time::resource_usage;
+use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::sys::context::{Context, Stack};
 use std::mem::take;
@@ -211,7 +212,7 @@ impl Task {
                 return Ok((status, info));
             }
             if options & WNOHANG != 0 {
-                self.advance(crate::preload::kernel::scheduler::CALL_COST);
+                self.advance(crate::preload::task::scheduler::CALL_COST);
                 return Ok(Default::default());
             }
             if self.block(Wait::Child, None) == Woken::Signal {

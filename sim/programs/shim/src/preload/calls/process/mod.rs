@@ -3,7 +3,6 @@
 
 mod attributes;
 mod clone;
-pub mod credentials;
 pub mod exec;
 mod exit;
 mod limits;

@@ -1,6 +1,7 @@
 //! The system calls that configure, send and wait for signals.
 
-use super::{Disposition, SignalInfo, UNBLOCKABLE, bit, disposition};
+use super::{Disposition, UNBLOCKABLE, bit, disposition};
+use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::sys::context::{Action, Context, Stack};
 
@@ -120,8 +121,9 @@ impl Task {
 
     /// Reads the `siginfo_t` of `sigqueue` and similar calls.
     pub fn queued_info(self, signal: i32, at: usize) -> SysResult<SignalInfo> {
-        let info = user::read_optional(at)?.unwrap_or(self.signal_info(signal, SI_USER));
-        Ok(SignalInfo { signal, ..info })
+        let mut info = user::read_optional(at)?.unwrap_or(self.signal_info(signal, SI_USER));
+        info.signal = signal;
+        Ok(info)
     }
 
     pub fn kill(mut self, target: Pid, info: SignalInfo) -> SysResult {

@@ -3,8 +3,9 @@
 pub mod timers;
 
 use crate::preload::kernel::clock::TICK;
-use crate::preload::kernel::scheduler::CALL_COST;
 use crate::preload::prelude::*;
+use crate::preload::task::scheduler::CALL_COST;
+use Format::{Timespec, Timeval};
 
 /// The format of a time in the program's memory. The value is its resolution in nanoseconds.
 #[derive(Clone, Copy)]
@@ -12,7 +13,6 @@ pub enum Format {
     Timespec = 1,
     Timeval = 1000,
 }
-use Format::{Timespec, Timeval};
 
 impl Format {
     /// Reads the time at address `at`, in nanoseconds.

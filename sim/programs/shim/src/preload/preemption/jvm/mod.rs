@@ -18,12 +18,11 @@ mod preloading;
 mod selection;
 mod sites_class;
 
-pub use preloading::Preloading;
 pub(super) use sites_class::sites_class;
 
 use super::agent::{FLAGS_MAX, call, op};
-use super::sites::Place;
 use super::starts_with_any;
+use crate::preload::kernel::preemption::sites::Place;
 use crate::preload::prelude::*;
 use crate::protocol::hash_name;
 use class_file::Class;

@@ -7,11 +7,12 @@
 
 use super::super::agent::{call, op};
 use super::jni::{self, Env, Object, Tools};
-use crate::preload::calls::fs::path::{Area, Node, Path, file_name};
+use crate::preload::calls::fs::path::{Node, Path, file_name};
+use crate::preload::kernel::fs::inodes::Area;
 use crate::preload::prelude::*;
-use crate::protocol::internal::Setup;
 use std::ffi::CStr;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The starts of the names of the files that a starting JVM looks for, but has no use for.
 const PROBED_FILES: [&str; 2] = [".hotspot", ".java_pid"];
@@ -20,26 +21,6 @@ const PROBED_FILES: [&str; 2] = [".hotspot", ".java_pid"];
 static LOADERS: [AtomicUsize; 2] = [AtomicUsize::new(0), AtomicUsize::new(0)];
 /// The results of [`op::CLOCK_MS`] when the JVM continued after its pause.
 static STARTED_MS: [AtomicUsize; 2] = [AtomicUsize::new(0), AtomicUsize::new(0)];
-
-/// The progress through [`Setup::preloaded_classes`].
-pub struct Preloading {
-    /// Whether the command is `java`, with options that allow preloading.
-    pub is_possible: bool,
-    /// Whether the program has yet to pause at the end of preloading.
-    awaits_pause: bool,
-    /// The number of classes that the agent has taken.
-    taken: usize,
-}
-
-impl Preloading {
-    pub fn new(setup: &Setup) -> Self {
-        Self {
-            is_possible: false,
-            awaits_pause: !setup.preloaded_classes.is_empty() && setup.pause_before.is_none(),
-            taken: 0,
-        }
-    }
-}
 
 /// Whether `loader` is the boot, platform or system class loader.
 pub fn is_built_in(env: Env, loader: Object) -> bool {

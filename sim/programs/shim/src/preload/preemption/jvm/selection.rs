@@ -4,10 +4,10 @@
 //! It gets sites at synchronization, at mutable fields, at calls to collections, and in exception
 //! handlers. Any other class may still be shared, so it gets sites where it changes its state.
 
-use super::super::sites::Weight;
 use super::super::starts_with_any;
 use super::bytecode::*;
 use super::class_file::{Class, Member, Reader};
+use crate::preload::kernel::preemption::sites::Weight;
 use std::collections::BTreeMap;
 
 /// The packages that get no sites: the JDK, language runtimes, logging, serialization and test

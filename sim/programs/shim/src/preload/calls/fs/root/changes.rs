@@ -2,8 +2,9 @@
 //! it leads to a lower file.
 
 use super::super::inodes::is_stamped;
-use super::super::path::{Area, Node, Path, parent};
-use super::walk::Place;
+use super::super::path::{Node, Path, parent};
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::kernel::fs::root::Place;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 

@@ -3,8 +3,9 @@
 
 use super::super::directory::visible_names;
 use super::super::inodes::stamp;
-use super::super::path::{Area, Path, file_name, join, parent};
-use super::walk::Place;
+use super::super::path::{Path, file_name, join, parent};
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::kernel::fs::root::Place;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, nul_terminated};
 use crate::protocol::STUB_PREFIX;

@@ -1,10 +1,10 @@
 //! Keeps the descriptors of lower files consistent with the files' copies. The process that causes
 //! a copy reopens its descriptors immediately, and any other process at its next call.
 
-use super::super::inodes::Identity;
-use super::super::open::NativeFile;
 use super::super::path::{Storage, strip_directory};
 use crate::preload::kernel::Kernel;
+use crate::preload::kernel::fs::inodes::Identity;
+use crate::preload::kernel::fs::open::NativeFile;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey};
 

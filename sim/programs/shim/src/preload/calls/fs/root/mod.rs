@@ -16,24 +16,13 @@ mod protected;
 mod provision;
 mod walk;
 
-use super::path::{Area, parent, strip_directory};
+use super::path::{parent, strip_directory};
 use crate::preload::kernel::Kernel;
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::kernel::fs::root::Place;
 use crate::preload::prelude::*;
-use crate::preload::sys::fs::{self, InodeKey, Stat};
+use crate::preload::sys::fs::{self, Stat};
 use crate::protocol::{Root, STUB_PREFIX};
-use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The state of the root that is not stored in its files.
-#[derive(Default)]
-pub struct RootState {
-    /// The directories that were resolved since an entry was last removed, renamed or copied up.
-    pub(super) directories: BTreeMap<Vec<u8>, walk::Place>,
-    /// The files that were copied up since the program started.
-    copied: BTreeSet<InodeKey>,
-    /// The cached result of [`Kernel::has_copies`] for a host without a root.
-    has_copies: OnceCell<bool>,
-}
 
 /// Returns the metadata of the lower file for which the entry `name` of `directory` is a stub.
 pub(super) fn stat_of_stub(directory: i32, name: &[u8]) -> Option<Stat> {
@@ -64,7 +53,7 @@ impl Kernel {
     }
 
     /// Returns the owner that the image gives to a file, or `None` if the file is not in an image.
-    pub(super) fn lower_owner(&self, place: &walk::Place) -> Option<[u32; 2]> {
+    pub(super) fn lower_owner(&self, place: &Place) -> Option<[u32; 2]> {
         let image = self.image()?;
         let mut path = strip_directory(&place.native, &image.lower)?;
         while path.len() > 1 {

@@ -8,10 +8,11 @@
 //! That change *detaches* the mount. Below `Setup::changes`, the mount's entry is then in `root`,
 //! at its visible path. A marker records the detachment, because the program can remove the entry.
 
-use super::super::path::{Area, Path, join, parent, strip_directory};
+use super::super::path::{Path, join, parent, strip_directory};
 use super::copy_up::create_stub;
-use super::walk::Place;
 use crate::preload::kernel::Kernel;
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::kernel::fs::root::Place;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::protocol::Mount;

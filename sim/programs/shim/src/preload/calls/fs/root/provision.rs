@@ -2,11 +2,12 @@
 
 use super::super::directory::visible_names;
 use super::super::inodes::stamp;
-use super::super::path::{Area, join, parent};
+use super::super::path::{join, parent};
 use super::copy_up::{create_stub, replace_entry};
 use super::stat_of_stub;
-use super::walk::Place;
-use crate::preload::calls::process::credentials::Credentials;
+use crate::preload::kernel::credentials::Credentials;
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::kernel::fs::root::Place;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, exists, nul_terminated};
 use crate::protocol::{Mount, Root};

@@ -1,21 +1,12 @@
 //! Resolves a path in a copy-on-write root, one component at a time.
 
 use super::super::links::MAX_LINKS;
-use super::super::path::{
-    Area, ENTRY, Node, Path, Storage, file_name, join, parent, strip_directory,
-};
+use super::super::path::{ENTRY, Node, Path, Storage, file_name, join, parent, strip_directory};
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::kernel::fs::root::Place;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::protocol::STUB_PREFIX;
-
-/// The location of a file, which need not exist.
-#[derive(Clone)]
-pub struct Place {
-    /// The visible path, without symbolic links.
-    pub visible: Vec<u8>,
-    pub native: Vec<u8>,
-    pub area: Area,
-}
 
 /// The progress of one lookup.
 #[derive(Default)]

@@ -2,8 +2,8 @@
 //! them again in each branch of the checkpoint. TLS libraries use these settings to detect that a
 //! process has forked, but a program must not notice the fork that creates a branch.
 
-use crate::preload::prelude::*;
-use crate::preload::sys::fs;
+use super::{SysResult, fs, native};
+use crate::abi::*;
 
 /// For each setting: its name in `/proc/PID/smaps`, the advice that sets it, and the advice that
 /// clears it.

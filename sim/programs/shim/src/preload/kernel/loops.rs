@@ -11,11 +11,12 @@
 //! Memory is not compared, so a counter that never enters a register shows only in the flags. An
 //! increment of 1 always changes them within a few iterations, but other increments may be missed.
 
-use crate::preload::kernel::random::Random;
+use super::random::Random;
 use crate::preload::sys::context::{Context, Registers};
 
 /// The longest iteration that is recognized, in instructions.
 pub const MAX_LOOP_LENGTH: u32 = 4000;
+
 /// The number of complete iterations that identify a loop.
 const ITERATIONS: u32 = 4;
 
@@ -136,4 +137,24 @@ impl LoopSearch {
             Finding::Undecided
         }
     }
+}
+
+/// The state of the shim while it single-steps a thread.
+pub struct Probe {
+    pub search: LoopSearch,
+    /// The system call counter when the probe started. If the counter changes, the thread has read
+    /// a clock through the vDSO, so the probe is canceled.
+    pub calls: i32,
+    /// The virtual time that the thread has already spent in this loop, in nanoseconds.
+    pub waited_ns: u64,
+    /// Whether the instruction that is being stepped is `pushf`.
+    pub pushes_flags: bool,
+}
+
+/// A counting loop that a probe has found.
+pub struct CountingLoop {
+    /// The state to which every iteration returns.
+    pub start: State,
+    /// The system call counter at the time, which identifies the stall.
+    pub calls: i32,
 }

@@ -3,11 +3,13 @@
 //! A program therefore behaves the same for every user who runs the simulator. Linux still checks
 //! that real user's permissions when the program opens or changes a file.
 
-use crate::preload::kernel::Kernel;
-use crate::preload::prelude::*;
+use super::Kernel;
+use crate::abi::{errno::*, *};
+use crate::preload::sys::{SysResult, user};
 
 /// The ID -1, which leaves a value unchanged.
 pub const UNCHANGED: u32 = u32::MAX;
+
 /// The set of all 41 of Linux's capabilities, one bit each.
 const ALL_CAPABILITIES: u64 = (1 << 41) - 1;
 

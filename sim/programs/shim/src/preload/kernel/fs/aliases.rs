@@ -6,8 +6,8 @@
 //! A copy instead takes over the key of its original.
 
 use super::FileSystem;
-use crate::preload::prelude::*;
 use crate::preload::sys::fs::{InodeKey, Stat};
+use crate::preload::task::Task;
 use std::collections::BTreeMap;
 
 /// A one-to-one mapping between native numbers and keys. Numbers that are not listed map to

@@ -1,15 +1,22 @@
 //! Manages the keys, IDs and permissions that all kinds of System V object have in common.
 
-use crate::preload::prelude::*;
+use crate::abi::errno::*;
+use crate::preload::sys::{SysResult, user};
 use std::collections::BTreeMap;
 
 // From `linux/ipc.h`, which `linux-raw-sys` does not cover.
 pub const IPC_PRIVATE: i32 = 0;
+
 const IPC_CREAT: usize = 0o1000;
+
 const IPC_EXCL: usize = 0o2000;
+
 pub const IPC_NOWAIT: usize = 0o4000;
+
 pub const IPC_RMID: usize = 0;
+
 pub const IPC_SET: usize = 1;
+
 pub const IPC_STAT: usize = 2;
 
 /// The maximum number of objects of each kind.
@@ -104,27 +111,5 @@ impl<T> Table<T> {
             },
         );
         Ok(self.last_id as usize)
-    }
-}
-
-impl Task {
-    /// Runs `attempt` until it returns `Some` or fails. Between attempts, blocks until any IPC
-    /// object changes.
-    pub(super) fn wait_for_ipc(
-        self,
-        deadline: Option<Deadline>,
-        mut attempt: impl FnMut(Self) -> SysResult<Option<usize>>,
-    ) -> SysResult {
-        loop {
-            if let Some(result) = attempt(self)? {
-                self.wake_all(Wait::Ipc);
-                return Ok(result);
-            }
-            match self.block(Wait::Ipc, deadline) {
-                Woken::Event => {}
-                Woken::Timeout => return Err(EAGAIN),
-                Woken::Signal => return Err(EINTR),
-            }
-        }
     }
 }

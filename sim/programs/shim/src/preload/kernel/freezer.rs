@@ -1,0 +1,13 @@
+//! The state of a program that is becoming a checkpoint.
+
+use super::ids::Pid;
+use std::sync::atomic::AtomicU32;
+
+/// Coordinates the threads while the program freezes.
+#[derive(Default)]
+pub struct Freezer {
+    /// The thread that is saving its registers.
+    pub current: Pid,
+    /// The futex through which that thread reports that it is saved.
+    pub saved: AtomicU32,
+}
