@@ -34,7 +34,7 @@ static CONSTRUCTOR: extern "C" fn() = constructor;
 extern "C" fn constructor() {
     // SAFETY: the shim intercepts the call.
     unsafe {
-        asm!("syscall", inout("rax") imports::ADAPTER_CALL => _, in("rdi") &imports::OWN,
+        asm!("syscall", inout("rax") imports::ADAPTER_CALL => _, in("rdi") &raw const imports::OWN,
             in("rsi") &raw mut EXPORTS, out("rcx") _, out("r11") _);
     }
     imports::buffer_lines();

@@ -2,9 +2,8 @@
 //! call takes. A call that is not listed here fails and is reported as unsupported.
 #![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
 
-use super::fs::metadata::{self, TimeFormat};
-use super::fs::open::lookup_flags;
-use super::fs::path::ENTRY;
+use super::fs::metadata;
+use super::path_calls::first_path;
 use super::time::Format::{Timespec, Timeval};
 use crate::abi::nr::*;
 use crate::preload::kernel::credentials::Id::{Group, User};
@@ -19,7 +18,6 @@ use crate::protocol::WHOLE_FILE;
 const PROCESS_CALLS: u32 = 250;
 /// The modeled CPU time of one `fork` or `execve`, in nanoseconds.
 const PROCESS_COST_NS: u64 = 2 * MILLISECOND;
-const NOFOLLOW: usize = AT_SYMLINK_NOFOLLOW;
 
 /// Returns whether a call polled and found nothing ready. Such a call must advance virtual time, or
 /// a polling loop would never end.
@@ -42,7 +40,7 @@ fn is_unsuccessful_poll(call: usize, result: SysResult) -> bool {
 
 impl Task {
     /// Handles the intercepted system call whose number and arguments are in `context`.
-    pub fn syscall(mut self, context: &mut Context) -> SysResult {
+    pub fn syscall(&mut self, context: &mut Context) -> SysResult {
         let (call, a) = context.call();
         self.link.call = Some(call as u32);
         self.publish_progress();
@@ -123,7 +121,7 @@ impl Task {
     /// Returns whether a call may change a file that a crash does not roll back, such as a
     /// temporary file or one on a volume. Paths are not resolved yet, so every change to a name
     /// counts.
-    fn may_be_irreversible(self, call: usize, a: [usize; 6]) -> bool {
+    fn may_be_irreversible(&self, call: usize, a: [usize; 6]) -> bool {
         match call {
             write | writev | pwrite64 | pwritev | pwritev2 | sendfile | ftruncate | fallocate => {
                 self.writes_off_disk(a[0] as i32)
@@ -141,9 +139,8 @@ impl Task {
     // the rest to the next function. `call` is the call's number, and `a` holds its arguments.
 
     /// Handles futexes, descriptors, reads and writes, polling and sockets.
-    fn io_call(self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
+    fn io_call(&mut self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
         let fd = a[0] as i32;
-        let file = move || self.file_id(fd);
         let (single, vector) = (
             || Buffers::single(a[1], a[2]),
             || Buffers::vector(a[1], a[2]),
@@ -167,7 +164,7 @@ impl Task {
             close => self.close(fd),
             close_range => self.close_range(a[0] as u32, a[1] as u32, a[2]),
             dup => self.fcntl(fd, F_DUPFD, 0),
-            dup2 if fd == a[1] as i32 => file().and(Ok(a[0])),
+            dup2 if fd == a[1] as i32 => self.file_id(fd).and(Ok(a[0])),
             dup2 => self.dup3(fd, a[1] as i32, 0),
             dup3 => self.dup3(fd, a[1] as i32, a[2]),
             fcntl => self.fcntl(fd, a[1] as u32 as usize, a[2]),
@@ -179,20 +176,20 @@ impl Task {
             eventfd2 => self.eventfd(a[0] as u32, a[1]),
 
             poll => self.poll(a[0], a[1], self.timeout_ms(a[2] as i32)),
-            ppoll => self.with_timeout(Timespec, a[2], |deadline| {
-                self.with_mask(a[3], || self.poll(a[0], a[1], deadline))
+            ppoll => self.with_timeout(Timespec, a[2], |task, deadline| {
+                task.with_mask(a[3], |task| task.poll(a[0], a[1], deadline))
             }),
-            select => self.with_timeout(Timeval, a[4], |deadline| {
-                self.select(fd, &a[1..4], deadline)
+            select => self.with_timeout(Timeval, a[4], |task, deadline| {
+                task.select(fd, &a[1..4], deadline)
             }),
-            pselect6 => self.with_timeout(Timespec, a[4], |deadline| {
+            pselect6 => self.with_timeout(Timespec, a[4], |task, deadline| {
                 let mask = user::read_optional(a[5])?.unwrap_or(0);
-                self.with_mask(mask, || self.select(fd, &a[1..4], deadline))
+                task.with_mask(mask, |task| task.select(fd, &a[1..4], deadline))
             }),
             epoll_create if fd <= 0 => Err(EINVAL),
             epoll_create => self.open_anonymous(Kind::Epoll(Default::default()), 0),
             epoll_create1 => self.open_anonymous(Kind::Epoll(Default::default()), a[0]),
-            epoll_ctl => self.epoll_ctl(file()?, a[1], a[2] as i32, a[3]),
+            epoll_ctl => self.epoll_ctl(self.file_id(fd)?, a[1], a[2] as i32, a[3]),
             epoll_wait | epoll_pwait | epoll_pwait2 => {
                 let deadline = if call == epoll_pwait2 {
                     self.timeout(a[3])?
@@ -200,121 +197,52 @@ impl Task {
                     self.timeout_ms(a[3] as i32)
                 };
                 let mask = if call == epoll_wait { 0 } else { a[4] };
-                self.with_mask(mask, || {
-                    self.epoll_wait(file()?, a[1], a[2] as i32, deadline)
+                self.with_mask(mask, |task| {
+                    task.epoll_wait(task.file_id(fd)?, a[1], a[2] as i32, deadline)
                 })
             }
 
             socket => self.open_socket(a[0], a[1], a[2]),
             socketpair => self.socketpair(a[0], a[1], a[3]),
-            bind => self.bind(file()?, a[1], a[2]),
-            listen => self.listen(file()?, a[1] as u32),
-            connect => self.connect(file()?, a[1], a[2]),
-            accept => self.accept(file()?, a[1], a[2], 0),
-            accept4 => self.accept(file()?, a[1], a[2], a[3]),
-            getsockname => self.getsockname(file()?, a[1], a[2]),
-            getpeername => self.getpeername(file()?, a[1], a[2]),
-            shutdown => self.shutdown(file()?, a[1]),
-            getsockopt => self.getsockopt(file()?, (a[1], a[2]), a[3], a[4]),
-            setsockopt => self.setsockopt(file()?, (a[1], a[2]), a[3], a[4] as u32),
-            sendto => self.sendto(file()?, &single(), a[3], a[4], a[5]),
-            recvfrom => self.recvfrom(file()?, &single(), a[3], a[4], a[5]),
-            sendmsg => self.sendmsg(file()?, a[1], a[2]),
-            recvmsg => self.recvmsg(file()?, a[1], a[2]),
-            sendmmsg => self.sendmmsg(file()?, a[1], a[2] as u32, a[3]),
-            recvmmsg => self.recvmmsg(file()?, a[1], a[2] as u32, a[3], a[4]),
+            bind => self.bind(self.file_id(fd)?, a[1], a[2]),
+            listen => self.listen(self.file_id(fd)?, a[1] as u32),
+            connect => self.connect(self.file_id(fd)?, a[1], a[2]),
+            accept => self.accept(self.file_id(fd)?, a[1], a[2], 0),
+            accept4 => self.accept(self.file_id(fd)?, a[1], a[2], a[3]),
+            getsockname => self.getsockname(self.file_id(fd)?, a[1], a[2]),
+            getpeername => self.getpeername(self.file_id(fd)?, a[1], a[2]),
+            shutdown => self.shutdown(self.file_id(fd)?, a[1]),
+            getsockopt => self.getsockopt(self.file_id(fd)?, (a[1], a[2]), a[3], a[4]),
+            setsockopt => self.setsockopt(self.file_id(fd)?, (a[1], a[2]), a[3], a[4] as u32),
+            sendto => self.sendto(self.file_id(fd)?, &single(), a[3], a[4], a[5]),
+            recvfrom => self.recvfrom(self.file_id(fd)?, &single(), a[3], a[4], a[5]),
+            sendmsg => self.sendmsg(self.file_id(fd)?, a[1], a[2]),
+            recvmsg => self.recvmsg(self.file_id(fd)?, a[1], a[2]),
+            sendmmsg => self.sendmmsg(self.file_id(fd)?, a[1], a[2] as u32, a[3]),
+            recvmmsg => self.recvmmsg(self.file_id(fd)?, a[1], a[2] as u32, a[3], a[4]),
             _ => self.file_system_call(call, a, context),
         }
     }
 
-    /// Handles calls on paths, directories and file metadata.
-    fn file_system_call(self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
+    /// Handles calls on directories and file metadata.
+    fn file_system_call(&mut self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
         let fd = a[0] as i32;
-        // `path(i)` resolves the path in argument `i`. `at(i, flags)` resolves the directory
-        // descriptor in argument `i` and the path in argument `i + 1`. `opened()` returns the path
-        // of the descriptor in argument 0. `entry(i)` is like `path(i)`, but follows no last link.
-        let path = move |i: usize| self.path_at(AT_FDCWD, a[i], 0);
-        let at = move |i: usize, flags| self.path_at(a[i] as i32, a[i + 1], flags);
-        let opened = move || self.descriptor_path(fd);
-        let entry = move |i: usize| self.path_at(AT_FDCWD, a[i], NOFOLLOW);
-        let name = move |i: usize| self.path_at(AT_FDCWD, a[i], ENTRY);
-        // These prepare a path in a copy-on-write root for a change.
-        let own = move |it: SysResult<_>| self.changeable(it?);
-        let old = move |it: SysResult<_>| self.replaceable(it?);
-        let new = move |it: SysResult<_>| self.creatable(it?);
-        let owner = |i: usize| [a[i] as u32, a[i + 1] as u32];
         match call {
-            open => self.open_path(
-                self.path_at(AT_FDCWD, a[0], lookup_flags(a[1]))?,
-                a[1],
-                a[2],
-            ),
-            openat => self.open_path(at(0, lookup_flags(a[2]))?, a[2], a[3]),
-            creat => self.open_path(path(0)?, O_CREAT | O_WRONLY | O_TRUNC, a[1]),
             memfd_create => self.memfd_create(a[0], a[1]),
             lseek => self.lseek(fd, a[1], a[2]),
             getdents64 => self.getdents64(fd, a[1], a[2] as u32 as usize),
             getcwd => self.getcwd(a[0], a[1]),
-            chdir => self.chdir(&path(0)?),
             // Entrypoints use `chroot --userspec=USER /` to drop privileges.
-            chroot if Task.credentials().can(CAP_DAC_OVERRIDE) && path(0)?.visible == b"/" => Ok(0),
-            fchdir => self.chdir(&opened()?),
-
-            stat => user::write(a[1], self.stat(&path(0)?, 0)?),
-            lstat => user::write(a[1], self.stat(&entry(0)?, NOFOLLOW)?),
+            chroot
+                if self.credentials().can(CAP_DAC_OVERRIDE)
+                    && self.path_at(AT_FDCWD, a[0], 0)?.visible == b"/" =>
+            {
+                Ok(0)
+            }
             fstat => user::write(a[1], self.fstat(fd)?),
             newfstatat => user::write(a[2], self.stat_at(fd, a[1], a[3])?),
             statx => metadata::write_statx(a[4], &self.stat_at(fd, a[1], a[2])?),
-            statfs => self.statfs(&path(0)?, a[1]),
-            fstatfs => self.statfs(&opened()?, a[1]),
-            access => self.access(&path(0)?, a[1], 0),
-            faccessat => self.access(&at(0, 0)?, a[2], 0),
-            faccessat2 => self.access(&at(0, a[3])?, a[2], a[3]),
-            readlink => self.readlink(&entry(0)?, a[1], a[2]),
-            readlinkat => self.readlink(&at(0, NOFOLLOW)?, a[2], a[3]),
-            chmod => self.chmod(&own(path(0))?, a[1], 0),
-            fchmod => self.chmod(&own(opened())?, a[1], 0),
-            fchmodat => self.chmod(&own(at(0, 0))?, a[2], 0),
-            fchmodat2 => self.chmod(&own(at(0, a[3]))?, a[2], a[3]),
-            chown => self.chown(path(0)?, owner(1), 0),
-            lchown => self.chown(entry(0)?, owner(1), NOFOLLOW),
-            fchown => self.chown(opened()?, owner(1), 0),
-            fchownat => self.chown(at(0, a[4])?, owner(2), a[4]),
-            utime => self.set_times(&own(path(0))?, TimeFormat::Seconds, a[1], 0),
-            utimes => self.set_times(&own(path(0))?, TimeFormat::Microseconds, a[1], 0),
-            futimesat => self.set_times(&own(at(0, 0))?, TimeFormat::Microseconds, a[2], 0),
-            utimensat if a[1] == 0 => {
-                self.set_times(&own(opened())?, TimeFormat::Nanoseconds, a[2], 0)
-            }
-            utimensat => self.set_times(&own(at(0, a[3]))?, TimeFormat::Nanoseconds, a[2], a[3]),
-            getxattr | listxattr => self.xattr(call, &path(0)?, a, false),
-            lgetxattr | llistxattr => self.xattr(call, &entry(0)?, a, false),
-            setxattr | removexattr => self.xattr(call, &own(path(0))?, a, true),
-            lsetxattr | lremovexattr => self.xattr(call, &own(entry(0))?, a, true),
 
-            mkdir => self.mkdir(&new(name(0))?, a[1]),
-            mkdirat => self.mkdir(&new(at(0, ENTRY))?, a[2]),
-            mknod => self.mknod(&new(name(0))?, a[1] as u32),
-            mknodat => self.mknod(&new(at(0, ENTRY))?, a[2] as u32),
-            symlink => self.symlink(a[0], &new(name(1))?),
-            symlinkat => self.symlink(a[0], &new(at(1, ENTRY))?),
-            link => self.hard_link(&own(entry(0))?, &new(name(1))?, 0),
-            linkat => {
-                let follow = if a[4] & AT_SYMLINK_FOLLOW == 0 {
-                    NOFOLLOW
-                } else {
-                    0
-                };
-                self.hard_link(&own(at(0, a[4] | follow))?, &new(at(2, ENTRY))?, a[4])
-            }
-            unlink => self.unlink(&old(name(0))?, 0),
-            rmdir => self.unlink(&old(name(0))?, AT_REMOVEDIR),
-            unlinkat => self.unlink(&old(at(0, ENTRY))?, a[2]),
-            rename => self.rename([name(0)?, name(1)?], 0),
-            renameat => self.rename([at(0, ENTRY)?, at(2, ENTRY)?], 0),
-            renameat2 => self.rename([at(0, ENTRY)?, at(2, ENTRY)?], a[4]),
-
-            truncate => self.truncate(own(path(0))?, a[1]),
             ftruncate => self.ftruncate(fd, a[1]),
             fallocate => self.fallocate(fd, a[1], a[2], a[3]),
             fsync | fdatasync => self.fsync(fd, WHOLE_FILE, call == fdatasync),
@@ -325,7 +253,7 @@ impl Task {
             fadvise64 | readahead => self.native_file(fd, ESPIPE).and(Ok(0)),
             fsetxattr | fremovexattr => self
                 .native_file(fd, EOPNOTSUPP)
-                .and_then(|_| own(opened()))
+                .and_then(|_| self.changeable(self.descriptor_path(fd)?))
                 .and_then(|_| arch::syscall(call, a)),
             fgetxattr | flistxattr => self
                 .native_file(fd, EOPNOTSUPP)
@@ -333,17 +261,21 @@ impl Task {
 
             inotify_init => self.inotify_init(0),
             inotify_init1 => self.inotify_init(a[0]),
-            inotify_add_watch if a[2] as u32 & IN_DONT_FOLLOW != 0 => {
-                self.inotify_add_watch(fd, &entry(1)?, a[2] as u32)
-            }
-            inotify_add_watch => self.inotify_add_watch(fd, &path(1)?, a[2] as u32),
             inotify_rm_watch => self.inotify_rm_watch(fd, a[1] as u32),
-            _ => self.signal_or_time_call(call, a, context),
+            _ => match first_path(call, &a) {
+                Some(path) => self.path_call(call, a, path),
+                None => self.signal_or_time_call(call, a, context),
+            },
         }
     }
 
     /// Handles signals, clocks and timers.
-    fn signal_or_time_call(self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
+    fn signal_or_time_call(
+        &mut self,
+        call: usize,
+        a: [usize; 6],
+        context: &mut Context,
+    ) -> SysResult {
         let i = [a[0] as i32, a[1] as i32, a[2] as i32];
         match call {
             rt_sigaction => self.sigaction(i[0], a[1], a[2]),
@@ -351,7 +283,7 @@ impl Task {
             rt_sigreturn => self.sigreturn(context),
             rt_sigpending => self.sigpending(a[0]),
             rt_sigtimedwait => self.sigtimedwait(a[0], a[1], a[2]),
-            rt_sigsuspend => self.with_mask(a[0], || self.pause()),
+            rt_sigsuspend => self.with_mask(a[0], |task| task.pause()),
             pause => self.pause(),
             sigaltstack => self.sigaltstack(context, a[0], a[1]),
             signalfd => self.signalfd(i[0], a[1], 0),
@@ -361,7 +293,10 @@ impl Task {
             tgkill => self.tgkill(Some(i[0]), i[1], self.signal_info(i[2], SI_TKILL)),
             rt_sigqueueinfo => self.kill(i[0], self.queued_info(i[1], a[2])?),
             rt_tgsigqueueinfo => self.tgkill(Some(i[0]), i[1], self.queued_info(i[2], a[3])?),
-            pidfd_send_signal => self.kill(self.pidfd_target(i[0])?, self.queued_info(i[1], a[2])?),
+            pidfd_send_signal => {
+                let pid = self.pidfd_target(i[0])?;
+                self.kill(pid, self.queued_info(i[1], a[2])?)
+            }
 
             clock_gettime => self.clock_gettime(a[0], a[1]),
             clock_getres => self.clock_getres(a[0], a[1]),
@@ -387,7 +322,7 @@ impl Task {
     }
 
     /// Handles processes, threads, scheduling and credentials.
-    fn process_call(mut self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
+    fn process_call(&mut self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
         /// The `clone` flags that are equivalent to `fork`.
         const FORK: usize = SIGCHLD as usize;
         let (id, ids) = (a[0] as Pid, [a[0] as u32, a[1] as u32, a[2] as u32]);
@@ -463,7 +398,7 @@ impl Task {
     }
 
     /// Handles memory, System V IPC and system information, and rejects every other call.
-    fn other_call(self, call: usize, a: [usize; 6]) -> SysResult {
+    fn other_call(&mut self, call: usize, a: [usize; 6]) -> SysResult {
         let id = a[0] as i32;
         let name = || call_name(call).map_or_else(|| format!("number {call}"), Into::into);
         match call {

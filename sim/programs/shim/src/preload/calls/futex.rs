@@ -14,7 +14,7 @@ impl Task {
     /// Implements `futex(2)`. The arguments are `uaddr`, `futex_op`, `val`, `timeout`, `uaddr2` and
     /// `val3`. The requeue operations and `FUTEX_WAKE_OP` use `timeout` as a number of waiters.
     pub fn futex(
-        mut self,
+        &mut self,
         [at, operation, value, timeout, second, third]: [usize; 6],
     ) -> SysResult {
         let (operation, value, third) = (operation as u32, value as u32, third as u32);
@@ -24,7 +24,7 @@ impl Task {
         let shared = operation & FUTEX_PRIVATE_FLAG == 0;
         let futex = self.locate_memory(at, shared);
         let command = operation & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME);
-        let deadline = move || {
+        let deadline = |task: &Self| {
             let is_wall = operation & FUTEX_CLOCK_REALTIME != 0 || command == FUTEX_LOCK_PI;
             let clock = if is_wall {
                 Clock::Wall
@@ -35,13 +35,13 @@ impl Task {
                 0 => Ok(None),
                 _ => Timespec
                     .read(timeout)
-                    .map(|time| Some(self.deadline(clock, time, command != FUTEX_WAIT))),
+                    .map(|time| Some(task.deadline(clock, time, command != FUTEX_WAIT))),
             }
         };
         match command {
             FUTEX_WAIT_BITSET | FUTEX_WAKE_BITSET if third == 0 => Err(EINVAL),
             FUTEX_WAIT | FUTEX_WAIT_BITSET => {
-                let deadline = deadline()?;
+                let deadline = deadline(self)?;
                 if user::read::<u32>(at)? != value {
                     return Err(EAGAIN);
                 }
@@ -93,7 +93,7 @@ impl Task {
                     + self.wake_futex(self.locate_memory(second, shared), limit, ANY_WAITER))
             }
             FUTEX_TRYLOCK_PI => self.try_lock_pi(at, futex),
-            FUTEX_LOCK_PI | FUTEX_LOCK_PI2 => self.lock_pi(at, futex, deadline()?),
+            FUTEX_LOCK_PI | FUTEX_LOCK_PI2 => self.lock_pi(at, futex, deadline(self)?),
             FUTEX_UNLOCK_PI if user::read::<u32>(at)? & FUTEX_TID_MASK != self.tid as u32 => {
                 Err(EPERM)
             }
@@ -103,7 +103,7 @@ impl Task {
     }
 
     /// Returns the threads that wait on `futex` for any of `bits`, longest waiting first.
-    fn futex_waiters(self, futex: Location, bits: u32) -> Vec<Pid> {
+    fn futex_waiters(&self, futex: Location, bits: u32) -> Vec<Pid> {
         let mut waiters = Vec::new();
         for (tid, thread) in &self.threads {
             if let Wait::Futex(location, wanted) = thread.wait
@@ -119,12 +119,12 @@ impl Task {
     }
 
     /// Wakes at most `limit` threads that wait for any of `bits`. Returns the number woken.
-    fn wake_futex(self, futex: Location, limit: u32, bits: u32) -> usize {
+    fn wake_futex(&mut self, futex: Location, limit: u32, bits: u32) -> usize {
         self.wake_waiters(futex, limit, bits).len()
     }
 
     /// Like [`Task::wake_futex`], but returns the threads.
-    fn wake_waiters(mut self, futex: Location, limit: u32, bits: u32) -> Vec<Pid> {
+    fn wake_waiters(&mut self, futex: Location, limit: u32, bits: u32) -> Vec<Pid> {
         let mut waiters = self.futex_waiters(futex, bits);
         waiters.truncate(limit as usize);
         for tid in &waiters {
@@ -137,7 +137,7 @@ impl Task {
 
     /// Like [`Task::wake_futex`], but lets another thread run first if the caller was just
     /// preempted, or if it wakes a JIT compiler.
-    fn wake_and_hand_over(mut self, futex: Location, limit: u32, bits: u32) -> usize {
+    fn wake_and_hand_over(&mut self, futex: Location, limit: u32, bits: u32) -> usize {
         let woken = self.wake_waiters(futex, limit, bits);
         if woken.is_empty() || self.scheduler.frozen {
             return woken.len();
@@ -152,7 +152,7 @@ impl Task {
 
     /// Acquires the PI futex at address `at` if it is free. If another thread owns it, sets
     /// `FUTEX_WAITERS` and fails with `EAGAIN`.
-    fn try_lock_pi(self, at: usize, futex: Location) -> SysResult {
+    fn try_lock_pi(&self, at: usize, futex: Location) -> SysResult {
         let word: u32 = user::read(at)?;
         match (word & FUTEX_TID_MASK) as Pid {
             0 => {
@@ -170,7 +170,7 @@ impl Task {
     }
 
     /// Acquires the PI futex at address `at`, waiting until `deadline` if necessary.
-    fn lock_pi(mut self, at: usize, futex: Location, deadline: Option<Deadline>) -> SysResult {
+    fn lock_pi(&mut self, at: usize, futex: Location, deadline: Option<Deadline>) -> SysResult {
         match self.try_lock_pi(at, futex) {
             Err(EAGAIN) => {}
             result => return result,
@@ -192,7 +192,7 @@ impl Task {
 
     /// Transfers the PI futex at address `at` to its longest-waiting thread, or frees the futex if
     /// no thread waits. `flags` are added to the futex word.
-    fn hand_over_pi(mut self, at: usize, futex: Location, flags: u32) -> SysResult {
+    fn hand_over_pi(&mut self, at: usize, futex: Location, flags: u32) -> SysResult {
         let waiters = self.futex_waiters(futex, ANY_WAITER);
         let next = waiters.first().copied();
         for tid in &waiters {
@@ -207,7 +207,7 @@ impl Task {
 
     /// Releases the robust mutexes of the exiting thread `tid`, which must belong to the running
     /// process. Also wakes the thread that is waiting to join `tid`.
-    pub fn release_futexes(mut self, tid: Pid) {
+    pub fn release_futexes(&mut self, tid: Pid) {
         let (list, clear_tid) = (self.threads[&tid].robust_list, self.threads[&tid].clear_tid);
         if let Ok(Some([first, offset, pending])) = user::read_optional::<[usize; 3]>(list) {
             // The lowest bit of an entry marks a priority-inheritance futex.
@@ -232,7 +232,7 @@ impl Task {
     }
 
     /// If `owner` holds the robust mutex at `at`, sets `FUTEX_OWNER_DIED` and wakes one waiter.
-    fn abandon_mutex(self, at: usize, owner: Pid, is_pi: bool) -> SysResult {
+    fn abandon_mutex(&mut self, at: usize, owner: Pid, is_pi: bool) -> SysResult {
         let (word, futex) = (user::read::<u32>(at)?, self.locate_memory(at, true));
         if word & FUTEX_TID_MASK != owner as u32 {
             return Ok(0);

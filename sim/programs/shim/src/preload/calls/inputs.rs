@@ -6,7 +6,7 @@ use crate::preload::prelude::*;
 use crate::protocol::{Control, Input};
 
 impl Task {
-    pub fn apply_control(mut self, control: Control) {
+    pub fn apply_control(&mut self, control: Control) {
         match control {
             Control::Datagram { from, to, bytes } => {
                 if !self.deliver_udp(self.visible(from), self.visible(to), bytes) {
@@ -56,7 +56,7 @@ impl Task {
         }
     }
 
-    pub fn apply_input(mut self, input: Input) {
+    pub fn apply_input(&mut self, input: Input) {
         match input {
             Input::Accepted { connection } => self.on_accepted(connection),
             Input::Refused { connection } => self.fail_connection(connection, ECONNREFUSED),

@@ -29,7 +29,7 @@ impl Task {
     }
 
     /// Calls the native `mmap`, and chooses the address if the arguments leave it open.
-    pub fn map_memory(mut self, mut arguments: [usize; 6]) -> SysResult {
+    pub fn map_memory(&mut self, mut arguments: [usize; 6]) -> SysResult {
         let [at, length, _, flags, ..] = arguments;
         let is_open = at == 0
             && flags & (MAP_FIXED | MAP_FIXED_NOREPLACE | MAP_32BIT) == 0
@@ -50,13 +50,13 @@ impl Task {
     }
 
     /// Maps private anonymous memory, with these additional `flags`.
-    pub fn map_anonymous(self, length: usize, protection: usize, flags: usize) -> SysResult {
+    pub fn map_anonymous(&mut self, length: usize, protection: usize, flags: usize) -> SysResult {
         let flags = flags | MAP_PRIVATE | MAP_ANONYMOUS;
         self.map_memory([0, length, protection, flags, usize::MAX, 0])
     }
 
     /// Calls the native `munmap`. The addresses are used again if they were the latest.
-    pub fn unmap_memory(mut self, at: usize, length: usize) -> SysResult {
+    pub fn unmap_memory(&mut self, at: usize, length: usize) -> SysResult {
         native!(munmap, at, length)?;
         if let Some(layout) = self
             .layout()
@@ -68,7 +68,7 @@ impl Task {
     }
 
     /// Calls the native `mremap`, and chooses the new address if the mapping must move.
-    pub fn remap_memory(mut self, arguments: [usize; 6]) -> SysResult {
+    pub fn remap_memory(&mut self, arguments: [usize; 6]) -> SysResult {
         let [at, old_length, length, flags, ..] = arguments;
         if flags == MREMAP_MAYMOVE && self.layout().is_some() {
             if let Ok(start) = native!(mremap, at, old_length, length, 0) {
@@ -84,7 +84,7 @@ impl Task {
         arch::syscall(nr::mremap, arguments)
     }
 
-    pub fn brk(mut self, wanted: usize) -> SysResult {
+    pub fn brk(&mut self, wanted: usize) -> SysResult {
         // A program that does not ask for the break first has got it before the shim started.
         let is_emulated = |it: &&mut Layout| wanted == 0 || it.program_break.is_some();
         let Some(layout) = self.layout().filter(is_emulated) else {

@@ -13,8 +13,8 @@ const SHIM_STACK_SIZE: usize = 256 << 10;
 impl Task {
     /// Returns the location of address `at` in the running process. If `may_be_shared` is false,
     /// treats the address as private even if it is in a shared mapping.
-    pub fn locate_memory(mut self, at: usize, may_be_shared: bool) -> Location {
-        let process = self.process();
+    pub fn locate_memory(&self, at: usize, may_be_shared: bool) -> Location {
+        let process = &self.processes[&self.pid];
         let mut mappings = process.image.shared_mappings.iter();
         if may_be_shared
             && let Some(mapping) =
@@ -27,7 +27,7 @@ impl Task {
 
     /// Records that a range of addresses now maps the location `shared`. `None` means that the
     /// range is private or unmapped.
-    pub fn record_mapping(mut self, start: usize, length: usize, shared: Option<Location>) {
+    pub fn record_mapping(&mut self, start: usize, length: usize, shared: Option<Location>) {
         let end = start + length.next_multiple_of(PAGE);
         let mappings = &mut self.process().image.shared_mappings;
         while let Some(index) = mappings
@@ -57,7 +57,7 @@ impl Task {
     }
 
     pub fn mmap(
-        mut self,
+        &mut self,
         [at, length, protection, mut flags, fd, offset]: [usize; 6],
     ) -> SysResult {
         // Always refuse huge pages, because their availability depends on the machine.
@@ -119,7 +119,7 @@ impl Task {
         Ok(start)
     }
 
-    pub fn mprotect(self, at: usize, length: usize, protection: usize) -> SysResult {
+    pub fn mprotect(&mut self, at: usize, length: usize, protection: usize) -> SysResult {
         native!(mprotect, at, length, protection)?;
         if protection & PROT_WRITE != 0 {
             self.report_writable_mappings(at, length);
@@ -129,7 +129,7 @@ impl Task {
 
     /// Reports that an allocation has failed. Each failure has its own event, because a program may
     /// recover from one and fail after the next.
-    pub fn report_memory_limit(mut self) {
+    pub fn report_memory_limit(&mut self) {
         let limits = self.process().attributes.limits;
         if limits[RLIMIT_DATA][0] < self.setup.memory_bytes || limits[RLIMIT_AS][0] < u64::MAX {
             return self.warn_of_limit(&format!("{MEMORY_LIMIT} or a `ulimit`"));
@@ -139,14 +139,14 @@ impl Task {
         self.queue_event(Event::LimitReached { limit });
     }
 
-    pub fn munmap(self, at: usize, length: usize) -> SysResult {
+    pub fn munmap(&mut self, at: usize, length: usize) -> SysResult {
         self.unmap_memory(at, length)?;
         self.on_unmapped(at..at + length);
         self.record_mapping(at, length, None);
         Ok(0)
     }
 
-    pub fn mremap(self, arguments @ [at, old_length, length, ..]: [usize; 6]) -> SysResult {
+    pub fn mremap(&mut self, arguments @ [at, old_length, length, ..]: [usize; 6]) -> SysResult {
         let location = self.locate_memory(at, true);
         let start = self.remap_memory(arguments)?;
         self.record_mapping(at, old_length, None);
@@ -159,13 +159,13 @@ impl Task {
     }
 
     /// Reports every mapped page as resident, because real residency depends on the page cache.
-    pub fn mincore(self, at: usize, length: usize, to: usize) -> SysResult {
+    pub fn mincore(&self, at: usize, length: usize, to: usize) -> SysResult {
         native!(mincore, at, length, to)?;
         user::write_slice(to, &vec![1u8; length.div_ceil(PAGE)]).and(Ok(0))
     }
 
     /// Returns a stack with a guard page, on which the shim handles the calls of one thread.
-    pub fn allocate_shim_stack(mut self) -> SysResult<Stack> {
+    pub fn allocate_shim_stack(&mut self) -> SysResult<Stack> {
         if let Some(stack) = self.process().image.free_stacks.pop() {
             return Ok(stack);
         }

@@ -13,6 +13,7 @@ pub mod ipc;
 pub mod layout;
 pub mod memory;
 pub mod net;
+mod path_calls;
 pub mod process;
 pub mod signal;
 mod system;

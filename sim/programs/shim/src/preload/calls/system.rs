@@ -25,7 +25,7 @@ struct SystemInfo {
 }
 
 impl Task {
-    pub fn uname(self, to: usize) -> SysResult {
+    pub fn uname(&self, to: usize) -> SysResult {
         let values = [
             "Linux",
             &self.setup.host,
@@ -45,7 +45,7 @@ impl Task {
         )
     }
 
-    pub fn sysinfo(self, to: usize) -> SysResult {
+    pub fn sysinfo(&self, to: usize) -> SysResult {
         let info = SystemInfo {
             uptime: self.read_clock(Clock::Monotonic) / SECOND,
             total_memory: self.setup.memory_bytes,
@@ -57,7 +57,7 @@ impl Task {
         user::write(to, info)
     }
 
-    pub fn getrandom(mut self, to: usize, length: usize, flags: usize) -> SysResult {
+    pub fn getrandom(&mut self, to: usize, length: usize, flags: usize) -> SysResult {
         if flags & !(GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE) != 0 {
             return Err(EINVAL);
         }

@@ -75,7 +75,7 @@ impl Refusal {
 impl Task {
     /// Reports that the shim does not implement `call`, and fails with `error`. Pass the error that
     /// Linux returns when the feature is unavailable.
-    pub fn unsupported<T>(mut self, call: &str, error: Errno) -> SysResult<T> {
+    pub fn unsupported<T>(&mut self, call: &str, error: Errno) -> SysResult<T> {
         self.queue_event_once(Event::Unsupported { call: call.into() });
         if self.setup.has_simulator {
             let (now, thread) = (self.now, self.tid);
@@ -98,7 +98,7 @@ impl Task {
     }
 
     /// Updates the suspicions after `call`, with the arguments `a`, has succeeded with `result`.
-    pub(super) fn observe_fallback(mut self, call: usize, a: [usize; 6], result: usize) {
+    pub(super) fn observe_fallback(&mut self, call: usize, a: [usize; 6], result: usize) {
         if self.refusals.recent.is_empty() {
             return;
         }
@@ -121,7 +121,7 @@ impl Task {
     }
 
     /// Whether a thread that is only reporting an error and exiting would not make this call.
-    fn starts_other_work(self, call: usize, a: [usize; 6], result: usize) -> bool {
+    fn starts_other_work(&self, call: usize, a: [usize; 6], result: usize) -> bool {
         match call {
             epoll_create | epoll_create1 | eventfd | eventfd2 | listen | accept | accept4
             | connect | execve | exit_group => true,
@@ -133,7 +133,7 @@ impl Task {
     }
 
     /// Whether `fd`, which was opened with `flags`, reads the program's data or configuration.
-    fn reads_data(self, fd: i32, flags: usize) -> bool {
+    fn reads_data(&self, fd: i32, flags: usize) -> bool {
         flags & O_ACCMODE != O_WRONLY
             && flags & (O_APPEND | O_TRUNC) == 0
             && fs::fstat(fd).is_ok_and(|it| it.is(S_IFREG) && it.mode & 0o111 == 0)
@@ -146,7 +146,7 @@ impl Task {
     }
 
     /// Reports the most recent call that is suspected, if it has changed.
-    fn report_suspect(mut self) {
+    fn report_suspect(&mut self) {
         let now = self.now;
         let Refusals {
             recent, reported, ..

@@ -3,10 +3,12 @@
 //! The thread that received the request is the *coordinator*. All other threads are *parked*: they
 //! wait on a futex until they are scheduled. The coordinator makes each of them save its registers,
 //! one at a time, and saves its own last.
+#![allow(unsafe_code, reason = "passes the kernel between threads")]
 
 use super::{report_frozen, thaw};
 use crate::preload::prelude::*;
 use crate::preload::sys::advice::Advice;
+use crate::preload::sys::continuation::Continuation;
 use crate::preload::sys::fs::OwnedFd;
 use crate::preload::sys::{kill_program, rights, stash};
 use crate::preload::task::link;
@@ -20,7 +22,7 @@ impl Task {
     /// The calling thread may have already exited as far as the program can see. In that case it
     /// does not exist in a branch, and `restore_process` schedules the next thread in its place.
     #[cold]
-    pub fn freeze(mut self) {
+    pub fn freeze(&mut self) {
         if let Some(reason) = self.obstacle_to_freezing() {
             let reason = reason.into();
             return link::send(&Freezing::Refused { reason });
@@ -38,8 +40,10 @@ impl Task {
         for tid in self.threads.keys().copied().collect::<Vec<_>>() {
             if tid != self.tid {
                 self.freezer.current = tid;
-                Parking::of(&self.threads[&tid]).request_save();
-                Parking::at(&self.freezer.saved).park();
+                let saved = Parking::at(&self.freezer.saved);
+                // SAFETY: this thread parks next.
+                unsafe { Parking::of(&self.threads[&tid]).request_save(self) };
+                saved.park(self);
             }
         }
         let Some(parking) = self.threads.get(&self.tid).map(Parking::of) else {
@@ -49,11 +53,11 @@ impl Task {
         self.freezer.current = self.tid;
         self.save_thread();
         // Wait until all processes of the branch are restored.
-        parking.park();
+        parking.park(self);
     }
 
     /// Describes why the program cannot be frozen now, or returns `None` if it can.
-    fn obstacle_to_freezing(self) -> Option<&'static str> {
+    fn obstacle_to_freezing(&self) -> Option<&'static str> {
         let caller = native!(gettid).unwrap_or(0) as i32;
         let mut threads = self.threads.iter();
         if !self.link.started {
@@ -70,7 +74,7 @@ impl Task {
     }
 
     /// Describes each process that has a live thread, for the simulator.
-    fn frozen_processes(self) -> Vec<FrozenProcess> {
+    fn frozen_processes(&self) -> Vec<FrozenProcess> {
         let is_native = |file: &FileId| matches!(self.files[file].kind, Kind::Native(_));
         let mut frozen = Vec::new();
         for (&pid, process) in &self.processes {
@@ -88,20 +92,20 @@ impl Task {
 
     /// Saves the calling thread after the coordinator has selected it. Returns in each branch.
     #[cold]
-    pub fn save_thread(mut self) {
-        let tid = self.freezer.current;
-        if let Some(thread) = self.threads.get_mut(&tid) {
-            thread.continuation.save(suspend);
-        }
+    pub fn save_thread(&mut self) {
+        Continuation::save(|continuation| suspend(self, continuation));
     }
 }
 
 /// Runs in a thread that has saved itself. The first thread of a process serves requests to fork,
 /// and returns in each fork. Any other thread exits.
-extern "C" fn suspend() {
-    let mut task = Task;
+fn suspend(task: &mut Task, continuation: Continuation) {
     let tid = task.freezer.current;
-    let pid = task.threads[&tid].pid;
+    let Some(thread) = task.threads.get_mut(&tid) else {
+        kill_program()
+    };
+    thread.continuation = continuation;
+    let pid = thread.pid;
     let is_first = task.threads_of(pid).next().map(|(first, _)| first) == Some(tid);
     let control = is_first.then(|| {
         let prepared = Advice::lift_all().and_then(|lifted| {
@@ -115,10 +119,11 @@ extern "C" fn suspend() {
     if tid == task.tid {
         report_frozen();
     } else {
-        Parking::at(&task.freezer.saved).unpark();
+        // SAFETY: this thread accesses the kernel again only in a fork, which has its own.
+        unsafe { Parking::at(&task.freezer.saved).unpark(task) };
     }
     match control {
-        Some(control) => thaw::serve(control, tid),
+        Some(control) => thaw::serve(task, control, tid),
         None => exit_thread(),
     }
 }

@@ -1,5 +1,6 @@
 //! Forks a frozen process, and turns the fork into a running process of a branch. The parent module
 //! defines these terms, and `protocol/checkpoint.rs` lists the messages in order.
+#![allow(unsafe_code, reason = "passes the kernel between threads")]
 
 use super::send_status;
 use crate::preload::prelude::*;
@@ -13,7 +14,7 @@ use std::mem::take;
 
 /// Forks for each request on `control`. Returns in each forked process after restoring it. `tid` is
 /// the calling thread.
-pub fn serve(control: OwnedFd, tid: Pid) {
+pub fn serve(task: &mut Task, control: OwnedFd, tid: Pid) {
     // Each request has the branch's native process group, and its *link*: the socket to the
     // simulator.
     let (group, link) = loop {
@@ -36,7 +37,7 @@ pub fn serve(control: OwnedFd, tid: Pid) {
     if mapped.and_then(|_| heap::map()).is_err() {
         kill_program();
     }
-    Task.restore_process(tid);
+    task.restore_process(tid);
 }
 
 /// Receives the next *handover*: a tag and an open file from the simulator.
@@ -80,7 +81,7 @@ impl Task {
     /// Applies the simulator's instructions to the process of thread `tid`, and reports the first
     /// error. If this is the last process to be restored, also lets the program wait for its next
     /// step.
-    fn restore_process(self, tid: Pid) {
+    fn restore_process(&mut self, tid: Pid) {
         let mut result = Ok(0);
         let is_last = loop {
             let instruction: Restore = link::receive();
@@ -98,22 +99,24 @@ impl Task {
         if !is_last || result.is_err() {
             return;
         }
-        match self.threads.get(&self.tid) {
+        let next = match self.threads.get(&self.tid).map(Parking::of) {
             Some(coordinator) => {
                 self.publish_running();
-                Parking::of(coordinator).unpark();
+                coordinator
             }
             // The thread that froze the program had exited, and still had to schedule the next
             // thread. Do that in its place.
             None => {
                 self.begin_step();
-                self.schedule(None).unpark();
+                self.schedule(None)
             }
-        }
+        };
+        // SAFETY: this thread returns from `save_thread` and parks.
+        unsafe { next.unpark(self) };
     }
 
     /// Applies one instruction to the process of the calling thread `tid`.
-    fn restore(mut self, instruction: Restore, tid: Pid) -> SysResult {
+    fn restore(&mut self, instruction: Restore, tid: Pid) -> SysResult {
         match instruction {
             Restore::Descriptor { fd, close_on_exec } => {
                 replace_descriptor(fd, if close_on_exec { O_CLOEXEC } else { 0 })
@@ -157,7 +160,7 @@ impl Task {
 
     /// Recreates the threads of the process other than the calling thread `caller`. They return to
     /// where they were parked.
-    fn recreate_threads(mut self, caller: Pid) -> SysResult {
+    fn recreate_threads(&mut self, caller: Pid) -> SysResult {
         let (pid, native_id) = (self.threads[&caller].pid, native!(getpid)? as i32);
         let process = self.target(pid)?;
         process.native_id = native_id;

@@ -83,7 +83,7 @@ fn scan_stack(registers: &Registers) -> String {
 impl Task {
     /// Returns the stack of the calling thread, which left the program's code with `registers`. The
     /// scheduler must be frozen.
-    pub fn native_stack(mut self, registers: &Registers) -> String {
+    pub fn native_stack(&mut self, registers: &Registers) -> String {
         match self.process().image.load_bias {
             Some(_) if adapter::is_connected() => scan_stack(registers),
             Some(bias) => self.walk_frame_pointers(registers, bias),
@@ -97,7 +97,7 @@ impl Task {
     }
 
     /// Follows the frame pointers of a static executable with this load `bias`.
-    fn walk_frame_pointers(mut self, registers: &Registers, bias: usize) -> String {
+    fn walk_frame_pointers(&mut self, registers: &Registers, bias: usize) -> String {
         let path = self.process().image.executable.clone();
         let symbols = read_symbols(&self.native_path(&path)).unwrap_or_default();
         let frames = std::iter::successors(Some([registers.rbp, registers.rip]), |[frame, _]| {

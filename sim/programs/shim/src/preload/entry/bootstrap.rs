@@ -3,6 +3,7 @@
 //! The simulator runs the shim itself as the first executable. The shim discards the limits and
 //! descriptors that it inherited, creates the host's emulated kernel, and starts the command
 //! through the regular `execve` handler.
+#![allow(unsafe_code, reason = "creates the first handle")]
 
 use crate::preload::kernel::credentials::Credentials;
 use crate::preload::kernel::process::{Attributes, Process, Thread};
@@ -13,7 +14,10 @@ use crate::preload::sys::{fs, heap};
 use crate::preload::task::link;
 
 /// Boots the kernel, reports whether the command can start, and executes it.
-pub fn run() -> ! {
+///
+/// # Safety
+/// No handle may exist yet.
+pub unsafe fn run() -> ! {
     if let Err(error) = reserve_descriptors() {
         // The heap may not exist, so build the message without allocating: its length, the error
         // number, and the length of an empty description.
@@ -22,7 +26,8 @@ pub fn run() -> ! {
         exit();
     }
     link::send(&(0i32, String::new()));
-    let mut task = Task::boot(link::receive());
+    // SAFETY: the heap is now mapped.
+    let task = &mut unsafe { Task::boot(link::receive()) };
     let undescribed = |error| (error, String::new());
     let prepared = create_first_process(task)
         .map_err(undescribed)
@@ -99,7 +104,7 @@ fn reserve_descriptors() -> SysResult {
 
 /// Creates the state of process 1, with stdin at `/dev/null`, and with stdout and stderr going to
 /// the simulator. Also disables ASLR.
-fn create_first_process(mut task: Task) -> SysResult<()> {
+fn create_first_process(task: &mut Task) -> SysResult<()> {
     let native_owner = [native!(geteuid)? as u32, native!(getegid)? as u32];
     task.fs.native_owner = native_owner;
     let attributes = Attributes {
@@ -130,7 +135,8 @@ fn create_first_process(mut task: Task) -> SysResult<()> {
     for fd in 0..3 {
         native!(close, fd)?;
     }
-    task.open_path(task.resolve(AT_FDCWD, b"/dev/null")?, O_RDONLY, 0)?;
+    let null = task.resolve(AT_FDCWD, b"/dev/null")?;
+    task.open_path(null, O_RDONLY, 0)?;
     task.open_emulated(Kind::Console(1), O_WRONLY)?;
     task.open_emulated(Kind::Console(2), O_WRONLY)?;
 

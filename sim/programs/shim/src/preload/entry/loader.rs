@@ -14,7 +14,7 @@ use crate::preload::sys::fs::OwnedFd;
 /// `stack` is the address of the shim's own initial stack. The command line there consists of the
 /// shim's path, the executable's descriptor, the executable's path, the program's `argument_count`
 /// arguments, and the program's environment.
-pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(usize, usize)> {
+pub fn load(task: &mut Task, stack: usize, argument_count: usize) -> SysResult<(usize, usize)> {
     let argv = user::pointers(stack + 8)?;
     let [_, fd, path, strings @ ..] = &argv[..] else {
         return Err(EINVAL);
@@ -24,13 +24,13 @@ pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(u
         .parse()
         .or(Err(EINVAL))?;
     let executable = Executable::parse(OwnedFd(fd))?;
-    let reserve = |length| Task.map_anonymous(length, PROT_NONE, 0);
-    let program = executable.map(reserve)?;
+    let program = executable.map(|length| task.map_anonymous(length, PROT_NONE, 0))?;
     task.process().image.load_bias = Some(program.bias);
     let linker = match executable.interpreter() {
-        Some(path) => Some(
-            Executable::parse(task.resolve(AT_FDCWD, &path)?.open(O_RDONLY, 0)?)?.map(reserve)?,
-        ),
+        Some(path) => {
+            let linker = Executable::parse(task.resolve(AT_FDCWD, &path)?.open(O_RDONLY, 0)?)?;
+            Some(linker.map(|length| task.map_anonymous(length, PROT_NONE, 0))?)
+        }
         None => None,
     };
 
@@ -64,7 +64,7 @@ pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(u
 }
 
 /// Exchanges symbols with the adapter, and hides the variables that made the program load it.
-pub fn connect_adapter(mut task: Task, imports: usize, exports: usize) -> SysResult {
+pub fn connect_adapter(task: &mut Task, imports: usize, exports: usize) -> SysResult {
     adapter::connect(imports);
     let next_value = super::random_device::next_value as *const () as usize;
     user::write_slice(exports, &[&jvm_exports()[..], &[next_value]].concat())?;

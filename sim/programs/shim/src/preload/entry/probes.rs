@@ -13,21 +13,21 @@ const NAME: &[u8] = b"zabsim-probe";
 /// Output beyond this size is dropped.
 const OUTPUT_BYTES_MAX: usize = 1 << 20;
 
-fn call(number: usize, [first, second, third]: [usize; 3]) -> SysResult {
-    arch::decode(arch::intercepted_syscall(number, first, second, third))
+fn call(task: &mut Task, number: usize, [first, second, third]: [usize; 3]) -> SysResult {
+    arch::decode(task.reentry().syscall(number, first, second, third))
 }
 
-fn exit(code: usize) -> ! {
+fn exit(task: &mut Task, code: usize) -> ! {
     loop {
-        let _ = call(nr::exit_group, [code, 0, 0]);
+        let _ = call(task, nr::exit_group, [code, 0, 0]);
     }
 }
 
 /// Starts the probes, unless an earlier executable has started them.
-pub fn start(mut task: Task) {
+pub fn start(task: &mut Task) {
     // The heap is shared with the forks.
     for probe in ManuallyDrop::new(take(&mut task.setup.probes)).iter() {
-        match call(nr::fork, [0; 3]) {
+        match call(task, nr::fork, [0; 3]) {
             Ok(0) => repeat(task, probe),
             Ok(pid) => detach(task, pid as Pid),
             Err(_) => task.fail("the shim cannot start a probe"),
@@ -36,7 +36,7 @@ pub fn start(mut task: Task) {
 }
 
 /// Keeps the program and its tools from mistaking the process `pid` for one of the program's.
-fn detach(mut task: Task, pid: Pid) {
+fn detach(task: &mut Task, pid: Pid) {
     if let Ok(process) = task.target(pid) {
         (
             process.parent,
@@ -49,7 +49,7 @@ fn detach(mut task: Task, pid: Pid) {
     }
 }
 
-fn repeat(task: Task, probe: &Probe) -> ! {
+fn repeat(task: &mut Task, probe: &Probe) -> ! {
     let is_health_check = probe.timeout_ns.is_some();
     loop {
         let mut bytes = Vec::new();
@@ -67,63 +67,76 @@ fn repeat(task: Task, probe: &Probe) -> ! {
             bytes,
         });
         if has_succeeded && is_health_check {
-            exit(0);
+            exit(task, 0);
         }
         let pause = [probe.every_ns / SECOND, probe.every_ns % SECOND];
-        let _ = call(nr::nanosleep, [pause.as_ptr() as usize, 0, 0]);
+        let _ = call(task, nr::nanosleep, [pause.as_ptr() as usize, 0, 0]);
     }
 }
 
 /// Executes the probe's command once, and returns its wait status.
-fn execute(task: Task, probe: &Probe, output: &mut Vec<u8>) -> SysResult<i32> {
+fn execute(task: &mut Task, probe: &Probe, output: &mut Vec<u8>) -> SysResult<i32> {
     let mut pipe = [0u32; 2];
-    call(nr::pipe2, [&raw mut pipe as usize, O_CLOEXEC, 0])?;
+    call(task, nr::pipe2, [&raw mut pipe as usize, O_CLOEXEC, 0])?;
     let [reader, writer] = pipe.map(|fd| fd as usize);
-    let child = call(nr::fork, [0; 3]);
+    let child = call(task, nr::fork, [0; 3]);
     if child == Ok(0) {
         let _ = become_command(task, probe, writer);
-        exit(127);
+        exit(task, 127);
     }
-    call(nr::close, [writer, 0, 0])?;
+    call(task, nr::close, [writer, 0, 0])?;
     let deadline = probe.timeout_ns.map(|ns| task.now + ns);
     let mut buffer = [0u8; 4096];
     while let Ok(child) = child {
         let timeout_ms = deadline.map_or(u64::MAX, |at| at.saturating_sub(task.now) / MILLISECOND);
         let mut entry = [pipe[0], READABLE];
-        if call(nr::poll, [&raw mut entry as usize, 1, timeout_ms as usize])? == 0
+        if call(
+            task,
+            nr::poll,
+            [&raw mut entry as usize, 1, timeout_ms as usize],
+        )? == 0
             || timeout_ms == 0
         {
             output.extend(b"\ntimed out");
-            let _ = call(nr::kill, [child.wrapping_neg(), SIGKILL as usize, 0]);
+            let _ = call(task, nr::kill, [child.wrapping_neg(), SIGKILL as usize, 0]);
             break;
         }
-        match call(nr::read, [reader, &raw mut buffer as usize, buffer.len()])? {
+        match call(
+            task,
+            nr::read,
+            [reader, &raw mut buffer as usize, buffer.len()],
+        )? {
             0 => break,
             length if output.len() < OUTPUT_BYTES_MAX => output.extend(&buffer[..length]),
             _ => {}
         }
     }
-    call(nr::close, [reader, 0, 0])?;
+    call(task, nr::close, [reader, 0, 0])?;
     let mut status = 0;
-    call(nr::wait4, [child?, &raw mut status as usize, 0])?;
+    call(task, nr::wait4, [child?, &raw mut status as usize, 0])?;
     Ok(status)
 }
 
 /// Executes the probe's command with `pipe` as its output. Returns only on failure.
-fn become_command(task: Task, probe: &Probe, pipe: usize) -> SysResult {
-    call(nr::setpgid, [0; 3])?;
+fn become_command(task: &mut Task, probe: &Probe, pipe: usize) -> SysResult {
+    call(task, nr::setpgid, [0; 3])?;
     let errors = match probe.timeout_ns {
         Some(_) => pipe,
         None => call(
+            task,
             nr::open,
             [c"/dev/null".as_ptr() as usize, O_WRONLY | O_CLOEXEC, 0],
         )?,
     };
-    call(nr::dup2, [pipe, 1, 0])?;
-    call(nr::dup2, [errors, 2, 0])?;
+    call(task, nr::dup2, [pipe, 1, 0])?;
+    call(task, nr::dup2, [errors, 2, 0])?;
     if task.execute_command(probe.command.clone()) == ENOEXEC {
         task.execute_command([&[b"/bin/sh".to_vec()], &probe.command[..]].concat());
     }
     let message = b"the command is not found or not executable";
-    call(nr::write, [2, message.as_ptr() as usize, message.len()])
+    call(
+        task,
+        nr::write,
+        [2, message.as_ptr() as usize, message.len()],
+    )
 }

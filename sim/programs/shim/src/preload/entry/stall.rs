@@ -28,7 +28,7 @@ const STEPS_PER_MS: u32 = 4;
 impl Task {
     /// Handles the watchdog's signal that the running thread has stalled. Starts a probe, preempts
     /// the thread, or reports a hang.
-    pub fn investigate_stall(mut self, context: &mut Context) {
+    pub fn investigate_stall(&mut self, context: &mut Context) {
         // Ignore the signal if the thread has made a call since the watchdog checked. The thread
         // may then be inside the shim's vDSO functions.
         let calls = watch_word(watch::CALLS).load(SeqCst);
@@ -72,14 +72,14 @@ impl Task {
         }
     }
 
-    fn warn_of_forced_preemption(self) {
+    fn warn_of_forced_preemption(&mut self) {
         let message =
             "the CPU watchdog preempted a computing thread, so the run may not reproduce".into();
         self.queue_event_once(Event::Warning { message });
     }
 
     /// Starts single-stepping a thread that has already spent `waited_ns` in its loop.
-    fn start_probe(mut self, context: &mut Context, search: LoopSearch, waited_ns: u64) {
+    fn start_probe(&mut self, context: &mut Context, search: LoopSearch, waited_ns: u64) {
         self.probe = Some(Box::new(Probe {
             search,
             calls: watch_word(watch::CALLS).load(SeqCst),
@@ -89,7 +89,7 @@ impl Task {
         context.single_step(true);
     }
 
-    pub fn cancel_probe(mut self, context: &mut Context) {
+    pub fn cancel_probe(&mut self, context: &mut Context) {
         if self.probe.is_some() {
             self.probe = None;
             context.single_step(false);
@@ -97,7 +97,7 @@ impl Task {
     }
 
     /// Examines the thread after one instruction, and suspends it if it is in a loop that waits.
-    pub fn continue_probe(mut self, context: &mut Context) {
+    pub fn continue_probe(&mut self, context: &mut Context) {
         let Some(probe) = &mut self.probe else { return };
         // The program must never save the trap flag. It could restore the flag after the probe has
         // ended, and then receive SIGTRAP. HotSpot saves the flags around calls into its runtime.
@@ -132,7 +132,7 @@ impl Task {
     }
 
     /// Blocks the running thread for `duration` nanoseconds, which count as its CPU time.
-    fn suspend_spinner(mut self, context: &mut Context, duration: u64) {
+    fn suspend_spinner(&mut self, context: &mut Context, duration: u64) {
         self.publish_progress();
         self.scheduler.slice_cpu += duration;
         self.fire_timers();
@@ -140,7 +140,7 @@ impl Task {
         self.return_to_program(context, None);
     }
 
-    fn report_hung(self, context: &mut Context) {
+    fn report_hung(&mut self, context: &mut Context) {
         self.report_stall(context, |thread| Output::Hung { thread });
         self.return_to_program(context, None);
     }
@@ -148,7 +148,7 @@ impl Task {
     /// Ends the program, and reports the name and stack of the running thread. `reason` builds the
     /// output from the thread's name. Returns if a JVM must run a little longer to supply the
     /// stack.
-    pub fn report_stall(mut self, context: &mut Context, reason: fn(String) -> Output) {
+    pub fn report_stall(&mut self, context: &mut Context, reason: fn(String) -> Output) {
         let reason = reason(String::from_utf8_lossy(&self.thread().name).into_owned());
         if self.request_java_stack(&reason) {
             return;

@@ -7,17 +7,18 @@
 
 use super::{bootstrap, loader, probes, traps, vdso};
 use crate::preload::prelude::*;
+use crate::preload::sys::plain::plain;
 use crate::preload::sys::{abort_with_flag, arch, cpuid, fs, heap, imports};
 
 /// Makes the dynamic linker call `constructor` when it preloads the shim.
 #[cfg(preloaded)]
 #[used]
 #[unsafe(link_section = ".init_array")]
-static CONSTRUCTOR: extern "C" fn() = constructor;
+static CONSTRUCTOR: unsafe extern "C" fn() = constructor;
 
 // SAFETY: the arguments pass through unchanged, and the push keeps the stack aligned.
 #[unsafe(naked)]
-extern "C" fn constructor() {
+unsafe extern "C" fn constructor() {
     std::arch::naked_asm!("push 0", "call {}", "pop rax", "jmp {}", sym start_preloaded, sym arch::zabsim_scrub)
 }
 
@@ -31,14 +32,16 @@ std::arch::global_asm!(
     sym start_as_executable
 );
 
-/// The public part of the dynamic linker's `struct link_map`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-struct Library {
-    base: usize,
-    name: usize,
-    dynamic_section: usize,
-    next: usize,
+plain! {
+    /// The public part of the dynamic linker's `struct link_map`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    struct Library {
+        base: usize,
+        name: usize,
+        dynamic_section: usize,
+        next: usize,
+    }
 }
 
 unsafe extern "C" {
@@ -51,11 +54,14 @@ unsafe extern "C" {
 /// Runs when the shim itself is the executable. Without arguments, creates a simulated host. With
 /// arguments, loads a program into which the shim cannot be preloaded. `stack` is the initial stack
 /// pointer.
-extern "C" fn start_as_executable(stack: usize) -> ! {
+unsafe extern "C" fn start_as_executable(stack: usize) -> ! {
     if user::read::<usize>(stack) == Ok(1) {
-        bootstrap::run();
+        // SAFETY: this is the first code of the host.
+        unsafe { bootstrap::run() };
     }
-    let (task, argument_count) = attach(stack);
+    // SAFETY: the scheduled thread has executed this file, and `attach` first maps the kernel.
+    let task = &mut unsafe { Task::enter() };
+    let argument_count = attach(task, stack);
     match loader::load(task, stack, argument_count) {
         Ok((entry, stack)) => {
             probes::start(task);
@@ -70,9 +76,11 @@ extern "C" fn start_as_executable(stack: usize) -> ! {
 }
 
 /// Runs when the shim is preloaded, before the constructors of all other libraries.
-extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize) {
+unsafe extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize) {
     imports::buffer_lines();
-    let (task, _) = attach(arguments - 8);
+    // SAFETY: as in `start_as_executable`.
+    let task = &mut unsafe { Task::enter() };
+    attach(task, arguments - 8);
     if adopt_glibc(task, environment).is_err() {
         task.fail("the shim does not support this version of glibc");
     }
@@ -81,12 +89,11 @@ extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize)
 }
 
 /// Connects the process to the host's emulated kernel, and starts intercepting its system calls.
-/// Returns the kernel handle and the number of the program's arguments.
-fn attach(stack: usize) -> (Task, usize) {
+/// Returns the number of the program's arguments.
+fn attach(task: &mut Task, stack: usize) -> usize {
     if heap::map().is_err() {
         abort_with_flag(crate::protocol::watch::HEAP_UNMAPPED);
     }
-    let mut task = Task;
     if !task.link.started {
         task.begin_step();
         task.process().started = task.read_clock(Clock::Monotonic);
@@ -117,13 +124,13 @@ fn attach(stack: usize) -> (Task, usize) {
     task.thread().robust_list = list;
     let _ = native!(set_robust_list, 0, 24);
     let _ = native!(set_tid_address, 0);
-    (task, argument_count)
+    argument_count
 }
 
 /// Replaces the native values that glibc's dynamic linker stored before interception started: the
 /// thread ID, the stack canary and the pointer guard. Also hides the shim's environment variables,
 /// and reports the loaded libraries.
-fn adopt_glibc(mut task: Task, environment: usize) -> SysResult<()> {
+fn adopt_glibc(task: &mut Task, environment: usize) -> SysResult<()> {
     let cached_id = arch::glibc_thread_id_address();
     if user::read(cached_id) == Ok(task.thread().native_id) {
         user::write(cached_id, task.tid)?;

@@ -4,6 +4,7 @@
 //! The handlers run on a separate stack for each thread, because a goroutine's stack is too small
 //! and musl unmaps a thread's stack before its last call. The program's own signal actions, masks
 //! and alternate stacks are emulated and never reach Linux.
+#![allow(unsafe_code, reason = "each handler creates a handle")]
 
 use crate::preload::calls::signal::bit;
 use crate::preload::inspection::remote_call;
@@ -17,10 +18,11 @@ use crate::preload::sys::imports::ADAPTER_CALL;
 use crate::protocol::watch;
 use std::sync::atomic::Ordering::SeqCst;
 
-type Handler = extern "C" fn(i32, &SignalInfo, &mut Context);
+/// A signal handler. Only Linux may call one, because it creates a handle.
+type Handler = unsafe extern "C" fn(i32, &SignalInfo, &mut Context);
 
 /// Installs the shim's stack and signal handlers, and starts intercepting system calls.
-pub fn install(task: Task) -> SysResult {
+pub fn install(task: &mut Task) -> SysResult {
     let stack = task.allocate_shim_stack()?;
     native!(sigaltstack, &raw const stack)?;
     let handlers: [(&[i32], Handler); 6] = [
@@ -51,86 +53,97 @@ pub fn install(task: Task) -> SysResult {
 }
 
 /// Handles the `SIGSYS` that Linux raises for each intercepted system call.
-extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context) {
+unsafe extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context) {
     if info.code != SYS_USER_DISPATCH {
         // A seccomp filter has trapped one of the shim's native calls.
         return context.set_result(Err(ENOSYS));
     }
+    // SAFETY: the call comes from the program or through a `Reentry`. A thread that is not
+    // scheduled only completes a `clone`, and parks first.
+    let task = &mut unsafe { Task::enter() };
     let (call, arguments) = context.call();
     let result = match call {
         // The two traps that complete a `clone` can arrive while another thread is running.
-        CLONE_CHILD_TRAP => Task.finish_clone_in_child(context, arguments[5]),
+        CLONE_CHILD_TRAP => task.finish_clone_in_child(context, arguments[5]),
         CLONE_PARENT_TRAP => {
-            Task.finish_clone_in_parent(context, arch::decode(arguments[0]), arguments[5])
+            task.finish_clone_in_parent(context, arch::decode(arguments[0]), arguments[5])
         }
-        ADAPTER_CALL => super::loader::connect_adapter(Task, arguments[0], arguments[1]),
+        ADAPTER_CALL => super::loader::connect_adapter(task, arguments[0], arguments[1]),
         _ => {
-            Task.cancel_probe(context);
+            task.cancel_probe(context);
             match is_agent_call(call) {
-                true => Task.agent_call(call, arguments),
-                false => Task.syscall(context),
+                true => task.agent_call(call, arguments),
+                false => task.syscall(context),
             }
         }
     };
     match (call, result) {
         // The thread now makes the native `clone` in the gate (see `sys/arch.rs`) and traps again.
         (nr::clone | nr::fork | nr::vfork, Ok(_)) => {}
-        (nr::rt_sigreturn, _) => resume(context, None),
-        _ => resume(context, Some(result)),
+        (nr::rt_sigreturn, _) => resume(task, context, None),
+        _ => resume(task, context, Some(result)),
     }
 }
 
 /// Returns to the program, or ends it if it has run for too long without blocking.
-fn resume(context: &mut Context, result: Option<SysResult>) {
-    if Task.exceeds_busy_limit() {
-        Task.report_stall(context, |thread| Output::Busy { thread });
+fn resume(task: &mut Task, context: &mut Context, result: Option<SysResult>) {
+    if task.exceeds_busy_limit() {
+        task.report_stall(context, |thread| Output::Busy { thread });
     }
-    Task.return_to_program(context, result);
+    task.return_to_program(context, result);
 }
 
 /// Handles a CPU fault. Single-stepping, the shim's accesses to invalid program memory, its
 /// breakpoints, `cpuid` and `rdtsc` are handled here. Other faults are delivered to the program.
-extern "C" fn on_fault(signal: i32, info: &SignalInfo, context: &mut Context) {
-    if signal == SIGTRAP && info.code == TRAP_TRACE && Task.probe.is_some() {
-        return Task.continue_probe(context);
+unsafe extern "C" fn on_fault(signal: i32, info: &SignalInfo, context: &mut Context) {
+    // SAFETY: only the scheduled thread runs the program. A fault in the shim is either recovered
+    // without using the handle, or ends the program. For single-stepping, see `vdso::read`.
+    let task = &mut unsafe { Task::enter() };
+    if signal == SIGTRAP && info.code == TRAP_TRACE && task.probe.is_some() {
+        return task.continue_probe(context);
     }
     if let Some(recovery) = arch::fault_recovery(context.registers.rip) {
         context.registers.rip = recovery;
         return;
     }
-    if signal == SIGSEGV && info.code == SI_KERNEL && Task.handle_breakpoint(context) {
+    if signal == SIGSEGV && info.code == SI_KERNEL && task.handle_breakpoint(context) {
         return;
     }
     // Emulating `cpuid` takes no virtual time, so that timing is the same on CPUs that cannot trap
     // the instruction.
     if signal == SIGSEGV && info.code == SI_KERNEL && context.emulate_cpuid() {
-        return Task.continue_probe(context);
+        return task.continue_probe(context);
     }
-    Task.cancel_probe(context);
-    if signal == SIGSEGV && info.code == SI_KERNEL && context.emulate_rdtsc(|| Task.rdtsc()) {
-        return resume(context, None);
+    task.cancel_probe(context);
+    if signal == SIGSEGV && info.code == SI_KERNEL && context.emulate_rdtsc(|| task.rdtsc()) {
+        return resume(task, context, None);
     }
     if context.interrupted_shim() {
-        Task.fail(&format!("the shim crashed with signal {signal}"));
+        task.fail(&format!("the shim crashed with signal {signal}"));
     }
-    Task.deliver_fault(context, *info);
+    task.deliver_fault(context, *info);
 }
 
 /// Handles the watchdog's signal that the running thread has made no system call for a while.
-extern "C" fn on_stall(_: i32, _: &SignalInfo, context: &mut Context) {
+unsafe extern "C" fn on_stall(_: i32, _: &SignalInfo, context: &mut Context) {
     let is_running = native!(gettid) == Ok(watch_word(watch::THREAD).load(SeqCst) as usize);
     if is_running && !arch::is_in_gate(context.registers.rip) {
-        Task.investigate_stall(context);
+        // SAFETY: this is the scheduled thread, and the other handlers block the signal. For the
+        // vDSO, see `vdso::read`.
+        unsafe { Task::enter() }.investigate_stall(context);
     }
 }
 
 /// Handles the watchdog's signal that the running process ended outside the shim, for example
 /// because its dynamic linker failed. No thread is running, so a waiting thread of the first
 /// process cleans up and schedules the next thread.
-extern "C" fn on_lost_process(_: i32, _: &SignalInfo, _: &mut Context) {
+unsafe extern "C" fn on_lost_process(_: i32, _: &SignalInfo, _: &mut Context) {
     if let word @ 1.. = watch_word(watch::LOST).swap(0, SeqCst) {
-        Task.retire_process(word - 1);
-        Task.schedule(None).unpark();
+        // SAFETY: all remaining threads are parked, and only this one has taken the word.
+        let task = &mut unsafe { Task::enter() };
+        task.retire_process(word - 1);
+        // SAFETY: this thread returns to `park`.
+        unsafe { task.schedule(None).unpark(task) };
     }
 }
 

@@ -11,9 +11,9 @@ use std::rc::Rc;
 impl Task {
     /// Creates a pipe, and returns the debugger's end and the program's end. `mode` is the access
     /// mode of the program's end.
-    pub(super) fn pipe_channel(mut self, mode: usize) -> (FileId, FileId) {
+    pub(super) fn pipe_channel(&mut self, mode: usize) -> (FileId, FileId) {
         let pipe = new_pipe(self.next_serial(), None);
-        let end = |mode| self.create_file(Kind::Pipe(PipeEnd::new(&pipe, mode)), mode);
+        let mut end = |mode| self.create_file(Kind::Pipe(PipeEnd::new(&pipe, mode)), mode);
         (
             end(if mode == O_RDONLY { O_WRONLY } else { O_RDONLY }),
             end(mode),
@@ -22,7 +22,7 @@ impl Task {
 
     /// Connects to `address`, a `struct sockaddr` on this host, and returns the socket as a
     /// channel. A connection within a host is established or refused immediately.
-    pub(super) fn connect_channel(self, address: &[u8]) -> SysResult<FileId> {
+    pub(super) fn connect_channel(&mut self, address: &[u8]) -> SysResult<FileId> {
         let family = u16::from_le_bytes(*address.first_chunk().ok_or(EINVAL)?);
         let fd = self.open_socket(family.into(), SOCK_STREAM, 0)? as i32;
         let id = self.file_id(fd)?;
@@ -34,7 +34,7 @@ impl Task {
 
     /// Takes all data that has arrived on `channel`. The reply also specifies whether the other end
     /// is closed.
-    pub(super) fn read_channel(mut self, channel: FileId) -> SysResult<Reply> {
+    pub(super) fn read_channel(&mut self, channel: FileId) -> SysResult<Reply> {
         let (bytes, is_last) = match &mut self.file(channel)?.kind {
             Kind::Pipe(end) => {
                 let mut pipe = end.pipe.borrow_mut();
@@ -54,7 +54,7 @@ impl Task {
     }
 
     /// Queues all of `bytes` for the program, regardless of the buffer's capacity.
-    pub(super) fn write_channel(mut self, channel: FileId, bytes: &[u8]) -> SysResult<()> {
+    pub(super) fn write_channel(&mut self, channel: FileId, bytes: &[u8]) -> SysResult<()> {
         let peer = match &self.file(channel)?.kind {
             Kind::Pipe(end) => {
                 let mut pipe = end.pipe.borrow_mut();
@@ -78,7 +78,7 @@ impl Task {
 
     /// Returns whether a thread waits for data from `channel`, which must be a pipe. The reply also
     /// specifies whether such a thread waits for no other file.
-    pub(super) fn channel_demand(self, channel: FileId) -> SysResult<Reply> {
+    pub(super) fn channel_demand(&self, channel: FileId) -> SysResult<Reply> {
         let pipe_of = |id: FileId| match &self.files.get(&id)?.kind {
             Kind::Pipe(end) => Some(end.pipe.clone()),
             _ => None,

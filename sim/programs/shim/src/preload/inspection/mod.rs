@@ -15,13 +15,13 @@ use crate::protocol::inspection::{ProcessInfo, Reply, Request};
 
 impl Task {
     /// Serves a debugger's request, and sends the reply.
-    pub fn inspect(self, request: &Request) {
+    pub fn inspect(&mut self, request: &Request) {
         let failed = |Errno(errno)| Reply::Failed { errno };
         link::send(&self.serve(request).unwrap_or_else(failed));
     }
 
     /// Performs a request, or passes it to a thread as a remote call, and returns the reply.
-    fn serve(mut self, request: &Request) -> SysResult<Reply> {
+    fn serve(&mut self, request: &Request) -> SysResult<Reply> {
         match *request {
             Request::Processes => {
                 let processes = self.describe_processes();
@@ -59,16 +59,17 @@ impl Task {
     }
 
     /// Lists the live processes. There are none before the first step.
-    fn describe_processes(self) -> Vec<ProcessInfo> {
+    fn describe_processes(&mut self) -> Vec<ProcessInfo> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let mut processes = Vec::new();
         for pid in self.select_processes(|_, process| self.link.started && !process.zombie) {
+            let executable = self.native_path(&self.processes[&pid].image.executable.clone());
             let process = &self.processes[&pid];
             let arguments = text(&process.image.arguments);
             processes.push(ProcessInfo {
                 pid,
                 native_id: process.native_id,
-                executable: text(&self.native_path(&process.image.executable)),
+                executable: text(&executable),
                 command_line: arguments.trim_end_matches('\0').replace('\0', " "),
                 load_bias: process.image.load_bias.map(|bias| bias as u64),
             });
@@ -77,7 +78,7 @@ impl Task {
     }
 
     /// Returns the name and native stack of each thread of process `pid`.
-    fn backtraces(self, pid: Pid) -> Reply {
+    fn backtraces(&mut self, pid: Pid) -> Reply {
         let mut text = Vec::new();
         let threads: Vec<Pid> = self.threads_of(pid).map(|(tid, _)| tid).collect();
         for tid in threads {

@@ -5,29 +5,31 @@
 #![allow(unsafe_code, reason = "calls into glibc and CPython")]
 
 use crate::preload::prelude::*;
-use crate::preload::sys::adapter::API;
+use crate::preload::sys::reentry::Reentry;
 use std::ffi::{CStr, CString};
 
 /// Calls the function `name` of the running process, or returns `None` if it has none.
 ///
 /// # Safety
 /// The function must accept `argument`, and at most one further argument that may be null.
-unsafe fn call(name: &CStr, argument: usize) -> Option<i32> {
+unsafe fn call(api: Reentry<'_>, name: &CStr, argument: usize) -> Option<i32> {
     type Function = unsafe extern "C" fn(usize, usize) -> i32;
     // SAFETY: library 0 is `RTLD_DEFAULT`, and a null result becomes `None`.
     let function: Option<Function> =
-        unsafe { std::mem::transmute(API.find_symbol?(0, name.as_ptr())) };
+        unsafe { std::mem::transmute(api.find_symbol?(0, name.as_ptr())) };
     // SAFETY: the caller guarantees that the function accepts these arguments.
     function.map(|function| unsafe { function(argument, 0) })
 }
 
 /// The new thread's function. `code` is the address of a C string.
-extern "C" fn run(code: usize) -> usize {
+unsafe extern "C" fn run(code: usize) -> usize {
+    // SAFETY: the thread has just started.
+    let api = unsafe { Reentry::new() };
     // SAFETY: the arguments match CPython's declarations.
     unsafe {
-        if let Some(state) = call(c"PyGILState_Ensure", 0) {
-            call(c"PyRun_SimpleStringFlags", code);
-            call(c"PyGILState_Release", state as usize);
+        if let Some(state) = call(api, c"PyGILState_Ensure", 0) {
+            call(api, c"PyRun_SimpleStringFlags", code);
+            call(api, c"PyGILState_Release", state as usize);
         }
     }
     0
@@ -37,9 +39,9 @@ impl Task {
     /// Creates a thread that runs `code` in the next step. The code finds two descriptors in the
     /// variables `INPUT` and `OUTPUT`. Returns the debugger's ends of those pipes. Must run as an
     /// remote call (see `remote_call.rs`) in the CPython process.
-    pub(super) fn run_python(self, code: &str) -> SysResult<Vec<FileId>> {
+    pub(super) fn run_python(&mut self, code: &str) -> SysResult<Vec<FileId>> {
         // SAFETY: the function takes no arguments, and may be called without the GIL.
-        if unsafe { call(c"Py_IsInitialized", 0) }.unwrap_or(0) == 0 {
+        if unsafe { call(self.reentry(), c"Py_IsInitialized", 0) }.unwrap_or(0) == 0 {
             return Err(ENOEXEC);
         }
         let pipes = [O_RDONLY, O_WRONLY].map(|mode| self.pipe_channel(mode));
@@ -55,7 +57,12 @@ impl Task {
         let statement = CString::new(statement).or(Err(EINVAL))?.into_raw();
         let mut thread = 0;
         // The statement is never freed.
-        match API.create_thread.ok_or(ENOEXEC)?(&raw mut thread, 0, run, statement as usize) {
+        match self.reentry().create_thread.ok_or(ENOEXEC)?(
+            &raw mut thread,
+            0,
+            run,
+            statement as usize,
+        ) {
             0 => Ok(pipes.map(|(channel, _)| channel).to_vec()),
             error => Err(Errno(error)),
         }

@@ -34,16 +34,18 @@ struct RemoteCall {
 }
 
 /// Handles [`SIGNAL`].
-pub extern "C" fn on_remote_call(_: i32, info: &SignalInfo, context: &mut Context) {
+pub unsafe extern "C" fn on_remote_call(_: i32, info: &SignalInfo, context: &mut Context) {
     if info.code != QUEUED {
         return;
     }
     // SAFETY: the sender keeps the call alive, and does not access it, until `is_done` is set.
     let remote_call = unsafe { &*(info.value as *const RemoteCall) };
     let futex = remote_call.is_done.as_ptr();
+    // SAFETY: the sender waits in `send_remote_call`, and all other threads are parked.
+    let task = &mut unsafe { Task::enter() };
     remote_call
         .result
-        .set(Task.perform(&remote_call.request, context));
+        .set(task.perform(&remote_call.request, context));
     remote_call.is_done.store(1, SeqCst);
     let _ = native!(futex, futex, FUTEX_WAKE, 1);
 }
@@ -66,17 +68,18 @@ fn program_context(stack: Stack) -> SysResult<Context> {
 impl Task {
     /// Runs `request` on the oldest thread of process `pid` that can receive a native signal.
     pub(super) fn send_remote_call_to_process(
-        self,
+        &mut self,
         pid: Pid,
         request: &Request,
     ) -> SysResult<Reply> {
-        let mut threads = self.threads_of(pid);
-        let thread = threads.find(|(_, thread)| thread.wait != Wait::Vfork);
+        let thread = self
+            .threads_of(pid)
+            .find(|(_, thread)| thread.wait != Wait::Vfork);
         self.send_remote_call(thread.ok_or(ESRCH)?.0, request)
     }
 
     /// Runs `request` on thread `tid` and waits for the result.
-    pub(super) fn send_remote_call(mut self, tid: Pid, request: &Request) -> SysResult<Reply> {
+    pub(super) fn send_remote_call(&mut self, tid: Pid, request: &Request) -> SysResult<Reply> {
         let thread = &self.threads[&tid];
         // Linux defers the signals of a thread that is suspended in `vfork`.
         if thread.wait == Wait::Vfork {
@@ -112,7 +115,7 @@ impl Task {
     }
 
     /// Performs a remote call on the calling thread. `context` is the interrupted state.
-    fn perform(mut self, request: &Request, context: &Context) -> SysResult<Reply> {
+    fn perform(&mut self, request: &Request, context: &Context) -> SysResult<Reply> {
         let channels = match request {
             Request::Backtraces { .. } => {
                 let registers = program_context(context.stack)?.registers;

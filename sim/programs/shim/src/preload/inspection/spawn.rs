@@ -9,10 +9,10 @@ impl Task {
     /// Creates the process for `command`, which starts in the next step. Its descriptors 0 to 3 are
     /// pipes, and the result is the debugger's end of each. The command reads from the first pipe
     /// and writes to the others. Must run as a remote call (see `remote_call.rs`).
-    pub(super) fn spawn(mut self, command: &[Vec<u8>]) -> SysResult<Vec<FileId>> {
+    pub(super) fn spawn(&mut self, command: &[Vec<u8>]) -> SysResult<Vec<FileId>> {
         let pipes = [O_RDONLY, O_WRONLY, O_WRONLY, O_WRONLY].map(|mode| self.pipe_channel(mode));
         let command = command.to_vec();
-        let pid = match arch::decode(arch::intercepted_syscall(nr::fork, 0, 0, 0))? {
+        let pid = match arch::decode(self.reentry().syscall(nr::fork, 0, 0, 0))? {
             0 => {
                 /// The wait status of a shell that cannot execute a command.
                 const CANNOT_EXECUTE: i32 = 126 << 8;
@@ -37,14 +37,15 @@ impl Task {
 
     /// Replaces the running process's descriptors with `files`, and executes `command` in the
     /// host's directory. Returns only on failure.
-    fn become_command(mut self, command: Vec<Vec<u8>>, files: [FileId; 4]) -> SysResult<()> {
+    fn become_command(&mut self, command: Vec<Vec<u8>>, files: [FileId; 4]) -> SysResult<()> {
         self.thread().mask = 0;
         self.close_range(0, u32::MAX, 0)?;
         for file in files {
             self.install_emulated(file, 0)?;
         }
         let home = self.fs.home.clone();
-        self.chdir(&self.resolve(AT_FDCWD, &home)?)?;
+        let home = self.resolve(AT_FDCWD, &home)?;
+        self.chdir(&home)?;
         Err(self.execute_command(command))
     }
 }

@@ -8,6 +8,7 @@ use std::sync::atomic::AtomicU32;
 pub struct Freezer {
     /// The thread that is saving its registers.
     pub current: Pid,
-    /// The futex through which that thread reports that it is saved.
-    pub saved: AtomicU32,
+    /// The futex through which that thread reports that it is saved. It is boxed because the
+    /// coordinator waits on it while that thread borrows the kernel.
+    pub saved: Box<AtomicU32>,
 }

@@ -1,17 +1,21 @@
 //! The description of a queued signal.
 
-/// The part of `siginfo_t` that is in use.
-#[repr(C)]
-#[derive(Clone, Copy, Default)]
-pub struct SignalInfo {
-    pub signal: i32,
-    error: i32,
-    pub code: i32,
-    padding: i32,
-    /// The sender's process and user ID, a timer's ID and overrun count, or a fault address.
-    pub source: [u32; 2],
-    /// The queued value, or a child's status.
-    pub value: u64,
+use crate::preload::sys::plain::plain;
+
+plain! {
+    /// The part of `siginfo_t` that is in use.
+    #[repr(C)]
+    #[derive(Clone, Copy, Default)]
+    pub struct SignalInfo {
+        pub signal: i32,
+        error: i32,
+        pub code: i32,
+        padding: i32,
+        /// The sender's process and user ID, a timer's ID and overrun count, or a fault address.
+        pub source: [u32; 2],
+        /// The queued value, or a child's status.
+        pub value: u64,
+    }
 }
 
 impl SignalInfo {

@@ -6,7 +6,6 @@
 
 use crate::preload::kernel::preemption::sites::SiteIndex;
 use crate::preload::prelude::*;
-use crate::preload::sys::arch;
 
 /// The maximum number of sites that have a flag.
 pub(super) const FLAGS_MAX: usize = 1 << 22;
@@ -61,14 +60,9 @@ pub fn is_agent_call(call: usize) -> bool {
     (op::FLAGS..=op::CLOCK_MS).contains(&call)
 }
 
-/// Makes a pseudo system call from an agent.
-pub(super) fn call(number: usize, first: usize, second: usize) -> usize {
-    arch::intercepted_syscall(number, first, second, 0)
-}
-
 impl Task {
     /// Handles a pseudo system call of an agent.
-    pub fn agent_call(mut self, call: usize, [first, second, ..]: [usize; 6]) -> SysResult {
+    pub fn agent_call(&mut self, call: usize, [first, second, ..]: [usize; 6]) -> SysResult {
         self.publish_progress();
         match call {
             op::FLAGS => return self.map_flags(),
@@ -129,11 +123,11 @@ impl Task {
         Ok(0)
     }
 
-    fn take_agent_buffer(mut self) -> Vec<u8> {
+    fn take_agent_buffer(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.thread().agent_buffer)
     }
 
-    fn map_flags(mut self) -> SysResult {
+    fn map_flags(&mut self) -> SysResult {
         if let Some(address) = self.instrumentation().flags {
             return Ok(address);
         }
@@ -143,14 +137,14 @@ impl Task {
         Ok(address)
     }
 
-    pub(super) fn set_flag(mut self, index: SiteIndex, is_armed: bool) {
+    pub(super) fn set_flag(&mut self, index: SiteIndex, is_armed: bool) {
         if let Some(flags) = self.instrumentation().flags.filter(|_| index < FLAGS_MAX) {
             let _ = user::write(flags + index, u8::from(!is_armed));
         }
     }
 
     /// Wakes the thread of the running process's agent. Returns `false` if none is waiting.
-    fn wake_agent(mut self) -> bool {
+    fn wake_agent(&mut self) -> bool {
         let pid = self.pid;
         let mut threads = self.threads.values_mut();
         let agent = threads.find(|it| it.pid == pid && it.wait == Wait::Agent);
@@ -160,7 +154,7 @@ impl Task {
     /// Asks the JVM's agent to end the program with `reason` and a Java stack. The stalled thread
     /// must continue, because the JVM reads a stack only at a safepoint. Returns `false` if there
     /// is no such agent, or if it has already been asked.
-    pub fn request_java_stack(mut self, reason: &Output) -> bool {
+    pub fn request_java_stack(&mut self, reason: &Output) -> bool {
         if !self.wake_agent() {
             return false;
         }
@@ -173,13 +167,13 @@ impl Task {
     }
 
     /// Reports how the running process's code is instrumented.
-    pub(super) fn report_instrumentation(self, method: &str) {
+    pub(super) fn report_instrumentation(&mut self, method: &str) {
         let method = method.into();
         self.queue_event_once(Event::Instrumented { method });
     }
 
     /// Warns that the running process's code has no sites, because of `reason`.
-    pub fn warn_of_missing_sites(self, reason: &str) {
+    pub fn warn_of_missing_sites(&mut self, reason: &str) {
         let message = format!("threads are preempted only at system calls, because {reason}");
         self.queue_event_once(Event::Warning { message });
     }

@@ -17,12 +17,12 @@ pub(super) const HLT: u8 = 0xf4;
 
 impl Task {
     /// Notes that the running process has mapped code.
-    pub fn on_code_mapped(mut self) {
+    pub fn on_code_mapped(&mut self) {
         self.instrumentation().breakpoints.is_complete = false;
     }
 
     /// Forgets the sites in a range of addresses that the running process has unmapped.
-    pub fn on_unmapped(mut self, range: Range<usize>) {
+    pub fn on_unmapped(&mut self, range: Range<usize>) {
         let breakpoints = &mut self.instrumentation().breakpoints;
         let is_unmapped = |module: &mut Rc<Module>| range.contains(&module.range.start);
         for module in breakpoints.modules.extract_if(.., is_unmapped) {
@@ -31,7 +31,7 @@ impl Task {
     }
 
     /// Sets a breakpoint on each site in the code that the running process has mapped.
-    pub(super) fn instrument_new_code(mut self) {
+    pub(super) fn instrument_new_code(&mut self) {
         let image = &mut self.process().image;
         // A sanitizer's runtime has its own locks, which no thread may hold for long.
         if std::mem::replace(&mut image.instrumentation.breakpoints.is_complete, true)
@@ -71,7 +71,7 @@ impl Task {
     }
 
     /// Handles a fault at one of the shim's breakpoints. Returns `false` if there is none.
-    pub fn handle_breakpoint(mut self, context: &mut Context) -> bool {
+    pub fn handle_breakpoint(&mut self, context: &mut Context) -> bool {
         let address = context.registers.rip;
         if !self.setup.instruments || user::read::<u8>(address) != Ok(HLT) {
             return false;
@@ -107,7 +107,7 @@ impl Task {
 
     /// Returns the site at an address of the running process, with the original first byte and the
     /// length of its instruction.
-    fn site_at(mut self, address: usize) -> Option<(SiteIndex, u8, usize)> {
+    fn site_at(&mut self, address: usize) -> Option<(SiteIndex, u8, usize)> {
         let mut modules = self.instrumentation().breakpoints.modules.iter();
         let module = modules.find(|it| it.range.contains(&address))?.clone();
         let in_file = address.wrapping_sub(module.bias) as u64;
@@ -127,7 +127,7 @@ impl Task {
     }
 
     /// Removes the temporary breakpoint of the last pass, and restores the one on its site.
-    pub(super) fn finish_breakpoint_pass(mut self) {
+    pub(super) fn finish_breakpoint_pass(&mut self) {
         if let Some(Pass { index, next }) = self.instrumentation().breakpoints.pass.take() {
             patch(next.0, next.1);
             self.set_breakpoints(index, self.preemptions.sites[index].is_armed);
@@ -135,7 +135,7 @@ impl Task {
     }
 
     /// Sets or removes the running process's breakpoints on a site that it has reached.
-    pub(super) fn set_breakpoints(mut self, index: SiteIndex, is_armed: bool) {
+    pub(super) fn set_breakpoints(&mut self, index: SiteIndex, is_armed: bool) {
         let reached = &self.instrumentation().breakpoints.reached;
         for ((_, address), original) in reached.range((index, 0)..(index + 1, 0)) {
             patch(*address, if is_armed { HLT } else { *original });
@@ -143,7 +143,7 @@ impl Task {
     }
 
     /// Returns the name of the global variable at an address of process `pid`, if it is one.
-    pub(super) fn variable_name(self, pid: Pid, address: usize) -> Option<String> {
+    pub(super) fn variable_name(&mut self, pid: Pid, address: usize) -> Option<String> {
         let maps = format!("/proc/{}/maps", self.processes[&pid].native_id);
         let mappings = fs::read_text(&maps).ok()?.replace(" rwxp ", " r-xp ");
         // A file's variables follow its code.

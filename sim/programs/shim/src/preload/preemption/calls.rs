@@ -33,11 +33,11 @@ const COMPILERS: usize = 4;
 
 impl Task {
     /// Handles the site before the system call `call`, or after it if `has_returned` is set.
-    pub fn pass_call_site(mut self, call: usize, has_returned: bool) {
+    pub fn pass_call_site(&mut self, call: usize, has_returned: bool) {
         if !self.preemptions.are_active() || self.is_runtime_thread(self.tid) {
             return;
         }
-        let kernel = &mut *self;
+        let kernel = &mut **self;
         let thread = &kernel.threads[&kernel.tid].name;
         let key = (hash_name(thread), 2 * call as u64 + u64::from(has_returned));
         let sites = &mut kernel.preemptions.sites;
@@ -57,7 +57,7 @@ impl Task {
     }
 
     /// Whether a thread belongs to a JVM itself. The first thread only waits for the main thread.
-    pub(super) fn is_runtime_thread(self, tid: Pid) -> bool {
+    pub(super) fn is_runtime_thread(&self, tid: Pid) -> bool {
         let thread = &self.threads[&tid];
         thread.is_in_jvm
             && (tid == thread.pid
@@ -68,7 +68,7 @@ impl Task {
     /// Whether a thread is one of a JVM's JIT compilers, or is too new to tell. On Linux, a
     /// compiler works on another CPU while the program runs. Here it must run first, because the
     /// program's thread may make no further system call while its slow code waits for the compiler.
-    pub fn may_be_compiler(self, tid: Pid) -> bool {
+    pub fn may_be_compiler(&self, tid: Pid) -> bool {
         let thread = &self.threads[&tid];
         // A JVM's thread names itself before it does any work, except for the first two.
         thread.is_in_jvm

@@ -12,19 +12,19 @@ use crate::preload::prelude::*;
 const THREADS_MAX: usize = 8;
 
 impl Task {
-    pub(super) fn report_deadlock(mut self, threads: String, is_cycle: bool) {
+    pub(super) fn report_deadlock(&mut self, threads: String, is_cycle: bool) {
         self.preemptions.deadlocked = Some(self.pid);
         self.queue_event(Event::Deadlock { threads, is_cycle });
     }
 
-    pub(super) fn retract_deadlock(mut self) {
+    pub(super) fn retract_deadlock(&mut self) {
         if self.preemptions.deadlocked.take().is_some() {
             self.queue_event(Event::DeadlockEnded {});
         }
     }
 
     /// Retracts a deadlock that includes the running thread, because another thread has woken it.
-    pub fn on_futex_woken(mut self) {
+    pub fn on_futex_woken(&mut self) {
         if self.preemptions.deadlocked.is_some() && std::mem::take(&mut self.thread().is_deadlocked)
         {
             self.retract_deadlock();
@@ -32,13 +32,13 @@ impl Task {
     }
 
     /// Retracts the deadlock of the running process, which has ended while its program continues.
-    pub fn forget_deadlock(self) {
+    pub fn forget_deadlock(&mut self) {
         if self.preemptions.deadlocked == Some(self.pid) {
             self.retract_deadlock();
         }
     }
 
-    fn mark_deadlocked(mut self, tid: Pid) {
+    fn mark_deadlocked(&mut self, tid: Pid) {
         self.threads
             .entry(tid)
             .and_modify(|it| it.is_deadlocked = true);
@@ -46,7 +46,7 @@ impl Task {
 
     /// Reports a deadlock if the running thread closes a cycle by waiting for the futex at
     /// `address` without a timeout.
-    pub fn check_lock_order(self, mut address: usize) {
+    pub fn check_lock_order(&mut self, mut address: usize) {
         let (mut tid, mut cycle) = (self.tid, Vec::new());
         while cycle.len() < THREADS_MAX {
             let Some(owner) = self.mutex_owner(address) else {
@@ -61,7 +61,8 @@ impl Task {
                     let mutex = self.lock_name(self.pid, address);
                     format!("thread {thread} waits for {mutex}, which thread {owner} holds")
                 });
-                return self.report_deadlock(Vec::from_iter(waits).join("; "), true);
+                let threads = Vec::from_iter(waits).join("; ");
+                return self.report_deadlock(threads, true);
             }
             let Some(next) = self.awaited_futex(owner) else {
                 return;
@@ -70,9 +71,9 @@ impl Task {
         }
     }
 
-    fn lock_name(self, pid: Pid, address: usize) -> String {
+    fn lock_name(&mut self, pid: Pid, address: usize) -> String {
         let is_native = self.processes[&pid].image.instrumentation.runtime == Runtime::Native;
-        match (is_native && !python::is_present())
+        match (is_native && !python::is_present(self.reentry()))
             .then(|| self.variable_name(pid, address))
             .flatten()
         {
@@ -83,7 +84,7 @@ impl Task {
 
     /// Returns the thread that holds the mutex at `address`, or `None` if the memory does not look
     /// like a contended mutex of the running process.
-    fn mutex_owner(self, address: usize) -> Option<Pid> {
+    fn mutex_owner(&self, address: usize) -> Option<Pid> {
         // The rest is the kind, a spin count and, for a robust mutex, two pointers.
         let [word, _, owner, users, kind, _, links @ ..] = user::read::<[i32; 10]>(address).ok()?;
         let is_mutex =
@@ -97,7 +98,7 @@ impl Task {
     }
 
     /// Returns the address of the futex for which a thread waits without a timeout.
-    fn awaited_futex(self, tid: Pid) -> Option<usize> {
+    fn awaited_futex(&self, tid: Pid) -> Option<usize> {
         let thread = &self.threads[&tid];
         match thread.wait {
             Wait::Futex((_, address), _) if thread.deadline.is_none() => Some(address),
@@ -106,7 +107,7 @@ impl Task {
     }
 
     /// Reports a standstill if there is one. Call it when no thread or timer has a deadline.
-    pub fn check_standstill(self) {
+    pub fn check_standstill(&mut self) {
         let is_futex = |tid: &&Pid| self.awaited_futex(**tid).is_some();
         let mut all = self.threads.iter();
         if self.preemptions.deadlocked.is_some()

@@ -55,14 +55,14 @@ impl Task {
     }
 
     /// Adds a scripted preemption.
-    pub fn script_preemption(mut self, script: ScriptedPreemption) {
+    pub fn script_preemption(&mut self, script: ScriptedPreemption) {
         self.preemptions.scripted.push(script);
         self.preemptions.round += 1;
         self.rearm_sites();
     }
 
     /// Cancels all future preemptions, and resumes the preempted threads.
-    pub fn end_preemptions(mut self) {
+    pub fn end_preemptions(&mut self) {
         self.preemptions.scripted.clear();
         self.set_preemption_budget(0);
         self.wake_all(Wait::Preempted);
@@ -70,7 +70,7 @@ impl Task {
 
     /// Brings the running process's breakpoints and flags up to date. Call it before a thread
     /// returns to the program.
-    pub fn update_instrumentation(mut self) {
+    pub fn update_instrumentation(&mut self) {
         if !self.setup.instruments || self.scheduler.frozen {
             return;
         }
@@ -86,7 +86,7 @@ impl Task {
             self.set_breakpoints(index, is_armed);
         }
         if is_new_round && self.preemptions.are_active() && self.thread_ids().len() > 1 {
-            if python::is_present() {
+            if python::is_present(self.reentry()) {
                 self.instrumentation().runtime = Runtime::Python;
             }
             match self.instrumentation().runtime {
@@ -98,7 +98,7 @@ impl Task {
     }
 
     /// Handles the running thread's pass of an armed site.
-    fn pass_site(self, index: SiteIndex) {
+    fn pass_site(&mut self, index: SiteIndex) {
         if let Some(duration_ns) = self.decide_preemption(index) {
             self.preempt(duration_ns);
         }
@@ -106,7 +106,7 @@ impl Task {
 
     /// Records the running thread's pass of a site. If the thread must be preempted, reports that
     /// and returns the duration.
-    fn decide_preemption(mut self, index: SiteIndex) -> Option<u64> {
+    fn decide_preemption(&mut self, index: SiteIndex) -> Option<u64> {
         if self.scheduler.frozen {
             return None;
         }
@@ -126,7 +126,7 @@ impl Task {
     }
 
     /// Counts a pass for each scripted preemption that matches, and takes the first that is due.
-    fn scripted_at(mut self, index: SiteIndex) -> Option<Preemption> {
+    fn scripted_at(&mut self, index: SiteIndex) -> Option<Preemption> {
         let (mut due, mut is_other_thread) = (None, false);
         for number in 0..self.preemptions.scripted.len() {
             let thread = self.preemptions.scripted[number].thread.as_deref();
@@ -156,7 +156,7 @@ impl Task {
 
     /// Whether the scripted preemption at position `number` can happen at the site. Without a
     /// `site`, it happens at a system call.
-    fn waits_for_site(self, number: usize, index: SiteIndex) -> bool {
+    fn waits_for_site(&mut self, number: usize, index: SiteIndex) -> bool {
         match self.preemptions.scripted[number].site.is_some() {
             true => {
                 self.resolve_site_name(index);
@@ -168,7 +168,7 @@ impl Task {
     }
 
     /// Arms or disarms a site as its state requires.
-    fn update_arming(mut self, index: SiteIndex) {
+    fn update_arming(&mut self, index: SiteIndex) {
         let site = &self.preemptions.sites[index];
         let is_armed = !site.is_reached
             || site.choice.is_some()
@@ -178,12 +178,12 @@ impl Task {
         self.preemptions.sites.set_armed(index, is_armed);
     }
 
-    fn rearm_sites(self) {
+    fn rearm_sites(&mut self) {
         (0..self.preemptions.sites.len()).for_each(|index| self.update_arming(index));
     }
 
     /// Stops the running thread. Signals wait until it continues, as they do on Linux.
-    fn preempt(mut self, duration_ns: u64) {
+    fn preempt(&mut self, duration_ns: u64) {
         self.arm_spin_loops(true);
         self.block(Wait::Preempted, Some(self.after(duration_ns)));
         self.arm_spin_loops(self.preempted_until() > 0);
@@ -191,7 +191,7 @@ impl Task {
     }
 
     /// Returns the time at which the last current preemption ends, or 0 if there is none.
-    pub fn preempted_until(self) -> u64 {
+    pub fn preempted_until(&self) -> u64 {
         let preempted = self
             .threads
             .values()
@@ -201,7 +201,7 @@ impl Task {
     }
 
     /// Returns a thread's name, or its ID if it still has the name of its executable.
-    fn thread_label(self, tid: Pid) -> String {
+    fn thread_label(&self, tid: Pid) -> String {
         let thread = &self.threads[&tid];
         match thread.is_named {
             true => String::from_utf8_lossy(&thread.name).into_owned(),

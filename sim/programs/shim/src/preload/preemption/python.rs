@@ -9,14 +9,14 @@
 //! the GIL, provides one.
 #![allow(unsafe_code, reason = "calls into CPython")]
 
-use super::agent::{FLAGS_MAX, call, op};
+use super::agent::{FLAGS_MAX, op};
 use super::breakpoints::{HLT, make_writable, patch};
 use crate::preload::kernel::preemption::sites::{Place, SiteIndex, Weight};
 use crate::preload::prelude::*;
 use crate::preload::sys::PAGE;
-use crate::preload::sys::adapter::API;
 use crate::preload::sys::context::Context;
 use crate::preload::sys::imports::{Object, Profiler};
+use crate::preload::sys::reentry::Reentry;
 use crate::protocol::{SiteName, hash_name, source_location};
 use std::ffi::CStr;
 use std::sync::atomic::AtomicUsize;
@@ -42,64 +42,66 @@ static SITE_CACHE: [[AtomicUsize; 3]; CACHE_SIZE] =
     [const { [const { AtomicUsize::new(0) }; 3] }; CACHE_SIZE];
 
 /// Whether the running process is CPython.
-pub fn is_present() -> bool {
-    API.save_thread.is_some()
+pub fn is_present(api: Reentry<'_>) -> bool {
+    api.save_thread.is_some()
 }
 
 /// Returns the functions that get a hook.
-fn hooked_functions() -> [Option<extern "C" fn(Object) -> Object>; 2] {
-    [API.save_thread, API.release_thread]
+fn hooked_functions(api: Reentry<'_>) -> [Option<extern "C" fn(Object) -> Object>; 2] {
+    [api.save_thread, api.release_thread]
 }
 
 /// Starts profiling, and then calls the hooked function with the index `HOOK`.
-extern "C" fn on_hook<const HOOK: usize>(argument: Object) -> Object {
-    start_profiling();
-    hooked_functions()[HOOK].map_or(0, |function| function(argument))
+unsafe extern "C" fn on_hook<const HOOK: usize>(argument: Object) -> Object {
+    // SAFETY: the caller is CPython.
+    let api = unsafe { Reentry::new() };
+    start_profiling(api);
+    hooked_functions(api)[HOOK].map_or(0, |function| function(argument))
 }
 
-fn start_profiling() -> Option<()> {
+fn start_profiling(api: Reentry<'_>) -> Option<()> {
     // Do not run Python code with an exception pending.
-    let get_profile = Some(API.from_sys?(c"getprofile".as_ptr())).filter(|it| *it != 0)?;
-    if API.error?() != 0 {
+    let get_profile = Some(api.from_sys?(c"getprofile".as_ptr())).filter(|it| *it != 0)?;
+    if api.error?() != 0 {
         return None;
     }
-    let profiler = API.call?(get_profile);
-    API.release?(profiler);
-    if profiler != API.none? as usize || !may_set_profiler()? {
+    let profiler = api.call?(get_profile);
+    api.release?(profiler);
+    if profiler != api.none? as usize || !may_set_profiler(api)? {
         return None;
     }
-    FLAGS.store(call(op::FLAGS, 0, 0), Relaxed);
+    FLAGS.store(api.syscall(op::FLAGS, 0, 0, 0), Relaxed);
     CALLS_LEFT.store(CALLS_MAX, Relaxed);
-    API.profile_own?(Some(on_event), 0);
-    if !has_other_profiler()? {
-        set_all_profilers(Some(on_event));
+    api.profile_own?(Some(on_event), 0);
+    if !has_other_profiler(api)? {
+        set_all_profilers(api, Some(on_event));
     }
     Some(())
 }
 
-fn stop_profiling() -> Option<()> {
-    if !may_set_profiler()? {
+fn stop_profiling(api: Reentry<'_>) -> Option<()> {
+    if !may_set_profiler(api)? {
         CALLS_LEFT.store(usize::MAX, Relaxed);
-    } else if has_other_profiler()? {
-        API.profile_own?(None, 0);
+    } else if has_other_profiler(api)? {
+        api.profile_own?(None, 0);
     } else {
-        set_all_profilers(None);
+        set_all_profilers(api, None);
     }
     Some(())
 }
 
 /// Whether the program's audit hooks allow a new profile function.
-fn may_set_profiler() -> Option<bool> {
-    let is_allowed = API.audit?(c"sys.setprofile".as_ptr(), std::ptr::null()) == 0;
+fn may_set_profiler(api: Reentry<'_>) -> Option<bool> {
+    let is_allowed = api.audit?(c"sys.setprofile".as_ptr(), std::ptr::null()) == 0;
     if !is_allowed {
-        API.clear_error?();
+        api.clear_error?();
     }
     Some(is_allowed)
 }
 
 /// Iterates over the states of all threads, including those that have not run yet.
-fn threads() -> Option<impl Iterator<Item = Object>> {
-    let (first, next) = (API.first_thread?(API.interpreter?()), API.next_thread?);
+fn threads(api: Reentry<'_>) -> Option<impl Iterator<Item = Object>> {
+    let (first, next) = (api.first_thread?(api.interpreter?()), api.next_thread?);
     Some(std::iter::successors(Some(first), move |it| {
         Some(next(*it)).filter(|it| *it != 0)
     }))
@@ -107,71 +109,78 @@ fn threads() -> Option<impl Iterator<Item = Object>> {
 
 /// Whether a thread has the program's own profile function. The calling thread must have the
 /// agent's, which shows where this version of CPython stores it.
-fn has_other_profiler() -> Option<bool> {
+fn has_other_profiler(api: Reentry<'_>) -> Option<bool> {
     /// The function is among this many first words of a thread's state.
     const WORDS: usize = 20;
     // SAFETY: a thread's state is longer than that, and the GIL keeps it alive.
     let word = |thread: Object, index| unsafe { *(thread as *const usize).add(index) };
-    let (own, agent) = (API.own_thread?(), on_event as *const () as usize);
+    let (own, agent) = (api.own_thread?(), on_event as *const () as usize);
     let index = (0..WORDS).find(|index| word(own, *index) == agent)?;
-    Some(threads()?.any(|thread| ![0, agent].contains(&word(thread, index))))
+    Some(threads(api)?.any(|thread| ![0, agent].contains(&word(thread, index))))
 }
 
-fn set_all_profilers(profiler: Profiler) -> Option<()> {
-    if let Some(profile_all) = API.profile_all {
+fn set_all_profilers(api: Reentry<'_>, profiler: Profiler) -> Option<()> {
+    if let Some(profile_all) = api.profile_all {
         profile_all(profiler, 0);
         return Some(());
     }
-    for thread in threads()? {
-        API.profile_one?(thread, profiler, 0);
+    for thread in threads(api)? {
+        api.profile_one?(thread, profiler, 0);
     }
     Some(())
 }
 
 /// The profile function.
-extern "C" fn on_event(_: Object, frame: Object, event: i32, _: Object) -> i32 {
+unsafe extern "C" fn on_event(_: Object, frame: Object, event: i32, _: Object) -> i32 {
     if event == CALL || event == C_RETURN {
-        on_call(frame, event == CALL);
+        // SAFETY: the scheduled thread calls this from CPython.
+        on_call(&mut unsafe { Task::enter() }, frame, event == CALL);
     }
     0
 }
 
 /// Passes the site of a call. `is_callee` is true if `frame` belongs to the called function.
-fn on_call(frame: Object, is_callee: bool) -> Option<()> {
+fn on_call(task: &mut Task, frame: Object, is_callee: bool) -> Option<()> {
     match CALLS_LEFT.load(Relaxed) {
-        0 if Task.preemptions.scripted.is_empty() => return stop_profiling(),
+        0 if task.preemptions.scripted.is_empty() => return stop_profiling(task.reentry()),
         left => CALLS_LEFT.store(left.saturating_sub(1), Relaxed),
     }
+    let api = task.reentry();
     let index = match is_callee {
         true => {
-            let caller = Some(API.caller?(frame)).filter(|it| *it != 0)?;
-            let index = site_of(caller);
-            API.release?(caller);
+            let caller = Some(api.caller?(frame)).filter(|it| *it != 0)?;
+            let index = site_of(api, caller);
+            api.release?(caller);
             index
         }
-        false => site_of(frame),
+        false => site_of(api, frame),
     };
     let index = index.filter(|index| *index < FLAGS_MAX)?;
     // SAFETY: the flags are mapped before profiling starts.
     let flag = unsafe { ((FLAGS.load(Relaxed) + index) as *const u8).read_volatile() };
     if flag == 0
-        && let duration_ns @ 1.. = call(op::PASS, index, 0)
+        && let duration_ns @ 1.. = api.syscall(op::PASS, index, 0, 0)
     {
-        let thread = API.save_thread?(0);
-        call(op::PREEMPT, duration_ns, 0);
-        API.restore_thread?(thread);
+        let thread = api.save_thread?(0);
+        api.syscall(op::PREEMPT, duration_ns, 0, 0);
+        api.restore_thread?(thread);
     }
     Some(())
 }
 
 /// Returns the site of the line that `frame` is executing.
-fn site_of(frame: Object) -> Option<SiteIndex> {
-    let (code, line) = (API.code?(frame), API.line?(frame) as usize);
+fn site_of(api: Reentry<'_>, frame: Object) -> Option<SiteIndex> {
+    let (code, line) = (api.code?(frame), api.line?(frame) as usize);
     // The frame keeps the code alive.
-    API.release?(code);
+    api.release?(code);
     let entry = &SITE_CACHE[(code / 16).wrapping_add(line.wrapping_mul(31)) % CACHE_SIZE];
     if entry[0].load(Relaxed) != code || entry[1].load(Relaxed) != line {
-        let index = call(op::PYTHON_SITE, text_of(code, c"co_filename")?, line);
+        let index = api.syscall(
+            op::PYTHON_SITE,
+            text_of(api, code, c"co_filename")?,
+            line,
+            0,
+        );
         for (word, value) in entry.iter().zip([code, line, index]) {
             word.store(value, Relaxed);
         }
@@ -180,23 +189,23 @@ fn site_of(frame: Object) -> Option<SiteIndex> {
 }
 
 /// Returns the address of a code object's string attribute, as a C string that the object owns.
-fn text_of(code: Object, name: &CStr) -> Option<usize> {
-    let string = API.attribute?(code, name.as_ptr());
-    let text = if string == 0 { 0 } else { API.utf8?(string) };
-    API.release?(string);
+fn text_of(api: Reentry<'_>, code: Object, name: &CStr) -> Option<usize> {
+    let string = api.attribute?(code, name.as_ptr());
+    let text = if string == 0 { 0 } else { api.utf8?(string) };
+    api.release?(string);
     if text == 0 {
-        API.clear_error?();
+        api.clear_error?();
     }
     (text != 0).then_some(text)
 }
 
 impl Task {
     /// Makes the next thread that releases the GIL start the agent.
-    pub(super) fn hook_python(mut self) {
-        if API.caller.is_none() {
+    pub(super) fn hook_python(&mut self) {
+        if self.reentry().caller.is_none() {
             return self.warn_of_missing_sites("the agent needs Python 3.9 or newer");
         }
-        for (hook, function) in hooked_functions().into_iter().enumerate() {
+        for (hook, function) in hooked_functions(self.reentry()).into_iter().enumerate() {
             let address = function.map_or(0, |function| function as usize);
             let page = address & !(PAGE - 1);
             if self.instrumentation().python_hooks[hook].is_some() {
@@ -212,8 +221,9 @@ impl Task {
     }
 
     /// If the thread is at a hook, removes all hooks, diverts the thread and returns `true`.
-    pub(super) fn enter_python_hook(mut self, context: &mut Context) -> bool {
-        let addresses = hooked_functions().map(|it| it.map_or(0, |function| function as usize));
+    pub(super) fn enter_python_hook(&mut self, context: &mut Context) -> bool {
+        let addresses =
+            hooked_functions(self.reentry()).map(|it| it.map_or(0, |function| function as usize));
         let Some(hook) = addresses.iter().position(|it| *it == context.registers.rip) else {
             return false;
         };
@@ -226,7 +236,7 @@ impl Task {
     }
 
     /// Returns the site at a line of a file, or [`FLAGS_MAX`] for the standard library.
-    pub(super) fn python_site(mut self, path: &[u8], line: usize) -> SiteIndex {
+    pub(super) fn python_site(&mut self, path: &[u8], line: usize) -> SiteIndex {
         let path = String::from_utf8_lossy(path);
         if path.starts_with("<frozen ")
             || path.contains("/lib/python3") && !path.contains("-packages/")
@@ -247,23 +257,24 @@ impl Task {
 
     /// Returns the Python stack of the running thread, or `None` if it is not running Python code.
     /// The thread cannot continue afterward.
-    pub fn python_stack(self) -> Option<String> {
+    pub fn python_stack(&mut self) -> Option<String> {
+        let api = self.reentry();
         let text = |code, name| {
-            let bytes = user::string(text_of(code, name)?).ok()?;
+            let bytes = user::string(text_of(api, code, name)?).ok()?;
             Some(String::from_utf8_lossy(&bytes).into_owned())
         };
-        let current_frame = API.current_frame?;
-        let mut frame = (API.has_gil?() == 1).then(|| current_frame())?;
+        let current_frame = api.current_frame?;
+        let mut frame = (api.has_gil?() == 1).then(|| current_frame())?;
         let mut lines = Vec::new();
         while frame != 0 && lines.len() < FRAMES_MAX {
-            let (code, line) = (API.code?(frame), API.line?(frame) as usize);
+            let (code, line) = (api.code?(frame), api.line?(frame) as usize);
             let (function, path) = (text(code, c"co_name")?, text(code, c"co_filename")?);
             lines.push(format!(
                 "{:4}: {function} ({})",
                 lines.len(),
                 source_location(&path, line)
             ));
-            frame = API.caller?(frame);
+            frame = api.caller?(frame);
         }
         (!lines.is_empty()).then(|| lines.join("\n"))
     }

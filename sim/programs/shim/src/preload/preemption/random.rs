@@ -75,7 +75,7 @@ impl Selection {
 impl Task {
     /// Starts random preemptions, whose delays total at most `budget_ns` in each period. A budget
     /// of 0 ends them.
-    pub fn set_preemption_budget(mut self, budget_ns: u64) {
+    pub fn set_preemption_budget(&mut self, budget_ns: u64) {
         self.preemptions.selection = (budget_ns > 0).then_some(Selection {
             origin_ns: self.now,
             selected_ns: None,
@@ -91,13 +91,13 @@ impl Task {
 
     /// Makes the next call to [`Task::update_selection`] choose again, because the seed has
     /// changed.
-    pub fn discard_selection(mut self) {
+    pub fn discard_selection(&mut self) {
         if let Some(selection) = &mut self.preemptions.selection {
             selection.selected_ns = None;
         }
     }
 
-    fn tuning(self) -> &'static Tuning {
+    fn tuning(&self) -> &'static Tuning {
         match self.preemptions.sites.reached_weight {
             ..LARGE_WEIGHT_MIN => &SMALL,
             _ => &LARGE,
@@ -106,7 +106,7 @@ impl Task {
 
     /// Selects other sites if that is due. Call it at the start of a step, because a scripted
     /// preemption can arm a site only then.
-    pub fn update_selection(mut self) {
+    pub fn update_selection(&mut self) {
         let (now, seed, tuning) = (self.now, self.setup.seed, self.tuning());
         let Some(selection) = &mut self.preemptions.selection else {
             return;
@@ -128,11 +128,11 @@ impl Task {
     }
 
     /// Decides whether a site that has just been reached for the first time is selected.
-    pub(super) fn select_new_site(self, index: SiteIndex) {
+    pub(super) fn select_new_site(&mut self, index: SiteIndex) {
         self.sample_site(index, true);
     }
 
-    fn sample_site(mut self, index: SiteIndex, is_new: bool) {
+    fn sample_site(&mut self, index: SiteIndex, is_new: bool) {
         let (sites, Some(selection)) = (&self.preemptions.sites, &self.preemptions.selection)
         else {
             return;
@@ -167,7 +167,7 @@ impl Task {
     }
 
     /// Counts a pass of a site if it is selected, and decides whether it preempts the thread.
-    pub(super) fn random_at(mut self, index: SiteIndex) -> Option<Preemption> {
+    pub(super) fn random_at(&mut self, index: SiteIndex) -> Option<Preemption> {
         let choice = self.preemptions.sites[index].choice?;
         let (now, has_rival, tuning) = (self.now, self.has_rival(), self.tuning());
         let preemptions = &mut self.preemptions;
@@ -226,7 +226,7 @@ impl Task {
     }
 
     /// Whether the program has another thread with which the running thread can race.
-    fn has_rival(self) -> bool {
+    fn has_rival(&self) -> bool {
         let mut others = self.threads.iter().filter(|(tid, _)| **tid != self.tid);
         others.any(|(tid, thread)| {
             !matches!(thread.wait, Wait::Child | Wait::Vfork) && !self.is_runtime_thread(*tid)

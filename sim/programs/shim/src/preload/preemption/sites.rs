@@ -6,7 +6,7 @@ use crate::protocol::{Query, SiteName};
 
 impl Task {
     /// Derives the name of a site, unless it is known.
-    pub(super) fn resolve_site_name(mut self, index: SiteIndex) {
+    pub(super) fn resolve_site_name(&mut self, index: SiteIndex) {
         let name = match &self.preemptions.sites[index].place {
             Place::Call { .. } | Place::Named(_) => return,
             Place::Native { path, address } => self.ask(Query::Name {
@@ -29,7 +29,7 @@ impl Task {
         self.preemptions.sites[index].place = Place::Named(name);
     }
 
-    pub(super) fn site_name(self, index: SiteIndex) -> SiteName {
+    pub(super) fn site_name(&mut self, index: SiteIndex) -> SiteName {
         self.resolve_site_name(index);
         let name = self.preemptions.sites[index].name();
         name.cloned().unwrap_or_default()

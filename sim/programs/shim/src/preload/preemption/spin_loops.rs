@@ -10,7 +10,7 @@ use crate::preload::task::scheduler::TIME_SLICE;
 const PASSES_PER_SUSPENSION: u64 = 100;
 
 impl Task {
-    pub(super) fn arm_spin_loops(mut self, has_stopped_thread: bool) {
+    pub(super) fn arm_spin_loops(&mut self, has_stopped_thread: bool) {
         let was_stopped =
             std::mem::replace(&mut self.preemptions.has_stopped_thread, has_stopped_thread);
         if was_stopped != has_stopped_thread {
@@ -21,7 +21,7 @@ impl Task {
     }
 
     /// Counts the running thread's pass of a site if it is in a spin loop.
-    pub(super) fn pass_spin_loop(mut self, index: SiteIndex) {
+    pub(super) fn pass_spin_loop(&mut self, index: SiteIndex) {
         if !self.preemptions.sites.spinning.contains(&index) {
             return;
         }

@@ -232,17 +232,6 @@ fn abort_if_disk_is_full(number: usize, first_argument: usize) {
     }
 }
 
-/// Makes a system call that is intercepted like the program's own.
-pub fn intercepted_syscall(number: usize, first: usize, second: usize, third: usize) -> usize {
-    let result;
-    // SAFETY: the arguments come from the program.
-    unsafe {
-        asm!("syscall", inlateout("rax") number => result, in("rdi") first, in("rsi") second,
-            in("rdx") third, in("r10") 0usize, lateout("rcx") _, lateout("r11") _);
-    }
-    result
-}
-
 /// Converts the raw return value of a system call to a result.
 pub fn decode(result: usize) -> SysResult {
     match result as isize {

@@ -1,16 +1,19 @@
 //! Reads and changes the registers of a thread that a signal interrupted, and builds the x86-64
 //! signal frames for the program's own handlers.
 
+use super::plain::plain;
 use super::{SysResult, arch, cpuid, user};
 use crate::abi::*;
 
-/// `stack_t`.
-#[repr(C)]
-#[derive(Clone, Copy, Default)]
-pub struct Stack {
-    pub base: usize,
-    pub flags: usize,
-    pub size: usize,
+plain! {
+    /// `stack_t`.
+    #[repr(C)]
+    #[derive(Clone, Copy, Default)]
+    pub struct Stack {
+        pub base: usize,
+        pub flags: usize,
+        pub size: usize,
+    }
 }
 
 impl Stack {
@@ -21,34 +24,38 @@ impl Stack {
     }
 }
 
-/// The kernel's `struct sigaction`.
-#[repr(C)]
-#[derive(Clone, Copy, Default)]
-pub struct Action {
-    pub handler: usize,
-    pub flags: usize,
-    pub restorer: usize,
-    pub mask: u64,
+plain! {
+    /// The kernel's `struct sigaction`.
+    #[repr(C)]
+    #[derive(Clone, Copy, Default)]
+    pub struct Action {
+        pub handler: usize,
+        pub flags: usize,
+        pub restorer: usize,
+        pub mask: u64,
+    }
 }
 
-/// The general registers, in the order of `struct sigcontext`.
-#[repr(C)]
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Registers {
-    r8: usize,
-    r9: usize,
-    r10: usize,
-    r11_to_r15: [usize; 5],
-    rdi: usize,
-    rsi: usize,
-    pub rbp: usize,
-    rbx: usize,
-    rdx: usize,
-    rax: usize,
-    rcx: usize,
-    pub rsp: usize,
-    pub rip: usize,
-    flags: usize,
+plain! {
+    /// The general registers, in the order of `struct sigcontext`.
+    #[repr(C)]
+    #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    pub struct Registers {
+        r8: usize,
+        r9: usize,
+        r10: usize,
+        r11_to_r15: [usize; 5],
+        rdi: usize,
+        rsi: usize,
+        pub rbp: usize,
+        rbx: usize,
+        rdx: usize,
+        rax: usize,
+        rcx: usize,
+        pub rsp: usize,
+        pub rip: usize,
+        flags: usize,
+    }
 }
 
 impl Registers {
@@ -68,20 +75,22 @@ impl Registers {
     }
 }
 
-/// `ucontext_t`. The thread resumes with this state when the shim's signal handler returns.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct Context {
-    flags: u64,
-    link: usize,
-    /// The native alternate stack, on which the shim runs.
-    pub stack: Stack,
-    pub registers: Registers,
-    fault_details: [usize; 5],
-    /// The address of the saved floating-point state.
-    fpu: usize,
-    reserved: [u64; 8],
-    mask: u64,
+plain! {
+    /// `ucontext_t`. The thread resumes with this state when the shim's signal handler returns.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    pub struct Context {
+        flags: u64,
+        link: usize,
+        /// The native alternate stack, on which the shim runs.
+        pub stack: Stack,
+        pub registers: Registers,
+        fault_details: [usize; 5],
+        /// The address of the saved floating-point state.
+        fpu: usize,
+        reserved: [u64; 8],
+        mask: u64,
+    }
 }
 
 /// `struct rt_sigframe`.

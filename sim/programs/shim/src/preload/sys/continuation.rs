@@ -27,15 +27,21 @@ pub struct Continuation {
     tls: usize,
 }
 
-/// Pushes the callee-saved registers, stores the stack pointer in `stack`, and calls `suspend`.
+/// A function that receives the stack pointer of the saved thread.
+type Suspend<'a> = &'a mut dyn FnMut(usize);
+
+extern "C" fn call_suspend(suspend: &mut Suspend<'_>, stack: usize) {
+    suspend(stack);
+}
+
+/// Pushes the callee-saved registers, and calls `suspend`.
 // SAFETY: the function follows the C ABI, and the pushes keep the stack aligned.
 #[unsafe(naked)]
-extern "C" fn save_registers(stack: &mut usize, suspend: extern "C" fn()) {
+extern "C" fn save_registers(suspend: &mut Suspend<'_>) {
     naked_asm!(
         "push rbp", "push rbx", "push r12", "push r13", "push r14", "push r15", "push rax",
-        "mov [rdi], rsp",
-        "call rsi",
-        "jmp {restore}",
+        "mov rsi, rsp", "call {suspend}", "jmp {restore}",
+        suspend = sym call_suspend,
         restore = sym restore_registers,
     )
 }
@@ -67,17 +73,19 @@ extern "C" fn clone_thread(flags: usize, stack: usize, tls: usize) -> usize {
 }
 
 impl Continuation {
-    /// Saves the calling thread and calls `suspend`. That function may return only in a forked
-    /// process.
+    /// Saves the calling thread and passes its continuation to `suspend`. That function may return
+    /// only in a forked process.
     ///
     /// `save` returns once in each forked process. The thread that forked returns through
     /// `suspend`. Any other thread returns when [`Continuation::spawn`] recreates it.
-    pub fn save(&mut self, suspend: extern "C" fn()) {
+    pub fn save(mut suspend: impl FnMut(Self)) {
+        let mut tls = 0;
         let (mut shim_stack, mut name) = (Stack::default(), [0u8; 16]);
-        let _ = native!(arch_prctl, ARCH_GET_FS, &raw mut self.tls);
+        let _ = native!(arch_prctl, ARCH_GET_FS, &raw mut tls);
         let _ = native!(sigaltstack, 0, &raw mut shim_stack);
         let _ = native!(prctl, PR_GET_NAME, name.as_mut_ptr());
-        save_registers(&mut self.stack, suspend);
+        let mut suspend: Suspend<'_> = &mut |stack| suspend(Self { stack, tls });
+        save_registers(&mut suspend);
         // A recreated thread does not inherit the signal stack, the name or the interception of
         // system calls. Setting the stack fails harmlessly in the thread that forked, because that
         // thread is still using it.

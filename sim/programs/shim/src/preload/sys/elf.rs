@@ -2,6 +2,7 @@
 //! itself.
 
 use super::fs::{self, OwnedFd};
+use super::plain::{Plain, plain};
 use super::{PAGE, SysResult, native, user};
 use crate::abi::{errno::*, *};
 use std::ops::Range;
@@ -14,61 +15,69 @@ pub const SYMBOL_TABLE: u32 = 2;
 /// The section type `SHT_DYNSYM`.
 pub const DYNAMIC_SYMBOL_TABLE: u32 = 11;
 
-/// `Elf64_Ehdr`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct Header {
-    identity: [u8; 16],
-    kind: u16,
-    machine: u16,
-    version: u32,
-    entry: usize,
-    /// The file offset of the program headers.
-    segments: usize,
-    /// The file offset of the section headers.
-    pub sections: usize,
-    flags_and_sizes: [u16; 4],
-    segment_count: u16,
-    section_size: u16,
-    pub section_count: u16,
-    section_names: u16,
+plain! {
+    /// `Elf64_Ehdr`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    pub struct Header {
+        identity: [u8; 16],
+        kind: u16,
+        machine: u16,
+        version: u32,
+        entry: usize,
+        /// The file offset of the program headers.
+        segments: usize,
+        /// The file offset of the section headers.
+        pub sections: usize,
+        flags_and_sizes: [u16; 4],
+        segment_count: u16,
+        section_size: u16,
+        pub section_count: u16,
+        section_names: u16,
+    }
 }
 
-/// `Elf64_Phdr`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-struct Segment {
-    kind: u32,
-    flags: u32,
-    offset: usize,
-    address: usize,
-    physical_address: usize,
-    file_size: usize,
-    memory_size: usize,
-    alignment: usize,
+plain! {
+    /// `Elf64_Phdr`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    struct Segment {
+        kind: u32,
+        flags: u32,
+        offset: usize,
+        address: usize,
+        physical_address: usize,
+        file_size: usize,
+        memory_size: usize,
+        alignment: usize,
+    }
 }
 
-/// `Elf64_Shdr`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct Section {
-    name: u32,
-    kind: u32,
-    flags_and_address: [usize; 2],
-    offset: usize,
-    size: usize,
-    link: u32,
-    unused: [u32; 5],
+plain! {
+    /// `Elf64_Shdr`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    pub struct Section {
+        name: u32,
+        kind: u32,
+        flags_and_address: [usize; 2],
+        offset: usize,
+        size: usize,
+        link: u32,
+        unused: [u32; 5],
+    }
 }
 
-/// `Elf64_Sym`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct Symbol {
-    pub name: u32,
-    attributes: u32,
-    pub address: usize,
-    pub size: usize,
+plain! {
+    /// `Elf64_Sym`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    pub struct Symbol {
+        pub name: u32,
+        attributes: u32,
+        pub address: usize,
+        pub size: usize,
+    }
 }
 
 /// Reads the symbol table with section type `kind` from the ELF file whose bytes are at address
@@ -108,7 +117,7 @@ pub struct Mapped {
 }
 
 /// Reads `count` structures at `offset` of a file. Fails with `ENOEXEC` if any is missing.
-fn read_table<T: Copy>(file: &OwnedFd, offset: usize, count: usize) -> SysResult<Vec<T>> {
+fn read_table<T: Plain>(file: &OwnedFd, offset: usize, count: usize) -> SysResult<Vec<T>> {
     let bytes = fs::read_at(file.0, offset, count * size_of::<T>()).or(Err(ENOEXEC))?;
     if count == 0 || bytes.len() < count * size_of::<T>() {
         return Err(ENOEXEC);
@@ -189,7 +198,7 @@ impl Executable {
     }
 
     /// Maps the loadable segments into this process. `reserve` finds free addresses for a length.
-    pub fn map(&self, reserve: impl Fn(usize) -> SysResult) -> SysResult<Mapped> {
+    pub fn map(&self, reserve: impl FnOnce(usize) -> SysResult) -> SysResult<Mapped> {
         let loaded = || {
             self.segments
                 .iter()

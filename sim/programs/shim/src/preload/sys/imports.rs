@@ -9,7 +9,7 @@ pub const ADAPTER_CALL: usize = 0x7a30;
 
 /// A `PyObject *` or another pointer of CPython.
 pub type Object = usize;
-pub type Profiler = Option<extern "C" fn(Object, Object, i32, Object) -> i32>;
+pub type Profiler = Option<unsafe extern "C" fn(Object, Object, i32, Object) -> i32>;
 
 /// Declares weak symbols, which are null in a program that lacks them.
 macro_rules! imports {
@@ -34,7 +34,7 @@ imports! {
     stdout "stdout": fn();
     set_buffering "setvbuf": fn(usize, usize, i32, usize) -> i32;
     find_symbol "dlsym": fn(usize, *const c_char) -> usize;
-    create_thread "pthread_create": fn(*mut usize, usize, extern "C" fn(usize) -> usize, usize) -> i32;
+    create_thread "pthread_create": fn(*mut usize, usize, unsafe extern "C" fn(usize) -> usize, usize) -> i32;
     save_thread "PyEval_SaveThread": fn(Object) -> Object;
     release_thread "PyEval_ReleaseThread": fn(Object) -> Object;
     restore_thread "PyEval_RestoreThread": fn(Object);
@@ -63,14 +63,16 @@ imports! {
 
 unsafe extern "C" {
     #[link_name = "zabsim_imports"]
-    pub safe static OWN: Imports;
+    pub static OWN: Imports;
 }
 
 /// Makes stdout line-buffered. Each line then gets its own timestamp, and no complete line is lost
 /// if the program is killed.
 pub fn buffer_lines() {
     const LINE_BUFFERED: i32 = 1;
-    if let (Some(variable), Some(set_buffering)) = (OWN.stdout, OWN.set_buffering) {
+    // SAFETY: the dynamic linker has filled the table, and it never changes.
+    let own = unsafe { &OWN };
+    if let (Some(variable), Some(set_buffering)) = (own.stdout, own.set_buffering) {
         // SAFETY: the symbol `stdout` is a variable that holds a pointer.
         set_buffering(unsafe { *(variable as *const usize) }, 0, LINE_BUFFERED, 0);
     }

@@ -11,6 +11,8 @@ pub mod fs;
 pub mod heap;
 pub mod imports;
 pub mod lifeline;
+pub mod plain;
+pub mod reentry;
 pub mod rights;
 pub mod stash;
 pub mod user;

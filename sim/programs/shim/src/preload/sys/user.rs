@@ -1,10 +1,11 @@
 //! Access to the program's memory. An invalid address causes `EFAULT`, as on Linux.
 //!
-//! Values must be plain data: integers, and arrays or `repr(C)` structs of them without padding.
+//! A value that is read must be [`Plain`]. A value that is written must have no padding.
 #![allow(unsafe_code, reason = "system calls pass raw addresses")]
 
 use super::SysResult;
 use super::arch::{zabsim_copy, zabsim_strlen};
+use super::plain::{Plain, plain};
 use crate::abi::errno::{E2BIG, EFAULT, EINVAL};
 use std::mem::MaybeUninit;
 
@@ -17,7 +18,7 @@ pub fn copy(to: usize, from: usize, length: usize) -> SysResult<()> {
     }
 }
 
-pub fn read<T: Copy>(at: usize) -> SysResult<T> {
+pub fn read<T: Plain>(at: usize) -> SysResult<T> {
     let mut value = MaybeUninit::<T>::uninit();
     copy(value.as_mut_ptr() as usize, at, size_of::<T>())?;
     // SAFETY: all bytes were written, and every bit pattern is valid for plain data.
@@ -25,7 +26,7 @@ pub fn read<T: Copy>(at: usize) -> SysResult<T> {
 }
 
 /// Reads a value unless `at` is null.
-pub fn read_optional<T: Copy>(at: usize) -> SysResult<Option<T>> {
+pub fn read_optional<T: Plain>(at: usize) -> SysResult<Option<T>> {
     if at == 0 {
         Ok(None)
     } else {
@@ -46,7 +47,7 @@ pub fn write_optional<T>(at: usize, value: T) -> SysResult {
 }
 
 /// Reads `count` values. The caller must bound `count`.
-pub fn read_slice<T: Copy>(at: usize, count: usize) -> SysResult<Vec<T>> {
+pub fn read_slice<T: Plain>(at: usize, count: usize) -> SysResult<Vec<T>> {
     let mut values = Vec::<T>::with_capacity(count);
     copy(values.as_mut_ptr() as usize, at, count * size_of::<T>())?;
     // SAFETY: as in `read`.
@@ -156,25 +157,29 @@ impl Buffers {
     }
 }
 
-/// `struct msghdr`.
-#[repr(C)]
-#[derive(Clone, Copy, Default)]
-pub struct MessageHeader {
-    pub name: usize,
-    pub name_length: u32,
-    pub padding: u32,
-    pub parts: usize,
-    pub part_count: usize,
-    pub control: usize,
-    pub control_length: usize,
-    pub flags: usize,
+plain! {
+    /// `struct msghdr`.
+    #[repr(C)]
+    #[derive(Clone, Copy, Default)]
+    pub struct MessageHeader {
+        pub name: usize,
+        pub name_length: u32,
+        pub padding: u32,
+        pub parts: usize,
+        pub part_count: usize,
+        pub control: usize,
+        pub control_length: usize,
+        pub flags: usize,
+    }
 }
 
-/// `struct cmsghdr`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct ControlHeader {
-    pub length: usize,
-    pub level: u32,
-    pub kind: u32,
+plain! {
+    /// `struct cmsghdr`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    pub struct ControlHeader {
+        pub length: usize,
+        pub level: u32,
+        pub kind: u32,
+    }
 }

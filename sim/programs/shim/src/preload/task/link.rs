@@ -65,7 +65,7 @@ pub fn receive<T: Field>() -> T {
 impl Task {
     /// Adds an output to the report. A network output also moves the horizon closer, because it can
     /// cause a response.
-    pub fn queue_output(mut self, output: Output) {
+    pub fn queue_output(&mut self, output: Output) {
         use Output::*;
         if let Connect { .. }
         | Listen { .. }
@@ -90,7 +90,7 @@ impl Task {
     }
 
     /// Adds an event to the report. A network event also moves the horizon closer.
-    pub fn queue_event(mut self, event: Event) {
+    pub fn queue_event(&mut self, event: Event) {
         if let Event::Datagram { .. }
         | Event::PortUnreachable { .. }
         | Event::TcpTimeouts { .. }
@@ -108,7 +108,7 @@ impl Task {
     }
 
     /// Adds a file operation to the report.
-    pub fn report(self, event: FileEvent) {
+    pub fn report(&mut self, event: FileEvent) {
         self.reserve_report(match &event {
             FileEvent::Wrote { old, .. } | FileEvent::Resized { old, .. } => old.len(),
             _ => 0,
@@ -117,19 +117,19 @@ impl Task {
     }
 
     /// Notes in the report that the program has created a process, which the simulator must reap.
-    pub fn report_fork(mut self) {
+    pub fn report_fork(&mut self) {
         self.link.report.forked = true;
     }
 
     /// Adds an event to the report unless an equal one was added before.
-    pub fn queue_event_once(mut self, event: Event) {
+    pub fn queue_event_once(&mut self, event: Event) {
         if self.link.reported.insert(frame(&event)) {
             self.queue_event(event);
         }
     }
 
     /// Limits the horizon to one round trip from now.
-    fn expect_response(mut self) {
+    fn expect_response(&mut self) {
         self.link.horizon_ns = self
             .link
             .horizon_ns
@@ -137,7 +137,7 @@ impl Task {
     }
 
     /// Flushes the report if it is full, then counts one more entry with `payload` bytes.
-    fn reserve_report(mut self, payload: usize) {
+    fn reserve_report(&mut self, payload: usize) {
         if self.link.report_bytes > REPORT_BYTES {
             self.flush_report();
         }
@@ -145,19 +145,19 @@ impl Task {
     }
 
     /// Sends the pending outputs without ending the step.
-    pub fn flush_report(self) {
+    pub fn flush_report(&mut self) {
         self.send_report(false, u64::MAX);
     }
 
     /// Sends a query to the simulator, and waits for the response.
-    pub fn ask<T: Field>(mut self, query: Query) -> T {
+    pub fn ask<T: Field>(&mut self, query: Query) -> T {
         self.link.report.query = Some(query);
         self.flush_report();
         receive()
     }
 
     /// Sends the report. `wake_ns` is the program's next deadline, or `u64::MAX` if it has none.
-    fn send_report(mut self, ends_step: bool, wake_ns: u64) {
+    fn send_report(&mut self, ends_step: bool, wake_ns: u64) {
         let sites = self.preemptions.take_reached();
         if !sites.is_empty() {
             self.queue_event(Event::Reached { sites });
@@ -185,7 +185,7 @@ impl Task {
     }
 
     /// Sends the program's last output and waits to be killed.
-    pub fn finish(self, output: Output) -> ! {
+    pub fn finish(&mut self, output: Output) -> ! {
         self.queue_output(output);
         self.send_report(true, u64::MAX);
         loop {
@@ -194,13 +194,13 @@ impl Task {
     }
 
     /// Warns that the program enabled a `feature` that the shim accepts but does not implement.
-    pub fn warn_of_ignored(self, feature: &str) {
+    pub fn warn_of_ignored(&mut self, feature: &str) {
         let message = format!("{feature} is not simulated, and has no effect");
         self.queue_event_once(Event::Warning { message });
     }
 
     /// Warns that a call fails because of `limit`, which a real host might not have.
-    pub fn warn_of_limit(self, limit: &str) {
+    pub fn warn_of_limit(&mut self, limit: &str) {
         let message = format!("a system call failed because of {limit}");
         self.queue_event_once(Event::Warning { message });
     }
@@ -208,7 +208,7 @@ impl Task {
     /// Warns that a call fails because of a limit that the scenario cannot raise. Also reports the
     /// limit as an event, so that the simulator does not treat a later failure as the program's
     /// bug.
-    pub fn report_fixed_limit(self, limit: &str) {
+    pub fn report_fixed_limit(&mut self, limit: &str) {
         self.warn_of_limit(limit);
         self.queue_event_once(Event::LimitReached {
             limit: limit.into(),
@@ -216,7 +216,7 @@ impl Task {
     }
 
     /// Ends the program because the shim cannot continue. `reason` is a complete clause.
-    pub fn fail(self, reason: &str) -> ! {
+    pub fn fail(&mut self, reason: &str) -> ! {
         self.finish(Output::Unknown {
             call: reason.into(),
         })
@@ -224,7 +224,7 @@ impl Task {
 
     /// Returns control to the simulator until the next step. `wake_ns` is the program's next
     /// deadline, or `u64::MAX` if it has none.
-    pub fn end_step(mut self, wake_ns: u64) {
+    pub fn end_step(&mut self, wake_ns: u64) {
         self.link.may_resume_early = wake_ns <= self.now;
         self.send_report(true, wake_ns);
         self.begin_step();
@@ -232,15 +232,14 @@ impl Task {
 
     /// Waits until the simulator has reached the current time, so that it cannot kill the program
     /// at an earlier one. Call it before an action that cannot be rolled back.
-    pub fn await_simulator(self) {
-        let is_ahead = || self.now > self.link.reached_ns && !self.scheduler.frozen;
-        while is_ahead() {
+    pub fn await_simulator(&mut self) {
+        while self.now > self.link.reached_ns && !self.scheduler.frozen {
             self.end_step(self.now + 1);
         }
     }
 
     /// Ends the step without advancing time if the program has printed much text in it.
-    pub fn hand_over_text(self) {
+    pub fn hand_over_text(&mut self) {
         if self.link.text_bytes > STEP_TEXT_BYTES && !self.scheduler.frozen {
             self.end_step(self.now);
         }
@@ -248,7 +247,7 @@ impl Task {
 
     /// Waits for a step and applies its inputs. The scheduler can call this after the current
     /// thread has exited, so it must not access that thread's state.
-    pub fn begin_step(mut self) {
+    pub fn begin_step(&mut self) {
         let step = loop {
             match receive() {
                 Request::Step { resume } => break resume,

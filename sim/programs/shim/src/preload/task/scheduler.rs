@@ -7,6 +7,7 @@
 //! Each thread of the program is a native thread. One that is not scheduled is *parked*: it waits
 //! on a futex. A *preemption point* is a place, such as a system call, at which the scheduler may
 //! switch threads although the running one has not blocked.
+#![allow(unsafe_code, reason = "passes the kernel between threads")]
 
 use super::Task;
 use crate::abi::*;
@@ -60,7 +61,6 @@ const SAVE: u32 = 2;
 #[derive(Clone, Copy)]
 pub struct Parking(*const AtomicU32);
 
-#[allow(unsafe_code, reason = "a parked thread cannot borrow from the kernel")]
 impl Parking {
     /// Points to the word on which `thread` parks.
     pub fn of(thread: &Thread) -> Self {
@@ -74,25 +74,32 @@ impl Parking {
 
     /// Blocks the calling native thread until another thread calls `unpark`. Serves any
     /// `request_save` in the meantime.
-    pub fn park(self) {
+    pub fn park(self, task: &mut Task) {
         loop {
             // SAFETY: the word is not freed while its native thread can still wait on it.
             match unsafe { &*self.0 }.swap(0, SeqCst) {
                 RUN => return,
-                SAVE => Task.save_thread(),
+                SAVE => task.save_thread(),
                 _ => _ = native!(futex, self.0, FUTEX_WAIT),
             }
         }
     }
 
     /// Lets the thread continue from its current or next `park`.
-    pub fn unpark(self) {
+    ///
+    /// # Safety
+    /// The thread takes over the kernel and the heap. Once it can run, the caller must access
+    /// neither until it has returned from `park` itself.
+    pub unsafe fn unpark(self, _: &mut Task) {
         self.wake(RUN);
     }
 
     /// Makes the thread save its registers for a checkpoint. In each branch of the checkpoint, the
     /// thread then continues to wait in `park`.
-    pub fn request_save(self) {
+    ///
+    /// # Safety
+    /// As for [`Self::unpark`].
+    pub unsafe fn request_save(self, _: &mut Task) {
         self.wake(SAVE);
     }
 
@@ -106,7 +113,7 @@ impl Parking {
 
 impl Task {
     /// Returns the pseudorandom value for one scheduling decision about `thread` at virtual `time`.
-    fn decision_hash(self, kind: u64, thread: Pid, time: u64) -> u64 {
+    fn decision_hash(&self, kind: u64, thread: Pid, time: u64) -> u64 {
         Random::mix(
             Random::mix(Random::mix(self.setup.seed, kind), thread as u64),
             time,
@@ -115,7 +122,7 @@ impl Task {
 
     /// Blocks the running thread until `wait` is satisfied, `deadline` passes or a signal
     /// interrupts it. Other threads run in the meantime. Returns why the thread was woken.
-    pub fn block(mut self, wait: Wait, deadline: Option<Deadline>) -> Woken {
+    pub fn block(&mut self, wait: Wait, deadline: Option<Deadline>) -> Woken {
         if let Wait::Files(files) = &wait {
             let held = files.iter().map(|(file, _)| self.retain(*file)).collect();
             self.release_held_files();
@@ -138,14 +145,14 @@ impl Task {
     }
 
     /// Releases the files that the running thread's blocking call kept open.
-    pub fn release_held_files(mut self) {
+    pub fn release_held_files(&mut self) {
         while let Some(file) = self.thread().held_files.pop() {
             self.release(file);
         }
     }
 
     /// Wakes all threads that are blocked on `wait`. Each rechecks its own condition.
-    pub fn wake_all(mut self, wait: Wait) {
+    pub fn wake_all(&mut self, wait: Wait) {
         for thread in self
             .threads
             .values_mut()
@@ -156,37 +163,38 @@ impl Task {
     }
 
     /// Runs another thread if one is runnable.
-    pub fn yield_now(self) {
+    pub fn yield_now(&mut self) {
         self.switch(Some(self.tid));
     }
 
     /// Runs the runnable thread with the highest priority, which may be the calling thread.
-    pub fn reschedule(self) {
+    pub fn reschedule(&mut self) {
         self.switch(None);
     }
 
     /// Runs the next thread, and returns when the calling thread is scheduled again. The thread
     /// `yielding` runs only if no other thread can.
-    fn switch(mut self, yielding: Option<Pid>) {
+    fn switch(&mut self, yielding: Option<Pid>) {
         let (tid, parking) = (self.tid, Parking::of(self.thread()));
         let call = self.link.call;
         let next = self.schedule(yielding);
         if self.tid != tid {
-            next.unpark();
-            parking.park();
+            // SAFETY: this thread parks next.
+            unsafe { next.unpark(self) };
+            parking.park(self);
         }
         self.exit_if_killed();
         self.link.call = call;
     }
 
     /// Runs the next thread, and ends the calling native thread. `call` is `exit` or `exit_group`.
-    pub fn switch_and_exit(self, call: usize) -> ! {
+    pub fn switch_and_exit(&mut self, call: usize) -> ! {
         arch::wake_and_exit(self.schedule(None).0 as usize, call)
     }
 
     /// Selects the next thread, advancing virtual time until one is runnable. The thread `yielding`
     /// is selected only if no other can run. The caller must unpark the selected thread.
-    pub fn schedule(mut self, yielding: Option<Pid>) -> Parking {
+    pub fn schedule(&mut self, yielding: Option<Pid>) -> Parking {
         self.link.call = None;
         loop {
             let (next, deadline) = self.scan_threads(yielding);
@@ -215,7 +223,7 @@ impl Task {
     /// `None` if all are blocked. Also returns the earliest deadline of the blocked threads, or
     /// `u64::MAX` if they have none. Priorities are pseudorandom, except that `yielding` and a
     /// stalled Java thread have the lowest, and a JIT compiler has the highest.
-    pub fn scan_threads(self, yielding: Option<Pid>) -> (Option<(Pid, Woken)>, u64) {
+    pub fn scan_threads(&self, yielding: Option<Pid>) -> (Option<(Pid, Woken)>, u64) {
         let (mut next, mut best_rank, mut deadline) = (None, u64::MAX, u64::MAX);
         let (mut pid, mut process) = (INIT, &self.processes[&INIT]);
         for (&tid, thread) in &self.threads {
@@ -246,7 +254,7 @@ impl Task {
     }
 
     /// Returns why a thread can run, or `None` if it is still blocked.
-    fn wake_reason(self, tid: Pid, thread: &Thread, process: &Process) -> Option<Woken> {
+    fn wake_reason(&self, tid: Pid, thread: &Thread, process: &Process) -> Option<Woken> {
         let is_ready = |(file, events): &(FileId, u32)| self.readiness(*file, tid) & events != 0;
         match &thread.wait {
             Wait::Runnable => Some(thread.woken),
@@ -261,11 +269,11 @@ impl Task {
     }
 
     /// Makes `tid` the running thread, and charges the elapsed CPU time to the previous one.
-    pub fn set_running(mut self, tid: Pid) {
+    pub fn set_running(&mut self, tid: Pid) {
         if tid == self.tid {
             return;
         }
-        let kernel = &mut *self;
+        let kernel = &mut **self;
         let used = take(&mut kernel.scheduler.slice_cpu);
         if let Some(thread) = kernel.threads.get_mut(&kernel.tid) {
             thread.cpu += used;
@@ -282,13 +290,13 @@ impl Task {
 
     /// Publishes which native thread is running to the *watchdog*, the part of the simulator that
     /// detects hung programs.
-    pub fn publish_running(mut self) {
+    pub fn publish_running(&mut self) {
         watch_word(watch::PROCESS).store(self.process().native_id, SeqCst);
         watch_word(watch::THREAD).store(self.thread().native_id, SeqCst);
     }
 
     /// Tells the watchdog that the program is not hung.
-    pub fn publish_progress(self) {
+    pub fn publish_progress(&self) {
         watch_word(watch::CALLS).fetch_add(1, SeqCst);
     }
 
@@ -296,7 +304,7 @@ impl Task {
     ///
     /// Virtual time normally advances only while all threads are blocked, so logging does not
     /// change timing. Sustained activity does take time, so that busy-wait loops make progress.
-    pub fn charge(mut self, calls: u32, cost: u64) {
+    pub fn charge(&mut self, calls: u32, cost: u64) {
         let scheduler = &mut self.scheduler;
         scheduler.slice_cpu += cost;
         scheduler.busy_calls = scheduler.busy_calls.saturating_add(calls);
@@ -309,7 +317,7 @@ impl Task {
     }
 
     /// Advances virtual time while the thread runs. Other threads and the simulator may run too.
-    pub fn advance(mut self, duration: u64) {
+    pub fn advance(&mut self, duration: u64) {
         if !self.scheduler.frozen {
             self.scheduler.busy_time_ns += duration;
         }
@@ -317,7 +325,7 @@ impl Task {
     }
 
     /// Advances virtual time like [`Task::advance`], but for I/O, so the thread is not busy.
-    pub fn pass_time(mut self, duration: u64) {
+    pub fn pass_time(&mut self, duration: u64) {
         if self.scheduler.frozen {
             return;
         }
@@ -332,13 +340,13 @@ impl Task {
     }
 
     /// Whether the program has exceeded its limit on virtual time without all threads blocking.
-    pub fn exceeds_busy_limit(self) -> bool {
+    pub fn exceeds_busy_limit(&self) -> bool {
         self.scheduler.busy_time_ns > self.setup.busy && !self.scheduler.frozen
     }
 
     /// Returns the index of the running thread's next preemption point, and whether the thread will
     /// be preempted there.
-    fn next_preemption_point(self) -> (u64, bool) {
+    fn next_preemption_point(&self) -> (u64, bool) {
         let (time, index) = self.scheduler.preemption_point;
         let index = if time == self.now {
             (index + 1).max(PREEMPTION)
@@ -353,7 +361,7 @@ impl Task {
 
     /// Switches threads at the rate `Setup::switches`. Unlike a preemption at a site, this takes no
     /// virtual time.
-    pub fn preemption_point(mut self) {
+    pub fn preemption_point(&mut self) {
         if self.setup.switches == 0 || self.scheduler.frozen {
             return;
         }
@@ -366,7 +374,7 @@ impl Task {
 
     /// Accounts for a clock read in the vDSO, and returns `true`. If the read could switch threads
     /// or fire timers, does nothing and returns `false`. The caller must then make a system call.
-    pub fn try_charge_clock_read(self) -> bool {
+    pub fn try_charge_clock_read(&mut self) -> bool {
         let (scheduler, after) = (&self.scheduler, self.now + CLOCK_COST);
         let is_due = after >= self.link.horizon_ns || after >= scheduler.next_tick;
         if (scheduler.busy_calls >= FREE_CALLS && is_due)
@@ -375,7 +383,6 @@ impl Task {
         {
             return false;
         }
-        self.publish_progress();
         self.preemption_point();
         self.charge(1, CLOCK_COST);
         true

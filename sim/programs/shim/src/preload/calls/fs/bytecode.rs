@@ -37,7 +37,7 @@ impl Task {
     /// Whether creating `path` would add to a bytecode cache among the machine's files. Python
     /// never syncs its caches, so a power loss could tear a private one and break a correct
     /// program. A host with its own root may compile explicitly, so this does not apply there.
-    pub(super) fn adds_machine_bytecode(self, path: &Path) -> bool {
+    pub(super) fn adds_machine_bytecode(&self, path: &Path) -> bool {
         // Python writes `NAME.pyc.NUMBER`, and then renames it.
         let is_new_bytecode = || file_name(&path.visible).windows(5).any(|it| it == b".pyc.");
         self.setup.root.is_none()
@@ -47,7 +47,7 @@ impl Task {
     }
 
     /// Whether supplied bytecode might bypass one of the program's import hooks.
-    fn has_import_hook(mut self) -> bool {
+    fn has_import_hook(&mut self) -> bool {
         for source in std::mem::take(&mut self.fs.python.unexamined) {
             let code = fs::read_text(&String::from_utf8_lossy(&self.native_path(&source)));
             self.fs.python.has_import_hook |= code.is_ok_and(|it| compiles_modules_itself(&it));
@@ -57,7 +57,7 @@ impl Task {
     }
 
     /// Makes `path` a generated file if Python is opening it for bytecode that it would not find.
-    pub(super) fn supply_bytecode(mut self, path: &mut Path) {
+    pub(super) fn supply_bytecode(&mut self, path: &mut Path) {
         let source = source_of(&path.visible);
         if source.is_none() && !path.visible.ends_with(b".py") {
             return;
@@ -92,10 +92,11 @@ impl Task {
         {
             return;
         }
-        let native = |it: &[u8]| String::from_utf8_lossy(&self.native_path(it)).into_owned();
+        let [python, native] = [&python, &file.visible]
+            .map(|it| String::from_utf8_lossy(&self.native_path(it)).into_owned());
         let bytecode: Vec<u8> = self.ask(Query::Bytecode {
-            python: native(&python),
-            path: native(&file.visible),
+            python,
+            path: native,
         });
         if !bytecode.is_empty() {
             self.report_read(&source);

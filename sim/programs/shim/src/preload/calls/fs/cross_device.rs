@@ -17,7 +17,7 @@ impl Task {
     /// `EXDEV` if the operation crosses the boundary of a mounted volume. `flags` may contain
     /// `AT_SYMLINK_FOLLOW`.
     pub(super) fn check_crossing(
-        self,
+        &self,
         from: &Path,
         to: &Path,
         flags: usize,
@@ -56,14 +56,15 @@ impl Task {
     ///
     /// Call this before reporting the new name. The simulator undoes changes in reverse order after
     /// a crash, so it then removes the name first and leaves the temporary file's contents intact.
-    pub(super) fn track_on_disk(mut self, native: &[u8], is_new: bool) {
+    pub(super) fn track_on_disk(&mut self, native: &[u8], is_new: bool) {
         for (path, stat) in files_below(native) {
             let visible = self.visible_path(&path);
-            let inode = self.inode(stat.key(), &visible);
+            let key = self.fs.key(&stat);
+            let inode = self.inode(key, &visible);
             let unsynced_from = inode.unsynced_from.take();
             let is_mapped = std::mem::take(&mut inode.is_mapped);
             if !std::mem::replace(&mut inode.is_tracked, true) && is_new {
-                self.report_created(stat.key());
+                self.report_created(self.fs.key(&stat));
             }
             if let Some(at) = unsynced_from.filter(|at| *at < stat.size) {
                 self.report(FileEvent::Wrote {
@@ -76,8 +77,8 @@ impl Task {
                 });
             }
             if is_mapped && is_new {
-                self.add_mapped_file(stat.key(), path);
-                self.report_writable_mapping(stat.key());
+                self.add_mapped_file(self.fs.key(&stat), path);
+                self.report_writable_mapping(self.fs.key(&stat));
             }
         }
     }
@@ -85,15 +86,16 @@ impl Task {
     /// Reports a rename from the disk into a temporary directory as a removal of each moved file.
     /// The simulator can then restore the files after a crash, even if their temporary names are
     /// gone. Both paths are native.
-    pub(super) fn report_moved_off_disk(self, from: &[u8], to: &[u8]) {
+    pub(super) fn report_moved_off_disk(&mut self, from: &[u8], to: &[u8]) {
         self.track_on_disk(to, false);
         for (path, stat) in files_below(to) {
+            let kept = self
+                .preserve(AT_FDCWD, &path, self.fs.key(&stat))
+                .map_or(0, |(number, _)| number);
             self.report_metadata(FileEvent::Unlinked {
                 file: stat.inode,
                 directory_mode: None,
-                kept: self
-                    .preserve(AT_FDCWD, &path, stat.key())
-                    .map_or(0, |(number, _)| number),
+                kept,
                 path: [from, &path[to.len()..]].concat(),
             });
         }
@@ -103,7 +105,7 @@ impl Task {
     /// change that leaves at most the first `kept_bytes` of the file intact. Does nothing for other
     /// files.
     pub(super) fn mark_unsynced(
-        mut self,
+        &mut self,
         fd: i32,
         file: &Identity,
         kept_bytes: u64,

@@ -104,7 +104,7 @@ pub(super) fn visible_names(fd: i32, area: Area) -> SysResult<Vec<(Vec<u8>, bool
 impl Task {
     /// Reports to the simulator that the program listed a directory of the real machine, because
     /// the run then depends on the names in that directory.
-    fn report_listing(self, directory: &Identity, entries: &[Entry]) {
+    fn report_listing(&mut self, directory: &Identity, entries: &[Entry]) {
         if self.setup.report_reads && self.image().is_none() && directory.area.is_outside() {
             let digest = entries.iter().fold(0, |digest, entry| {
                 Random::mix(digest, inode_number(&entry.name, 0))
@@ -115,7 +115,7 @@ impl Task {
     }
 
     /// Returns the entries of a directory as the program sees them.
-    fn list(self, fd: i32, directory: &Identity) -> SysResult<Vec<Entry>> {
+    fn list(&mut self, fd: i32, directory: &Identity) -> SysResult<Vec<Entry>> {
         let node = match directory.area {
             Area::System => self.resolve(AT_FDCWD, &directory.path)?.node,
             _ => None,
@@ -154,7 +154,7 @@ impl Task {
         Ok(entries)
     }
 
-    pub fn getdents64(mut self, fd: i32, to: usize, capacity: usize) -> SysResult {
+    pub fn getdents64(&mut self, fd: i32, to: usize, capacity: usize) -> SysResult {
         let directory = self.native_file(fd, ENOTDIR)?;
         if directory.file_type != S_IFDIR {
             return Err(ENOTDIR);
@@ -184,7 +184,7 @@ impl Task {
         Ok(done)
     }
 
-    pub fn lseek(mut self, fd: i32, offset: usize, whence: usize) -> SysResult {
+    pub fn lseek(&mut self, fd: i32, offset: usize, whence: usize) -> SysResult {
         match &mut self.descriptor(fd)?.kind {
             Kind::Native(file) if file.identity.file_type == S_IFDIR => {
                 let base = if whence == SEEK_CUR {

@@ -57,12 +57,12 @@ fn old_contents(fd: i32, at: usize, length: usize) -> Vec<u8> {
 
 impl Task {
     /// Whether the host has a simulated disk, and `file` is neither a temporary nor a system file.
-    pub(super) fn is_on_disk(self, file: &Identity) -> bool {
+    pub(super) fn is_on_disk(&self, file: &Identity) -> bool {
         self.setup.disk.is_some() && !matches!(file.area, Area::Temporary | Area::System)
     }
 
     /// Whether writes to `file` are reported, and are subject to the disk's latency and faults.
-    pub(super) fn tracks_writes(self, file: &Identity) -> bool {
+    pub(super) fn tracks_writes(&self, file: &Identity) -> bool {
         self.is_on_disk(file)
             || self
                 .fs
@@ -72,7 +72,7 @@ impl Task {
     }
 
     /// Whether writes to `fd` change a file that is neither on the host's disk nor tapped.
-    pub fn writes_off_disk(self, fd: i32) -> bool {
+    pub fn writes_off_disk(&self, fd: i32) -> bool {
         let file = self.file_id(fd).ok().and_then(|id| self.files.get(&id));
         file.is_some_and(|file| match &file.kind {
             Kind::Native(native) => {
@@ -83,12 +83,12 @@ impl Task {
     }
 
     /// Returns the inode number by which reports refer to the file with this key.
-    pub(super) fn native_inode(self, key: InodeKey) -> u64 {
+    pub(super) fn native_inode(&self, key: InodeKey) -> u64 {
         self.fs.aliases.native(key).1
     }
 
     /// Reports that an inode number belongs to a new file, and forgets its previous owner.
-    pub(super) fn report_created(mut self, key: InodeKey) {
+    pub(super) fn report_created(&mut self, key: InodeKey) {
         self.fs.disk.allocated.remove(&key);
         self.fs.disk.mapped.remove(&key);
         let file = self.native_inode(key);
@@ -96,14 +96,14 @@ impl Task {
     }
 
     /// Makes the current call take the time of a change to metadata.
-    pub(super) fn take_metadata_time(mut self) {
+    pub(super) fn take_metadata_time(&mut self) {
         self.fs.disk.unpaid_ns += self.disk_latency.between(METADATA_NS);
     }
 
     /// Applies `access` to the ranges of `file` that have blocks. When the program first changes a
     /// file, all of its `size` bytes are assumed to have blocks.
     fn with_blocks<T>(
-        mut self,
+        &mut self,
         file: &Identity,
         size: usize,
         access: impl FnOnce(&mut Ranges) -> T,
@@ -117,14 +117,14 @@ impl Task {
 
     /// Returns the output stream number of `file`, or `None` if the file is not tapped. Writes to a
     /// tapped file are also reported as text, like writes to stdout.
-    fn tapped_stream(self, file: &Identity) -> Option<u32> {
+    fn tapped_stream(&self, file: &Identity) -> Option<u32> {
         let mut streams = (3..).zip(&self.setup.tapped_files);
         let (stream, _) = streams.find(|(_, path)| path.as_bytes() == file.path)?;
         Some(stream)
     }
 
     /// Reports the `length` bytes that were written if `file` is tapped, and returns `length`.
-    fn report_text(self, file: &Identity, buffers: &Buffers, length: usize) -> SysResult {
+    fn report_text(&mut self, file: &Identity, buffers: &Buffers, length: usize) -> SysResult {
         const CHUNK_BYTES: usize = 4 << 20;
         if let Some(stream) = self.tapped_stream(file) {
             for done in (0..length).step_by(CHUNK_BYTES) {
@@ -139,7 +139,7 @@ impl Task {
     /// Writes to a native file at `offset`, or at the file position if `offset` is `None`. `flags`
     /// are the flags of `pwritev2`.
     pub fn write_native(
-        mut self,
+        &mut self,
         fd: i32,
         buffers: &Buffers,
         offset: Option<usize>,
@@ -237,7 +237,7 @@ impl Task {
     }
 
     /// Reads from a native file at `offset`, or at the file position if `offset` is `None`.
-    pub fn read_native(mut self, fd: i32, buffers: &Buffers, offset: Option<usize>) -> SysResult {
+    pub fn read_native(&mut self, fd: i32, buffers: &Buffers, offset: Option<usize>) -> SysResult {
         let position = || offset.map_or_else(|| native!(lseek, fd, 0, SEEK_CUR), Ok);
         if self.descriptor(fd)?.flags & O_DIRECT != 0
             && let file = self.native_file(fd, EBADF)?
@@ -273,7 +273,7 @@ impl Task {
 
     /// Counts a read of `fd`, and returns whether it must return wrong data. Only the files that
     /// the host has written count, because the others hold its code and configuration.
-    fn is_bad_read(mut self, fd: i32) -> SysResult<bool> {
+    fn is_bad_read(&mut self, fd: i32) -> SysResult<bool> {
         let Some(remaining) = self.fs.disk.reads_before_bad else {
             return Ok(false);
         };
@@ -296,7 +296,7 @@ impl Task {
 
     /// Handles the last close of a file that was open for writing. If the file was truncated to
     /// zero, ext4 and XFS start its writeback.
-    pub fn close_written(mut self, file: &Identity) {
+    pub fn close_written(&mut self, file: &Identity) {
         self.notify(file, IN_CLOSE_WRITE);
         let inode = self.fs.inodes.get_mut(&file.key);
         if inode.is_some_and(|inode| std::mem::take(&mut inode.was_emptied)) {
@@ -305,13 +305,13 @@ impl Task {
     }
 
     /// Updates the modification time of `file`, and notifies its `inotify` watchers.
-    fn contents_changed(self, fd: i32, file: &Identity) {
+    fn contents_changed(&mut self, fd: i32, file: &Identity) {
         self.mark_modified(file, Some(fd));
         self.notify(file, IN_MODIFY);
     }
 
     /// Sets the size of a file, and reports the data that this removes.
-    pub(super) fn resize(mut self, fd: i32, file: &Identity, new_size: usize) -> SysResult {
+    pub(super) fn resize(&mut self, fd: i32, file: &Identity, new_size: usize) -> SysResult {
         let is_tracked = self.tracks_writes(file);
         let mut size = if is_tracked {
             fs::fstat(fd)?.size as usize
@@ -359,17 +359,17 @@ impl Task {
         }
     }
 
-    pub fn ftruncate(self, fd: i32, size: usize) -> SysResult {
+    pub fn ftruncate(&mut self, fd: i32, size: usize) -> SysResult {
         self.resize(fd, &self.native_file(fd, EINVAL)?, size)
     }
 
-    pub fn truncate(self, path: Path, size: usize) -> SysResult {
-        let fd = self.modify(&path, || path.open(O_WRONLY | O_NONBLOCK, 0))?;
-        self.resize(fd.0, &Identity::new(&path, &fs::fstat(fd.0)?), size)
+    pub fn truncate(&mut self, path: Path, size: usize) -> SysResult {
+        let fd = self.modify(&path, |_| path.open(O_WRONLY | O_NONBLOCK, 0))?;
+        self.resize(fd.0, &self.identify(&path, &fs::fstat(fd.0)?), size)
     }
 
     /// Reserves space on the simulated disk, but not on the real one.
-    pub fn fallocate(mut self, fd: i32, mode: usize, offset: usize, length: usize) -> SysResult {
+    pub fn fallocate(&mut self, fd: i32, mode: usize, offset: usize, length: usize) -> SysResult {
         let file = self.native_file(fd, ESPIPE)?;
         if (offset as isize) < 0 || length as isize <= 0 {
             return Err(EINVAL);
@@ -410,29 +410,29 @@ impl Task {
     /// and then runs `remove`. Returns the number that serves as the second name, or 0 if the file
     /// is not preserved.
     pub(super) fn remove_preserving(
-        self,
+        &mut self,
         path: &Path,
         file: &Identity,
-        remove: impl FnOnce() -> SysResult,
+        remove: impl FnOnce(&mut Self) -> SysResult,
     ) -> SysResult<u32> {
         if self.is_on_disk(file)
             && let Some((number, name)) = self.preserve(path.directory, path.native(), file.key)
         {
-            remove().inspect_err(|_| {
+            remove(self).inspect_err(|_| {
                 _ = native!(unlink, name.as_ptr());
                 self.count_preserved(file.key, -1);
             })?;
             return Ok(number);
         }
-        remove().and(Ok(0))
+        remove(self).and(Ok(0))
     }
 
     /// Returns how many of a file's links only preserve it. The program must not see those.
-    pub(super) fn preserved_links(mut self, key: InodeKey) -> u64 {
+    pub(super) fn preserved_links(&mut self, key: InodeKey) -> u64 {
         if let (None, Some(disk)) = (&self.fs.disk.preserved_links, &self.setup.disk) {
             let mut links = BTreeMap::new();
             for (_, stat) in files_below(disk.kept.as_bytes()) {
-                *links.entry(stat.key()).or_default() += 1;
+                *links.entry(self.fs.key(&stat)).or_default() += 1;
             }
             self.fs.disk.preserved_links = Some(links);
         }
@@ -441,7 +441,7 @@ impl Task {
     }
 
     /// Adds `change` to the number of links that preserve the file with this key.
-    fn count_preserved(mut self, key: InodeKey, change: i64) {
+    fn count_preserved(&mut self, key: InodeKey, change: i64) {
         if let Some(links) = &mut self.fs.disk.preserved_links {
             let count = links.entry(key).or_default();
             *count = count.saturating_add_signed(change);
@@ -451,7 +451,7 @@ impl Task {
     /// Links a file into the directory of preserved files. Returns its number and its path there as
     /// a C string, or `None` if it cannot be linked.
     pub(super) fn preserve(
-        mut self,
+        &mut self,
         directory: i32,
         native: &[u8],
         key: InodeKey,

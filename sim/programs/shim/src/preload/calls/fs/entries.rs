@@ -12,16 +12,16 @@ impl Task {
     /// Returns the identity and metadata of an entry, without following a symbolic link. Also
     /// assigns the file's virtual inode number now, because the number is derived from the path and
     /// must survive a rename.
-    fn entry(self, path: &Path) -> SysResult<(Identity, Stat)> {
+    fn entry(&mut self, path: &Path) -> SysResult<(Identity, Stat)> {
         let stat = path.stat(AT_SYMLINK_NOFOLLOW)?;
         Ok((
-            Identity::new(path, &stat),
+            self.identify(path, &stat),
             self.virtualize(stat, &path.visible, path.area),
         ))
     }
 
     /// Returns the native path of an entry, without symbolic links in its directory.
-    pub(super) fn resolved_path(self, visible: &[u8]) -> Vec<u8> {
+    pub(super) fn resolved_path(&mut self, visible: &[u8]) -> Vec<u8> {
         if self.has_copies() {
             if let Some(mount) = self
                 .mounted_at(visible)
@@ -40,7 +40,7 @@ impl Task {
 
     /// Updates the modification time of the directory that contains `entry`, and sends the
     /// `inotify` `event` to the directory's watchers. `cookie` pairs the two events of a rename.
-    fn directory_changed(self, entry: &Identity, event: u32, cookie: u32) {
+    fn directory_changed(&mut self, entry: &Identity, event: u32, cookie: u32) {
         if let Ok(directory) = self.parent_of(&entry.path) {
             self.mark_modified(&directory, None);
             self.notify_directory(&directory, entry, event, cookie);
@@ -48,25 +48,26 @@ impl Task {
     }
 
     /// Announces a new entry to `inotify` watchers and, for a file on the disk, to the simulator.
-    pub(super) fn entry_added(self, entry: &Identity) {
+    pub(super) fn entry_added(&mut self, entry: &Identity) {
         self.directory_changed(entry, IN_CREATE, 0);
         if self.is_on_disk(entry) {
+            let path = self.resolved_path(&entry.path);
             self.report_metadata(FileEvent::Linked {
                 file: self.native_inode(entry.key),
-                path: self.resolved_path(&entry.path),
+                path,
                 is_directory: entry.file_type == S_IFDIR,
             });
         }
     }
 
     /// Reports a change that the journal records, which takes time.
-    pub(super) fn report_metadata(self, change: FileEvent) {
+    pub(super) fn report_metadata(&mut self, change: FileEvent) {
         self.report(change);
         self.take_metadata_time();
     }
 
     /// Creates an entry with the native `operation`, gives it a virtual inode, and reports it.
-    fn create(self, path: &Path, operation: impl Fn() -> SysResult) -> SysResult {
+    fn create(&mut self, path: &Path, operation: impl Fn(&mut Self) -> SysResult) -> SysResult {
         if self.stat(path, AT_SYMLINK_NOFOLLOW).is_ok() {
             return Err(EEXIST);
         }
@@ -77,44 +78,44 @@ impl Task {
         Ok(0)
     }
 
-    pub fn mkdir(self, path: &Path, mode: usize) -> SysResult {
+    pub fn mkdir(&mut self, path: &Path, mode: usize) -> SysResult {
         // A directory needs a block, unlike an empty file.
-        self.create(path, || {
-            match self.fs.disk.is_full && path.area == Area::Private {
+        self.create(path, |task| {
+            match task.fs.disk.is_full && path.area == Area::Private {
                 true => Err(ENOSPC),
                 false => native!(mkdirat, path.directory, path.pointer(), mode),
             }
         })
     }
 
-    pub fn mknod(self, path: &Path, mode: u32) -> SysResult {
+    pub fn mknod(&mut self, path: &Path, mode: u32) -> SysResult {
         if matches!(mode & S_IFMT, S_IFCHR | S_IFBLK) {
             return self.unsupported("mknod of a device", EPERM);
         }
-        self.create(path, || {
+        self.create(path, |_| {
             native!(mknodat, path.directory, path.pointer(), mode)
         })
     }
 
-    pub fn symlink(self, target: usize, path: &Path) -> SysResult {
+    pub fn symlink(&mut self, target: usize, path: &Path) -> SysResult {
         let target = user::string(target)?;
         let target = fs::nul_terminated(&match self.setup.root {
             Some(_) => target,
             None => self.lexical_path(&target),
         });
-        self.create(path, || {
+        self.create(path, |_| {
             native!(symlinkat, target.as_ptr(), path.directory, path.pointer())
         })
     }
 
-    pub fn hard_link(self, from: &Path, to: &Path, flags: usize) -> SysResult {
+    pub fn hard_link(&mut self, from: &Path, to: &Path, flags: usize) -> SysResult {
         let flags = if flags & AT_EMPTY_PATH != 0 {
             AT_SYMLINK_FOLLOW
         } else {
             flags
         };
         let crossing = self.check_crossing(from, to, flags)?;
-        self.modify(to, || {
+        self.modify(to, |_| {
             native!(
                 linkat,
                 from.directory,
@@ -126,16 +127,18 @@ impl Task {
         })?;
         if crossing.contains(&Storage::Temporary) && crossing.contains(&Storage::Disk) {
             let is_new = crossing[0] == Storage::Temporary;
-            self.track_on_disk(&self.resolved_path(&to.visible), is_new);
+            let native = self.resolved_path(&to.visible);
+            self.track_on_disk(&native, is_new);
         }
-        self.entry_added(&self.entry(to)?.0);
+        let entry = self.entry(to)?.0;
+        self.entry_added(&entry);
         Ok(0)
     }
 
-    pub fn unlink(self, path: &Path, flags: usize) -> SysResult {
+    pub fn unlink(&mut self, path: &Path, flags: usize) -> SysResult {
         let (entry, stat) = self.entry(path)?;
-        let kept = self.remove_preserving(path, &entry, || {
-            self.modify(path, || {
+        let kept = self.remove_preserving(path, &entry, |task| {
+            task.modify(path, |_| {
                 native!(unlinkat, path.directory, path.pointer(), flags)
             })
         })?;
@@ -143,9 +146,10 @@ impl Task {
         self.notify_unlinked(&entry, stat.links);
         self.directory_changed(&entry, IN_DELETE, 0);
         if self.is_on_disk(&entry) {
+            let path = self.resolved_path(&entry.path);
             self.report_metadata(FileEvent::Unlinked {
                 file: self.native_inode(entry.key),
-                path: self.resolved_path(&entry.path),
+                path,
                 kept,
                 directory_mode: stat.is(S_IFDIR).then_some(stat.mode & !S_IFMT),
             });
@@ -153,7 +157,7 @@ impl Task {
         Ok(0)
     }
 
-    pub fn rename(mut self, paths: [Path; 2], flags: usize) -> SysResult {
+    pub fn rename(&mut self, paths: [Path; 2], flags: usize) -> SysResult {
         let [from, to] = &self.renamable(paths)?;
         if flags & !RENAME_NOREPLACE != 0 {
             return self.unsupported("renameat2 with RENAME_EXCHANGE or RENAME_WHITEOUT", EINVAL);
@@ -175,18 +179,18 @@ impl Task {
                 flags
             )
         };
-        let rename = move || self.modify(from, || self.modify(to, native));
+        let rename = |task: &mut Self| task.modify(from, |task| task.modify(to, |_| native()));
         let replaced = self.entry(to);
         let replaces = replaced.is_ok();
         let kept = match replaced {
-            Ok((replaced, _)) if replaced.key == old.key => return rename(),
+            Ok((replaced, _)) if replaced.key == old.key => return rename(self),
             Ok((replaced, stat)) => {
                 self.remove_preserving(to, &replaced, rename).inspect(|_| {
                     self.forget_entry(&replaced);
                     self.notify_unlinked(&replaced, stat.links)
                 })?
             }
-            Err(_) => rename().and(Ok(0))?,
+            Err(_) => rename(self).and(Ok(0))?,
         };
         self.fs.root.directories.clear();
         self.update_open_paths(from, to);
@@ -214,15 +218,16 @@ impl Task {
     }
 
     /// Updates the paths of open files and working directories after a rename.
-    fn update_open_paths(mut self, from: &Path, to: &Path) {
+    fn update_open_paths(&mut self, from: &Path, to: &Path) {
         let moved =
             |path: &[u8]| Some([&to.visible, strip_directory(path, &from.visible)?].concat());
+        let has_root = self.setup.root.is_some();
         for file in self.files.values_mut() {
             if let Kind::Native(file) = &mut file.kind
                 && let Some(path) = moved(&file.identity.path)
             {
                 file.identity.path = path;
-                if !Task.is_lower(file.identity.area) {
+                if !file.identity.area.is_lower(has_root) {
                     file.identity.area = to.area;
                 }
             }

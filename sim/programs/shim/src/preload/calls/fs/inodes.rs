@@ -27,15 +27,6 @@ pub const BLOCK_SIZE: u64 = 4096;
 const STAMP_SECONDS: i64 = (1 << 31) - (1 << 24);
 
 impl Identity {
-    pub fn new(path: &Path, stat: &Stat) -> Self {
-        Self {
-            key: stat.key(),
-            path: path.visible.clone(),
-            area: path.area,
-            file_type: stat.mode & S_IFMT,
-        }
-    }
-
     /// Whether `memfd_create` created the file.
     pub fn is_memfd(&self) -> bool {
         self.area == Area::Temporary && self.path.starts_with(b"/memfd:")
@@ -83,6 +74,15 @@ pub fn is_stamped(stat: &Stat) -> bool {
 }
 
 impl Kernel {
+    /// Identifies the file at `path` from its native metadata.
+    pub fn identify(&self, path: &Path, stat: &Stat) -> Identity {
+        Identity {
+            key: self.fs.key(stat),
+            path: path.visible.clone(),
+            area: path.area,
+            file_type: stat.mode & S_IFMT,
+        }
+    }
     /// Returns the virtual inode of a file. On first use, derives its number from `path`.
     pub fn inode(&mut self, key: InodeKey, path: &[u8]) -> &mut Inode {
         self.fs.inodes.entry(key).or_insert_with(|| Inode {
@@ -106,7 +106,7 @@ impl Kernel {
 
 impl Task {
     /// Replaces the parts of native metadata that would differ between runs.
-    pub fn virtualize(mut self, mut native: Stat, path: &[u8], area: Area) -> Stat {
+    pub fn virtualize(&mut self, mut native: Stat, path: &[u8], area: Area) -> Stat {
         let (default_owner, is_image) = (self.default_owner(), self.image().is_some());
         // The inodes of `/proc` are unstable, so they must not enter the table.
         let inode = if area == Area::System && path.starts_with(b"/proc") {
@@ -115,7 +115,8 @@ impl Task {
                 ..Inode::default()
             }
         } else {
-            let inode = self.inode(native.key(), path);
+            let key = self.fs.key(&native);
+            let mut inode = self.inode(key, path);
             if let Some(owner) = stamped_owner(&native) {
                 if stamp(owner, native.modified)[0] == native.accessed {
                     inode.modified = Some(native.modified);
@@ -128,10 +129,12 @@ impl Task {
                 };
                 inode.owner.get_or_insert(owner.map(widen));
             } else if is_image && area == Area::Machine && inode.owner.is_none() {
-                inode.owner = Task
+                let owner = self
                     .locate(path, false)
                     .ok()
-                    .and_then(|it| Task.lower_owner(&it));
+                    .and_then(|it| self.lower_owner(&it));
+                inode = self.inode(key, path);
+                inode.owner = owner;
             }
             *inode
         };
@@ -158,7 +161,7 @@ impl Task {
         let (size, links) = if native.is(S_IFDIR) {
             (BLOCK_SIZE, native.links.min(1))
         } else if area == Area::Private || self.is_lower(area) && is_stamped(&native) {
-            let preserved = self.preserved_links(native.key());
+            let preserved = self.preserved_links(self.fs.key(&native));
             (native.size, native.links.saturating_sub(preserved))
         } else {
             (native.size, native.links)
@@ -182,7 +185,7 @@ impl Task {
 
     /// Returns the timestamp, as seconds and nanoseconds, of files that exist before the run and
     /// have no meaningful time of their own.
-    pub fn initial_time(self) -> [i64; 2] {
+    pub fn initial_time(&self) -> [i64; 2] {
         [
             self.setup.initial_time_s.unwrap_or(EPOCH_NS / SECOND) as i64,
             0,
@@ -192,7 +195,7 @@ impl Task {
     /// Sets a file's change time and applies `change` to its virtual inode. Then stamps the native
     /// file if it belongs to the host, using `fd` if the file is open.
     pub fn update_inode(
-        mut self,
+        &mut self,
         file: &Identity,
         fd: Option<i32>,
         change: impl FnOnce(&mut Inode),
@@ -224,12 +227,12 @@ impl Task {
     }
 
     /// Sets a file's modification and change times to the current time.
-    pub fn mark_modified(self, file: &Identity, fd: Option<i32>) {
+    pub fn mark_modified(&mut self, file: &Identity, fd: Option<i32>) {
         self.update_inode(file, fd, |inode| inode.modified = inode.changed);
     }
 
     /// Gives a new file a fresh virtual inode, even if Linux has reused a native inode number.
-    pub fn mark_created(mut self, file: &Identity, fd: Option<i32>) {
+    pub fn mark_created(&mut self, file: &Identity, fd: Option<i32>) {
         self.fs.files_created += 1;
         let now = Some(self.file_time());
         let number = inode_number(&file.path, Random::mix(self.now, self.fs.files_created));
@@ -248,14 +251,14 @@ impl Task {
     }
 
     /// Identifies the directory that contains the visible `path`.
-    pub fn parent_of(self, path: &[u8]) -> SysResult<Identity> {
+    pub fn parent_of(&mut self, path: &[u8]) -> SysResult<Identity> {
         let (path, area) = (parent(path), self.area_of(parent(path)));
         let stat = fs::stat_at(AT_FDCWD, &self.native_path(path), 0)?;
         // Load the directory's stamp into the inode table, before the caller's change replaces the
         // stamp.
         self.virtualize(stat, path, area);
         Ok(Identity {
-            key: stat.key(),
+            key: self.fs.key(&stat),
             path: path.to_vec(),
             area,
             file_type: S_IFDIR,

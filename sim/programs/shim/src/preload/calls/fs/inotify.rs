@@ -27,22 +27,24 @@ impl Kernel {
 }
 
 impl Task {
-    pub fn inotify_init(mut self, flags: usize) -> SysResult {
+    pub fn inotify_init(&mut self, flags: usize) -> SysResult {
         let fd = self.open_anonymous(Kind::Inotify(Inotify::default()), flags)?;
         let id = self.file_id(fd as i32)?;
         self.fs.inotify.push(id);
         Ok(fd)
     }
 
-    pub fn inotify_add_watch(mut self, fd: i32, path: &Path, mask: u32) -> SysResult {
+    pub fn inotify_add_watch(&mut self, fd: i32, path: &Path, mask: u32) -> SysResult {
         let id = self.file_id(fd)?;
-        let inotify = self.inotify(id)?;
+        self.inotify(id)?;
         let stat = path.stat(if mask & IN_DONT_FOLLOW != 0 {
             AT_SYMLINK_NOFOLLOW
         } else {
             0
         })?;
-        let (watch, mask) = match inotify.watches.get(&stat.key()) {
+        let key = self.fs.key(&stat);
+        let inotify = self.inotify(id)?;
+        let (watch, mask) = match inotify.watches.get(&key) {
             _ if mask == 0 => return Err(EINVAL),
             _ if mask & IN_ONLYDIR != 0 && !stat.is(S_IFDIR) => return Err(ENOTDIR),
             Some(_) if mask & IN_MASK_CREATE != 0 => return Err(EEXIST),
@@ -51,11 +53,11 @@ impl Task {
             None => (inotify.last_watch + 1, mask),
         };
         inotify.last_watch = inotify.last_watch.max(watch);
-        inotify.watches.insert(stat.key(), (watch, mask));
+        inotify.watches.insert(key, (watch, mask));
         Ok(watch as usize)
     }
 
-    pub fn inotify_rm_watch(mut self, fd: i32, watch: u32) -> SysResult {
+    pub fn inotify_rm_watch(&mut self, fd: i32, watch: u32) -> SysResult {
         let id = self.file_id(fd)?;
         let inotify = self.inotify(id)?;
         let (key, _) = inotify
@@ -68,7 +70,7 @@ impl Task {
     }
 
     /// Queues `event` in every `inotify` instance that watches the file `key` for that event.
-    pub(super) fn notify_inode(mut self, key: InodeKey, event: u32, cookie: u32, name: &[u8]) {
+    pub(super) fn notify_inode(&mut self, key: InodeKey, event: u32, cookie: u32, name: &[u8]) {
         for id in self.fs.inotify.clone() {
             let Ok(inotify) = self.inotify(id) else {
                 continue;
@@ -88,7 +90,7 @@ impl Task {
 
     /// Reports an event about `entry` to the watchers of its `directory`.
     pub(super) fn notify_directory(
-        self,
+        &mut self,
         directory: &Identity,
         entry: &Identity,
         event: u32,
@@ -103,7 +105,7 @@ impl Task {
     }
 
     /// Reports an event to the watchers of a file and of its directory.
-    pub fn notify(self, file: &Identity, event: u32) {
+    pub fn notify(&mut self, file: &Identity, event: u32) {
         if self.fs.inotify.is_empty() {
             return;
         }
@@ -114,7 +116,7 @@ impl Task {
     }
 
     /// Reports a removal to the file's watchers. `links` is its link count before the removal.
-    pub(super) fn notify_unlinked(self, file: &Identity, links: u64) {
+    pub(super) fn notify_unlinked(&mut self, file: &Identity, links: u64) {
         if file.file_type != S_IFDIR {
             self.notify_inode(file.key, IN_ATTRIB, 0, b"");
         }

@@ -20,7 +20,7 @@ pub enum Target {
 impl Task {
     /// Finds the file that `path` refers to, and detects links to generated files. `flags` may
     /// contain `AT_SYMLINK_NOFOLLOW`.
-    pub(super) fn look_up(self, path: &Path, flags: usize) -> SysResult<Target> {
+    pub(super) fn look_up(&mut self, path: &Path, flags: usize) -> SysResult<Target> {
         if flags & AT_SYMLINK_NOFOLLOW != 0
             || path.node.is_some()
             || self.has_copies()
@@ -50,7 +50,7 @@ impl Task {
     }
 
     /// Returns the native path, without symbolic links, of the file that `path` opened as `fd`.
-    pub(super) fn real_path(self, path: &Path, fd: i32) -> Vec<u8> {
+    pub(super) fn real_path(&self, path: &Path, fd: i32) -> Vec<u8> {
         let is_resolved = self.has_copies() && path.node.is_none();
         let found = (!is_resolved).then(|| fs::read_link(AT_FDCWD, &fs::descriptor_path(fd)).ok());
         found.flatten().unwrap_or_else(|| path.native().to_vec())

@@ -92,7 +92,7 @@ fn uuid((high, low): (u64, u64)) -> String {
 impl Task {
     /// Whether a visible path is a generated file in `/etc`. An image has its own files there,
     /// except for those about host names.
-    pub(super) fn generates_in_etc(self, visible: &[u8]) -> bool {
+    pub(super) fn generates_in_etc(&mut self, visible: &[u8]) -> bool {
         match visible.strip_prefix(b"/etc/") {
             Some(b"host.conf" | b"hostname" | b"hosts" | b"resolv.conf") => true,
             Some(name) if self.image().is_none() => {
@@ -107,7 +107,7 @@ impl Task {
 
     /// Returns the generated file at `path`, or `None` if Linux provides the file. May redirect
     /// `path` to the native file that backs the generated one.
-    pub(super) fn generated_node(mut self, path: &mut Path) -> SysResult<Option<Node>> {
+    pub(super) fn generated_node(&mut self, path: &mut Path) -> SysResult<Option<Node>> {
         let name = String::from_utf8_lossy(&path.visible).into_owned();
         if let Some(text) = self.machine_file(&name) {
             return Ok(Some(Node::Contents((text + "\n").into())));
@@ -155,7 +155,7 @@ impl Task {
     }
 
     /// Returns the names and file types in a generated directory.
-    fn machine_directory(self, directory: &str) -> SysResult<Vec<(String, u32)>> {
+    fn machine_directory(&self, directory: &str) -> SysResult<Vec<(String, u32)>> {
         let files = CONSTANT_FILES
             .iter()
             .map(|(name, _)| *name)
@@ -203,7 +203,7 @@ impl Task {
 
     /// Returns the text of a generated file without the final newline, or `None` for any other
     /// path.
-    pub(super) fn machine_file(mut self, name: &str) -> Option<String> {
+    pub(super) fn machine_file(&mut self, name: &str) -> Option<String> {
         let (setup, uptime) = (&self.setup, self.read_clock(Clock::Monotonic));
         let cpus = setup.processors;
         Some(match name {

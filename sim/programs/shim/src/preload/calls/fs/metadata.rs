@@ -6,7 +6,7 @@ use super::inodes::{BLOCK_SIZE, DEVICE, inode_number};
 use super::links::Target;
 use super::path::{Node, Path};
 use crate::preload::kernel::credentials::UNCHANGED;
-use crate::preload::kernel::fs::inodes::{Area, Identity, Inode};
+use crate::preload::kernel::fs::inodes::{Area, Inode};
 use crate::preload::kernel::io::terminal::TerminalEnd;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
@@ -78,7 +78,7 @@ pub fn write_statx(to: usize, stat: &Stat) -> SysResult {
 impl Task {
     /// Returns the metadata of a file that has no native counterpart. For a character device,
     /// `inode` also serves as the device number.
-    fn generated_stat(self, mode: u32, inode: u64) -> Stat {
+    fn generated_stat(&self, mode: u32, inode: u64) -> Stat {
         Stat {
             device: DEVICE,
             inode,
@@ -94,7 +94,7 @@ impl Task {
         }
     }
 
-    fn terminal_stat(self, end: &TerminalEnd) -> Stat {
+    fn terminal_stat(&self, end: &TerminalEnd) -> Stat {
         let device = if end.is_master {
             MASTER_DEVICE
         } else {
@@ -104,7 +104,7 @@ impl Task {
     }
 
     /// Returns the metadata of an open file that the shim emulates, such as a pipe or socket.
-    fn emulated_stat(self, id: FileId) -> Stat {
+    fn emulated_stat(&self, id: FileId) -> Stat {
         match &self.files[&id].kind {
             Kind::Socket(_) => self.generated_stat(S_IFSOCK | 0o777, id),
             Kind::Pipe(end) => self.generated_stat(S_IFIFO | 0o600, end.pipe.borrow().inode),
@@ -115,7 +115,7 @@ impl Task {
         }
     }
 
-    pub fn stat(self, path: &Path, flags: usize) -> SysResult<Stat> {
+    pub fn stat(&mut self, path: &Path, flags: usize) -> SysResult<Stat> {
         let generated = |mode| self.generated_stat(mode, inode_number(&path.visible, 0));
         Ok(match &path.node {
             Some(Node::Link(_) | Node::Emulated(_)) if flags & AT_SYMLINK_NOFOLLOW != 0 => {
@@ -143,7 +143,9 @@ impl Task {
             Some(Node::Random) => self.generated_stat(S_IFCHR | 0o666, RANDOM_DEVICE),
             Some(Node::Terminal(end)) => self.terminal_stat(end),
             Some(Node::Link(target)) if target.starts_with(b"/") => {
-                self.virtualize(path.stat(0)?, target, self.area_of(target))
+                let stat = path.stat(0)?;
+                let area = self.area_of(target);
+                self.virtualize(stat, target, area)
             }
             Some(Node::Link(_)) => generated(S_IFDIR | 0o555),
             // Python's attempt to write a cache must fail in the same way in every checkout.
@@ -163,7 +165,7 @@ impl Task {
         })
     }
 
-    pub fn fstat(self, fd: i32) -> SysResult<Stat> {
+    pub fn fstat(&mut self, fd: i32) -> SysResult<Stat> {
         let id = self.file_id(fd)?;
         match &self.files[&id].kind {
             Kind::Native(file) => match file.generated_stat.as_deref() {
@@ -178,14 +180,15 @@ impl Task {
         }
     }
 
-    pub fn stat_at(self, directory: i32, name: usize, flags: usize) -> SysResult<Stat> {
+    pub fn stat_at(&mut self, directory: i32, name: usize, flags: usize) -> SysResult<Stat> {
         if flags & AT_EMPTY_PATH != 0 && directory != AT_FDCWD && user::read::<u8>(name)? == 0 {
             return self.fstat(directory);
         }
-        self.stat(&self.path_at(directory, name, flags)?, flags)
+        let path = self.path_at(directory, name, flags)?;
+        self.stat(&path, flags)
     }
 
-    pub fn statfs(self, path: &Path, to: usize) -> SysResult {
+    pub fn statfs(&mut self, path: &Path, to: usize) -> SysResult {
         self.stat(path, 0)?;
         let kind = match path.area {
             Area::System if path.visible.starts_with(b"/proc") => PROC_SUPER_MAGIC,
@@ -228,7 +231,7 @@ impl Task {
     /// the simulated user. Otherwise, root would get a different run than other users, because Java
     /// opens a JAR file differently if it is writable. Read and execute access are checked for the
     /// real user, because that user's private files must stay usable.
-    pub fn access(mut self, path: &Path, mode: usize, flags: usize) -> SysResult {
+    pub fn access(&mut self, path: &Path, mode: usize, flags: usize) -> SysResult {
         if matches!(path.node, None | Some(Node::Link(_)))
             && (flags & AT_SYMLINK_NOFOLLOW == 0 || !path.stat(flags)?.is(S_IFLNK))
         {
@@ -256,7 +259,7 @@ impl Task {
     }
 
     /// Returns the target of a symbolic link as the program sees it.
-    fn link_target(self, path: &Path) -> SysResult<Vec<u8>> {
+    fn link_target(&self, path: &Path) -> SysResult<Vec<u8>> {
         let id = match &path.node {
             None if self.setup.root.is_some() => return fs::read_link(AT_FDCWD, path.native()),
             None => return Ok(self.visible_path(&fs::read_link(path.directory, path.native())?)),
@@ -275,40 +278,41 @@ impl Task {
         Ok(target.into())
     }
 
-    pub fn readlink(self, path: &Path, to: usize, capacity: usize) -> SysResult {
+    pub fn readlink(&self, path: &Path, to: usize, capacity: usize) -> SysResult {
         user::write_truncated(to, capacity, &self.link_target(path)?)
     }
 
     /// Applies `change` to the file's virtual inode, and notifies its `inotify` watchers. Does
     /// nothing for a file that has no native counterpart.
     fn change_metadata(
-        self,
+        &mut self,
         path: &Path,
         flags: usize,
         change: impl FnOnce(&mut Inode),
     ) -> SysResult {
         if matches!(path.node, None | Some(Node::Link(_))) {
-            let file = Identity::new(path, &path.stat(flags)?);
+            let file = self.identify(path, &path.stat(flags)?);
             self.update_inode(&file, None, change);
             self.notify(&file, IN_ATTRIB);
         }
         Ok(0)
     }
 
-    pub fn chmod(self, path: &Path, mode: usize, flags: usize) -> SysResult {
+    pub fn chmod(&mut self, path: &Path, mode: usize, flags: usize) -> SysResult {
         if self.stat(path, flags)?.is(S_IFLNK) {
             return Err(EOPNOTSUPP);
         }
         if !matches!(path.node, Some(Node::Emulated(_) | Node::Terminal(_))) {
             let before = path.stat(0)?;
-            self.modify(path, || {
+            self.modify(path, |_| {
                 native!(fchmodat, path.directory, path.pointer(), mode)
             })?;
             let old = before.mode & !S_IFMT;
-            if old != mode as u32 & !S_IFMT && self.is_on_disk(&Identity::new(path, &before)) {
+            if old != mode as u32 & !S_IFMT && self.is_on_disk(&self.identify(path, &before)) {
+                let path = self.resolved_path(&path.visible);
                 self.report_metadata(FileEvent::ModeChanged {
                     file: before.inode,
-                    path: self.resolved_path(&path.visible),
+                    path,
                     old,
                 });
             }
@@ -317,7 +321,7 @@ impl Task {
     }
 
     /// Changes the virtual owner that the program sees. The native owner stays the same.
-    pub fn chown(mut self, path: Path, owner: [u32; 2], flags: usize) -> SysResult {
+    pub fn chown(&mut self, path: Path, owner: [u32; 2], flags: usize) -> SysResult {
         let old = self.stat(&path, flags)?.owner;
         let new = [0, 1].map(|i| {
             if owner[i] == UNCHANGED {
@@ -344,7 +348,13 @@ impl Task {
 
     /// Implements the `utime` family. `at` is the address of the new access and modification times,
     /// or null to use the current time.
-    pub fn set_times(self, path: &Path, format: TimeFormat, at: usize, flags: usize) -> SysResult {
+    pub fn set_times(
+        &mut self,
+        path: &Path,
+        format: TimeFormat,
+        at: usize,
+        flags: usize,
+    ) -> SysResult {
         let requested: [[i64; 2]; 2] = match format {
             _ if at == 0 => [[0, UTIME_NOW as i64]; 2],
             TimeFormat::Seconds => user::read::<[i64; 2]>(at)?.map(|seconds| [seconds, 0]),
@@ -354,7 +364,7 @@ impl Task {
         };
         let old = self.stat(path, flags)?;
         if path.area != Area::System {
-            self.modify(path, || {
+            self.modify(path, |_| {
                 native!(
                     utimensat,
                     path.directory,
@@ -381,7 +391,7 @@ impl Task {
     /// Passes an extended-attribute call to Linux, with the native path as its first argument.
     /// `modifies` is true for the calls that set or remove an attribute.
     pub fn xattr(
-        self,
+        &mut self,
         call: usize,
         path: &Path,
         mut arguments: [usize; 6],
@@ -391,7 +401,7 @@ impl Task {
         arguments[0] = native.as_ptr() as usize;
         match path.node {
             None | Some(Node::Link(_)) if modifies => {
-                self.modify(path, || arch::syscall(call, arguments))
+                self.modify(path, |_| arch::syscall(call, arguments))
             }
             None | Some(Node::Link(_)) => arch::syscall(call, arguments),
             _ => Err(EOPNOTSUPP),

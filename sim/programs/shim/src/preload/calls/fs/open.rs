@@ -24,8 +24,8 @@ pub fn lookup_flags(flags: usize) -> usize {
 
 impl Task {
     /// Identifies the native file that is open as `fd`. Fails with `error` if the file is emulated.
-    pub fn native_file(mut self, fd: i32, error: Errno) -> SysResult<Identity> {
-        match &self.descriptor(fd)?.kind {
+    pub fn native_file(&self, fd: i32, error: Errno) -> SysResult<Identity> {
+        match &self.descriptor_ref(fd)?.kind {
             Kind::Native(file) => Ok(file.identity.clone()),
             _ => Err(error),
         }
@@ -33,7 +33,7 @@ impl Task {
 
     /// Adds the native descriptor `fd` to the process's descriptor table, and returns its number.
     fn install_native(
-        self,
+        &mut self,
         fd: OwnedFd,
         identity: Identity,
         generated_stat: Option<Box<Stat>>,
@@ -53,20 +53,19 @@ impl Task {
             is_off_disk,
             lock: 0,
         };
-        self.install(
-            Ok(fd),
-            self.create_file(Kind::Native(file), flags | O_LARGEFILE),
-        )
+        let id = self.create_file(Kind::Native(file), flags | O_LARGEFILE);
+        self.install(Ok(fd), id)
     }
 
     /// Implements `open`, `openat` and `creat` for a resolved path.
-    pub fn open_path(mut self, mut path: Path, flags: usize, mode: usize) -> SysResult {
+    pub fn open_path(&mut self, mut path: Path, flags: usize, mode: usize) -> SysResult {
         let flags = flags as u32 as usize;
         let backing = match &path.node {
             None => return self.open_native(path, flags, mode),
             Some(Node::Link(target)) if !target.starts_with(b"/") => {
                 let target = join(parent(&path.visible), target);
-                return self.open_path(self.resolve(AT_FDCWD, &target)?, flags, mode);
+                let target = self.resolve(AT_FDCWD, &target)?;
+                return self.open_path(target, flags, mode);
             }
             Some(Node::Link(target)) => {
                 (path.area, path.visible) = (self.area_of(target), target.clone());
@@ -86,7 +85,7 @@ impl Task {
         let identity = Identity {
             area: Area::System,
             key: (0, stat.inode),
-            ..Identity::new(&path, &stat)
+            ..self.identify(&path, &stat)
         };
         let fd = self.install_native(backing, identity, Some(Box::new(stat)), flags, false)?;
         if let Some(Node::ThreadName(tid)) = path.node
@@ -98,17 +97,20 @@ impl Task {
     }
 
     /// Opens an emulated file through `/proc/self/fd`.
-    fn reopen(self, id: FileId, flags: usize) -> SysResult {
+    fn reopen(&mut self, id: FileId, flags: usize) -> SysResult {
         match &self.files[&id].kind {
             Kind::Pipe(end) => {
                 self.open_emulated(Kind::Pipe(PipeEnd::new(&end.pipe, flags)), flags)
             }
-            _ => self.install_emulated(self.retain(id), flags),
+            _ => {
+                self.retain(id);
+                self.install_emulated(id, flags)
+            }
         }
     }
 
     /// Opens or creates a native file, and reports the access to the simulator.
-    fn open_native(mut self, path: Path, flags: usize, mode: usize) -> SysResult {
+    fn open_native(&mut self, path: Path, flags: usize, mode: usize) -> SysResult {
         // Disable the JVM's performance counters. They cost CPU time, and their file names are not
         // unique.
         if path.visible.starts_with(b"/tmp/hsperfdata_") {
@@ -135,11 +137,9 @@ impl Task {
             && stat.is(S_IFIFO)
             && flags & (O_PATH | O_DIRECTORY) == 0
         {
-            return self.open_fifo(
-                stat.key(),
-                self.inode(stat.key(), &path.visible).number,
-                flags,
-            );
+            let key = self.fs.key(&stat);
+            let number = self.inode(key, &path.visible).number;
+            return self.open_fifo(key, number, flags);
         }
         let writes = flags & O_ACCMODE != O_RDONLY;
         let path = &match existing {
@@ -147,7 +147,7 @@ impl Task {
             Some(stat) if !writes || !stat.is(S_IFREG) => path,
             _ => self.changeable(path)?,
         };
-        let open = || path.open(flags & !EMULATED_FLAGS | O_NOCTTY, mode);
+        let open = |_: &mut Self| path.open(flags & !EMULATED_FLAGS | O_NOCTTY, mode);
         let fd = if existing.is_none_or(|stat| writes && stat.is(S_IFREG)) {
             self.modify(path, open)?
         } else {
@@ -158,7 +158,7 @@ impl Task {
             Some(_) if writes && self.has_copies() => Some(fs::fstat(fd.0)?),
             same => same,
         };
-        let mut identity = Identity::new(path, &existing.map_or_else(|| fs::fstat(fd.0), Ok)?);
+        let mut identity = self.identify(path, &existing.map_or_else(|| fs::fstat(fd.0), Ok)?);
         match existing {
             None if is_unnamed => {
                 // On the host's disk, `linkat` can later give the file a name, so its writes must
@@ -208,18 +208,18 @@ impl Task {
 
     /// Whether the file has a virtual modification time, which means that the program has changed
     /// it.
-    pub(super) fn was_modified(self, key: fs::InodeKey) -> bool {
+    pub(super) fn was_modified(&self, key: fs::InodeKey) -> bool {
         self.fs
             .inodes
             .get(&key)
             .is_some_and(|inode| inode.modified.is_some())
     }
 
-    pub fn memfd_create(self, name: usize, flags: usize) -> SysResult {
+    pub fn memfd_create(&mut self, name: usize, flags: usize) -> SysResult {
         let fd = OwnedFd::new(native!(memfd_create, name, flags))?;
         let path = [b"/memfd:", &user::string(name)?[..], b" (deleted)"].concat();
         let identity = Identity {
-            key: fs::fstat(fd.0)?.key(),
+            key: self.fs.key(&fs::fstat(fd.0)?),
             path,
             area: Area::Temporary,
             file_type: S_IFREG,

@@ -197,16 +197,6 @@ impl Kernel {
         }
     }
 
-    /// Classifies a visible path, without following symbolic links.
-    pub fn area_of(&self, visible: &[u8]) -> Area {
-        if self.has_copies() {
-            return Task
-                .locate(visible, false)
-                .map_or(Area::System, |it| it.area);
-        }
-        self.lexical_area(visible)
-    }
-
     /// Classifies a visible path by the mount table alone.
     pub(super) fn lexical_area(&self, visible: &[u8]) -> Area {
         match self.mount_of(visible) {
@@ -232,16 +222,6 @@ impl Kernel {
             let _ =
                 native!(mkdir, path.as_ptr()).and_then(|_| native!(chmod, path.as_ptr(), 0o1777));
         }
-    }
-
-    /// Translates a visible path to a native one.
-    pub fn native_path(&self, visible: &[u8]) -> Vec<u8> {
-        if self.has_copies() {
-            return Task
-                .locate(visible, false)
-                .map_or(Vec::new(), |it| it.native);
-        }
-        self.lexical_path(visible)
     }
 
     /// Translates a visible path by the mount table alone. Creates the host's temporary directories
@@ -291,9 +271,29 @@ impl Kernel {
 }
 
 impl Task {
+    /// Classifies a visible path, without following symbolic links.
+    pub fn area_of(&mut self, visible: &[u8]) -> Area {
+        if self.has_copies() {
+            return self
+                .locate(visible, false)
+                .map_or(Area::System, |it| it.area);
+        }
+        self.lexical_area(visible)
+    }
+
+    /// Translates a visible path to a native one.
+    pub fn native_path(&mut self, visible: &[u8]) -> Vec<u8> {
+        if self.has_copies() {
+            return self
+                .locate(visible, false)
+                .map_or(Vec::new(), |it| it.native);
+        }
+        self.lexical_path(visible)
+    }
+
     /// Resolves the path argument at address `at`, relative to the descriptor `directory`. `flags`
     /// may contain `AT_EMPTY_PATH`, `AT_SYMLINK_NOFOLLOW` and [`ENTRY`].
-    pub fn path_at(self, directory: i32, at: usize, flags: usize) -> SysResult<Path> {
+    pub fn path_at(&mut self, directory: i32, at: usize, flags: usize) -> SysResult<Path> {
         let name =
             user::string(at).map_err(|error| if error == E2BIG { ENAMETOOLONG } else { error })?;
         match (name.is_empty() && flags & AT_EMPTY_PATH != 0, directory) {
@@ -310,7 +310,7 @@ impl Task {
     }
 
     /// Pauses the program if `path` is `Setup::pause_before` or below it. This happens only once.
-    fn pause_before(mut self, path: &Path) {
+    fn pause_before(&mut self, path: &Path) {
         let is_reached = |it: &mut String| strip_directory(&path.visible, it.as_bytes()).is_some();
         if self.setup.pause_before.take_if(is_reached).is_some() {
             self.queue_event(Event::Paused {});
@@ -319,7 +319,7 @@ impl Task {
     }
 
     /// Returns a path to an open file, even if the file has been removed.
-    pub fn descriptor_path(self, fd: i32) -> SysResult<Path> {
+    pub fn descriptor_path(&self, fd: i32) -> SysResult<Path> {
         let id = self.file_id(fd)?;
         let (visible, area, node) = match &self.files[&id].kind {
             Kind::Native(file) => (file.identity.path.clone(), file.identity.area, None),
@@ -336,12 +336,12 @@ impl Task {
     }
 
     /// Resolves `name` relative to the descriptor `directory`, which may be `AT_FDCWD`.
-    pub fn resolve(self, directory: i32, name: &[u8]) -> SysResult<Path> {
+    pub fn resolve(&mut self, directory: i32, name: &[u8]) -> SysResult<Path> {
         self.resolve_with(directory, name, 0)
     }
 
     /// Like [`Task::resolve`]. `flags` may contain `AT_SYMLINK_NOFOLLOW`.
-    fn resolve_with(mut self, directory: i32, name: &[u8], flags: usize) -> SysResult<Path> {
+    fn resolve_with(&mut self, directory: i32, name: &[u8], flags: usize) -> SysResult<Path> {
         let is_absolute = *name.first().ok_or(ENOENT)? == b'/';
         let base = match directory {
             _ if is_absolute => b"/".to_vec(),
@@ -405,14 +405,14 @@ impl Task {
     }
 
     /// Records the process's working directory as a visible path. Call this after a native `chdir`.
-    pub fn update_directory(mut self) -> SysResult {
+    pub fn update_directory(&mut self) -> SysResult {
         let mut native = [0u8; PATH_MAX];
         let length = native!(getcwd, native.as_mut_ptr(), PATH_MAX)?;
         self.process().attributes.directory = self.visible_path(&native[..length - 1]);
         Ok(0)
     }
 
-    pub fn chdir(mut self, path: &Path) -> SysResult {
+    pub fn chdir(&mut self, path: &Path) -> SysResult {
         let native = fs::nul_terminated(&path.standalone());
         native!(chdir, native.as_ptr())?;
         if self.has_copies()
@@ -424,7 +424,7 @@ impl Task {
         Ok(0)
     }
 
-    pub fn getcwd(mut self, to: usize, capacity: usize) -> SysResult {
+    pub fn getcwd(&mut self, to: usize, capacity: usize) -> SysResult {
         if !self.has_copies() && !self.process().attributes.directory.starts_with(b"/proc") {
             self.update_directory()?;
         }
@@ -438,7 +438,7 @@ impl Task {
 
     /// Reports a read to the simulator if the file is outside the host's own directories, because
     /// the run then depends on that file.
-    pub fn report_read(self, visible: &[u8]) {
+    pub fn report_read(&mut self, visible: &[u8]) {
         if self.setup.report_reads && self.area_of(visible).is_outside() {
             let path = match self.image() {
                 None => visible.to_vec(),
@@ -460,7 +460,11 @@ impl Task {
     /// Performs a native `operation` that modifies `path`, and reports a change outside the host's
     /// own directories. Fails if `path` is a generated or system file, or is in a Python bytecode
     /// cache of the real machine.
-    pub fn modify<T>(self, path: &Path, operation: impl Fn() -> SysResult<T>) -> SysResult<T> {
+    pub fn modify<T>(
+        &mut self,
+        path: &Path,
+        operation: impl Fn(&mut Self) -> SysResult<T>,
+    ) -> SysResult<T> {
         // Python must not write its bytecode cache, because a cache written by one run would change
         // the next run.
         match (&path.node, path.area) {
@@ -485,7 +489,7 @@ impl Task {
     }
 
     /// Reports that the program changed a file outside the host's own directories.
-    pub(super) fn report_outside_write(self, path: Vec<u8>) {
+    pub(super) fn report_outside_write(&mut self, path: Vec<u8>) {
         if self
             .mount_of(&path)
             .is_none_or(|mount| mount.reports_writes)

@@ -31,7 +31,7 @@ impl Task {
     /// file. `id` is a process or thread ID. Also redirects `path` to the corresponding native
     /// file.
     pub(super) fn process_node(
-        self,
+        &mut self,
         path: &mut Path,
         id: Pid,
         components: &[&str],
@@ -100,10 +100,11 @@ impl Task {
             ["root"] => Node::Link(b"/".to_vec()),
             ["cwd"] => Node::Link(process.attributes.directory.clone()),
             ["exe"] => {
+                let executable = process.image.executable.clone();
                 if process.image.load_bias.is_some() {
-                    path.redirect(&self.native_path(&process.image.executable));
+                    path.redirect(&self.native_path(&executable));
                 }
-                Node::Link(process.image.executable.clone())
+                Node::Link(executable)
             }
             ["fd", fd] => {
                 let file = *fd
@@ -126,14 +127,14 @@ impl Task {
     }
 
     /// Returns the contents of the `comm` file of thread `tid`.
-    pub(super) fn comm(self, tid: Pid) -> Vec<u8> {
+    pub(super) fn comm(&self, tid: Pid) -> Vec<u8> {
         let name = self.threads.get(&tid).map(|thread| &thread.name[..]);
         [name.unwrap_or_default(), b"\n"].concat()
     }
 
     /// Renames thread `tid`, whose `comm` file is open as `fd`. This is how `pthread_setname_np`
     /// names another thread than its caller.
-    pub(super) fn write_comm(mut self, fd: i32, tid: Pid, buffers: &Buffers) -> SysResult {
+    pub(super) fn write_comm(&mut self, fd: i32, tid: Pid, buffers: &Buffers) -> SysResult {
         if self.descriptor(fd)?.flags & O_ACCMODE == O_RDONLY {
             return Err(EBADF);
         }
@@ -150,7 +151,7 @@ impl Task {
     }
 
     /// Returns a thread's name and its state as `/proc/PID/status` shows them.
-    fn name_and_state(self, id: Pid) -> (String, &'static str) {
+    fn name_and_state(&self, id: Pid) -> (String, &'static str) {
         let Some(thread) = self.threads.get(&id) else {
             return (String::new(), "Z (zombie)");
         };
@@ -163,7 +164,7 @@ impl Task {
     }
 
     /// Formats `/proc/PID/stat` for a process or thread.
-    fn process_stat(self, id: Pid) -> String {
+    fn process_stat(&self, id: Pid) -> String {
         let pid = self.target_pid(id);
         let (process, (name, state)) = (&self.processes[&pid], self.name_and_state(id));
         let clock = if id == pid {
@@ -194,7 +195,7 @@ impl Task {
     }
 
     /// Formats `/proc/PID/status` for a process or thread.
-    fn process_status(self, id: Pid) -> String {
+    fn process_status(&self, id: Pid) -> String {
         let pid = self.target_pid(id);
         let (name, state) = self.name_and_state(id);
         let [users, groups] = [Id::User, Id::Group].map(|kind| {
@@ -220,7 +221,7 @@ impl Task {
     }
 
     /// Returns the native memory map with visible paths, and without device and inode numbers.
-    fn memory_map(self, native: &str) -> SysResult<Vec<u8>> {
+    fn memory_map(&self, native: &str) -> SysResult<Vec<u8>> {
         let mut bytes = Vec::new();
         for line in fs::read_text(&format!("{native}/maps"))?.lines() {
             if let [range, access, offset, _, _, path] = line.splitn(6, ' ').collect::<Vec<_>>()[..]

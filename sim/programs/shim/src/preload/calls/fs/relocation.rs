@@ -73,7 +73,7 @@ impl Kernel {
 
 impl Task {
     /// Ends the program if the dynamic linker has loaded `library` from the old checkout.
-    pub fn reject_old_library(self, library: &[u8]) {
+    pub fn reject_old_library(&mut self, library: &[u8]) {
         if self.setup.relocation.current_path(library).is_some() {
             self.fail(&format!(
                 "it is linked to {}, which is in another checkout; build it again",

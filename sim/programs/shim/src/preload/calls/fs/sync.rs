@@ -31,7 +31,7 @@ struct Scope {
 
 impl Task {
     /// Implements `fsync` and `fdatasync`, and the sync after a synchronous write of `range`.
-    pub fn fsync(mut self, fd: i32, range: (u64, u64), is_data_only: bool) -> SysResult {
+    pub fn fsync(&mut self, fd: i32, range: (u64, u64), is_data_only: bool) -> SysResult {
         let file = self.native_file(fd, EINVAL)?;
         if let Some(inode) = self.fs.inodes.get_mut(&file.key) {
             inode.unsynced_from = None;
@@ -60,7 +60,7 @@ impl Task {
     }
 
     /// Implements `sync` and `syncfs`.
-    pub fn sync_all(mut self) -> SysResult {
+    pub fn sync_all(&mut self) -> SysResult {
         for inode in self.fs.inodes.values_mut() {
             inode.unsynced_from = None;
         }
@@ -75,7 +75,7 @@ impl Task {
     }
 
     /// With `MS_SYNC`, syncs the mapped range of each file like `fdatasync`.
-    pub fn msync(mut self, at: usize, length: usize, flags: usize) -> SysResult {
+    pub fn msync(&mut self, at: usize, length: usize, flags: usize) -> SysResult {
         native!(msync, at, length, flags & !MS_SYNC)?;
         if flags & MS_SYNC != 0 {
             for (key, range) in self.mapped_files(at, length) {
@@ -107,7 +107,7 @@ impl Task {
     }
 
     /// Starts writeback, which guarantees nothing about durability.
-    pub fn sync_file_range(self, fd: i32, at: u64, length: u64, flags: usize) -> SysResult {
+    pub fn sync_file_range(&mut self, fd: i32, at: u64, length: u64, flags: usize) -> SysResult {
         let file = self.native_file(fd, ESPIPE)?;
         if flags & SYNC_FILE_RANGE_WRITE != 0 {
             let end = match length {
@@ -120,7 +120,7 @@ impl Task {
     }
 
     /// Reports that the kernel sends a range of `file` to the disk now.
-    pub(super) fn start_writeback(self, file: &Identity, range: (u64, u64)) {
+    pub(super) fn start_writeback(&mut self, file: &Identity, range: (u64, u64)) {
         if self.tracks_writes(file) {
             let file = self.native_inode(file.key);
             self.report(FileEvent::WritebackStarted { file, range });
@@ -128,17 +128,17 @@ impl Task {
     }
 
     /// Blocks for the duration of a sync, then fails if an error was injected.
-    fn sync(mut self, scope: Scope) -> SysResult {
+    fn sync(&mut self, scope: Scope) -> SysResult {
         let Some(base) = self.setup.disk.as_ref().map(|disk| disk.sync) else {
             return Ok(0);
         };
         // A checkpoint can change the inode number while the thread is blocked.
-        let file = move |key: Option<InodeKey>| key.map_or(ALL_FILES, |key| self.native_inode(key));
+        let file = |task: &Self| scope.key.map_or(ALL_FILES, |key| task.native_inode(key));
         let thread = self.tid;
         if scope.is_own {
             self.report(FileEvent::SyncStarted {
                 thread,
-                file: file(scope.key),
+                file: file(self),
                 range: scope.range,
                 is_data_only: scope.is_data_only,
                 directory: scope.directory.clone(),
@@ -162,7 +162,7 @@ impl Task {
         if scope.is_own || has_failed {
             self.report(FileEvent::SyncEnded {
                 thread,
-                file: file(scope.key),
+                file: file(self),
                 name: scope.name,
                 directory: scope.directory,
                 has_failed,
@@ -173,7 +173,7 @@ impl Task {
 
     /// Makes the next sync through each description or mapping of a file fail. Linux drops the data
     /// of all of them, and reports the error once to each.
-    fn record_sync_error(mut self, key: InodeKey) {
+    fn record_sync_error(&mut self, key: InodeKey) {
         for file in self.files.values_mut() {
             if let Kind::Native(native) = &mut file.kind {
                 native.has_sync_error |= native.identity.key == key;
@@ -185,7 +185,7 @@ impl Task {
     }
 
     /// Notes that the file open as `fd` now has a shared mapping.
-    pub fn note_mapping(mut self, fd: i32) -> SysResult<()> {
+    pub fn note_mapping(&mut self, fd: i32) -> SysResult<()> {
         let file = self.native_file(fd, ENODEV)?;
         if file.file_type != S_IFREG {
             return Ok(());
@@ -202,13 +202,13 @@ impl Task {
     }
 
     /// Notes that the file on the disk at the native `path` has a shared mapping.
-    pub(super) fn add_mapped_file(mut self, key: InodeKey, path: Vec<u8>) {
+    pub(super) fn add_mapped_file(&mut self, key: InodeKey, path: Vec<u8>) {
         self.fs.disk.mapped.entry(key).or_default().path = path;
     }
 
     /// Reports the files on the disk that are mapped in a range of addresses, which has become
     /// writable.
-    pub fn report_writable_mappings(self, at: usize, length: usize) {
+    pub fn report_writable_mappings(&mut self, at: usize, length: usize) {
         if !self.fs.disk.mapped.is_empty() {
             for (key, _) in self.mapped_files(at, length) {
                 self.report_writable_mapping(key);
@@ -218,7 +218,7 @@ impl Task {
 
     /// Reports that a file on the disk can receive stores, unless that is already known. The step
     /// then ends with this call, so that the simulator can copy the file.
-    pub(super) fn report_writable_mapping(mut self, key: InodeKey) {
+    pub(super) fn report_writable_mapping(&mut self, key: InodeKey) {
         if let Some(mapped) = self.fs.disk.mapped.get_mut(&key)
             && !std::mem::replace(&mut mapped.is_written, true)
         {
@@ -230,7 +230,7 @@ impl Task {
     }
 
     /// Returns the files, and their ranges, that have shared mappings in a range of addresses.
-    fn mapped_files(mut self, at: usize, length: usize) -> Vec<(InodeKey, (u64, u64))> {
+    fn mapped_files(&mut self, at: usize, length: usize) -> Vec<(InodeKey, (u64, u64))> {
         let mut files = Vec::new();
         for mapping in self.process().image.shared_mappings.clone() {
             let (start, end) = (mapping.start.max(at), mapping.end.min(at + length));

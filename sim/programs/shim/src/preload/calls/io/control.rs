@@ -11,14 +11,14 @@ const SETTABLE_FLAGS: usize = O_APPEND | O_NONBLOCK | O_DIRECT | O_NOATIME;
 const LOCK_PID_OFFSET: usize = 24;
 
 impl Task {
-    pub fn fcntl(mut self, fd: i32, command: usize, argument: usize) -> SysResult {
+    pub fn fcntl(&mut self, fd: i32, command: usize, argument: usize) -> SysResult {
         let id = self.file_id(fd)?;
         let file = self.file(id)?;
         match (command, &file.kind) {
-            (F_DUPFD | F_DUPFD_CLOEXEC, _) => self.install(
-                OwnedFd::new(native!(fcntl, fd, command, argument)),
-                self.retain(id),
-            ),
+            (F_DUPFD | F_DUPFD_CLOEXEC, _) => {
+                self.retain(id);
+                self.install(OwnedFd::new(native!(fcntl, fd, command, argument)), id)
+            }
             (F_GETFD | F_SETFD, _) => native!(fcntl, fd, command, argument),
             (F_GETFL, _) => Ok(file.flags),
             (F_SETFL, _) if argument & FASYNC != 0 => {
@@ -40,10 +40,10 @@ impl Task {
                 native!(fcntl, fd, command, argument)
             }
             (F_SETLKW, Kind::Native(_)) => {
-                self.wait_for_lock(|| native!(fcntl, fd, F_SETLK, argument))
+                self.wait_for_lock(|_| native!(fcntl, fd, F_SETLK, argument))
             }
             (F_OFD_SETLKW, Kind::Native(_)) => {
-                self.wait_for_lock(|| native!(fcntl, fd, F_OFD_SETLK, argument))
+                self.wait_for_lock(|_| native!(fcntl, fd, F_OFD_SETLK, argument))
             }
             (F_GETLK | F_OFD_GETLK, Kind::Native(_)) => self.find_lock(fd, command, argument),
             (F_NOTIFY | F_SETLEASE, _) => {
@@ -55,7 +55,7 @@ impl Task {
 
     /// Implements `F_GETLK` and `F_OFD_GETLK`. Replaces the native process ID of the lock's owner
     /// with the simulated one.
-    fn find_lock(self, fd: i32, command: usize, lock: usize) -> SysResult {
+    fn find_lock(&self, fd: i32, command: usize, lock: usize) -> SysResult {
         native!(fcntl, fd, command, lock)?;
         let native_id: i32 = user::read(lock + LOCK_PID_OFFSET)?;
         if usize::from(user::read::<u16>(lock)?) == F_UNLCK || native_id <= 0 {
@@ -65,10 +65,10 @@ impl Task {
         user::write(lock + LOCK_PID_OFFSET, owners.last().copied().unwrap_or(0))
     }
 
-    pub fn flock(self, fd: i32, operation: usize) -> SysResult {
-        let attempt = || self.try_flock(fd, operation);
+    pub fn flock(&mut self, fd: i32, operation: usize) -> SysResult {
+        let attempt = |task: &mut Self| task.try_flock(fd, operation);
         if operation & LOCK_NB != 0 {
-            attempt()
+            attempt(self)
         } else {
             self.wait_for_lock(attempt)
         }
@@ -76,9 +76,9 @@ impl Task {
 
     /// Retries `attempt` every millisecond until it acquires a native lock. Polling is necessary
     /// because the holder may be on another simulated host that shares the file.
-    fn wait_for_lock(self, attempt: impl Fn() -> SysResult) -> SysResult {
+    fn wait_for_lock(&mut self, attempt: impl Fn(&mut Self) -> SysResult) -> SysResult {
         loop {
-            match attempt() {
+            match attempt(self) {
                 Err(EAGAIN | EACCES) => {}
                 result => return result,
             }
@@ -88,7 +88,7 @@ impl Task {
         }
     }
 
-    pub fn ioctl(mut self, fd: i32, request: usize, argument: usize) -> SysResult {
+    pub fn ioctl(&mut self, fd: i32, request: usize, argument: usize) -> SysResult {
         let id = self.file_id(fd)?;
         let file = self.file(id)?;
         match (request, &file.kind) {

@@ -24,6 +24,11 @@ impl Kernel {
         self.file(self.file_id(fd)?)
     }
 
+    /// Like [`Self::descriptor`], but only for reading.
+    pub fn descriptor_ref(&self, fd: i32) -> SysResult<&File> {
+        self.files.get(&self.file_id(fd)?).ok_or(EBADF)
+    }
+
     /// Whether `fd` refers to the stdout or stderr that the simulator captures.
     pub fn is_console(&mut self, fd: i32) -> bool {
         matches!(
@@ -44,7 +49,7 @@ impl Kernel {
 impl Task {
     /// Maps a new native descriptor to `file`, and returns its number. Takes over one reference to
     /// `file` from the caller, even on failure.
-    pub fn install(mut self, native: SysResult<OwnedFd>, file: FileId) -> SysResult {
+    pub fn install(&mut self, native: SysResult<OwnedFd>, file: FileId) -> SysResult {
         match native {
             Ok(fd) if fd.0 < self.descriptor_limit() => {
                 self.process().descriptors.insert(fd.0, file);
@@ -59,7 +64,7 @@ impl Task {
 
     /// Creates a descriptor for an emulated file, and returns its number. Takes over one reference
     /// to `file` from the caller, even on failure.
-    pub fn install_emulated(self, file: FileId, flags: usize) -> SysResult {
+    pub fn install_emulated(&mut self, file: FileId, flags: usize) -> SysResult {
         let command = if flags & O_CLOEXEC != 0 {
             F_DUPFD_CLOEXEC
         } else {
@@ -72,7 +77,7 @@ impl Task {
     }
 
     /// Creates descriptors for both files or neither, and writes their numbers to address `to`.
-    pub fn install_pair(self, files: [FileId; 2], flags: usize, to: usize) -> SysResult {
+    pub fn install_pair(&mut self, files: [FileId; 2], flags: usize, to: usize) -> SysResult {
         let fds = files.map(|file| self.install_emulated(file, flags).map(|fd| fd as i32));
         fds[0]
             .and_then(|first| user::write(to, [first, fds[1]?]))
@@ -84,31 +89,32 @@ impl Task {
     }
 
     /// Creates an emulated file and returns a descriptor for it.
-    pub fn open_emulated(self, kind: Kind, flags: usize) -> SysResult {
-        self.install_emulated(self.create_file(kind, flags), flags)
+    pub fn open_emulated(&mut self, kind: Kind, flags: usize) -> SysResult {
+        let file = self.create_file(kind, flags);
+        self.install_emulated(file, flags)
     }
 
     /// Opens a file that has no path and accepts only `O_CLOEXEC` and `O_NONBLOCK`.
-    pub fn open_anonymous(self, kind: Kind, flags: usize) -> SysResult {
+    pub fn open_anonymous(&mut self, kind: Kind, flags: usize) -> SysResult {
         check_flags(flags)?;
         self.open_emulated(kind, flags | O_RDWR)
     }
 
     /// Removes a descriptor that Linux has already closed or replaced.
-    pub fn forget_descriptor(mut self, fd: i32) {
+    pub fn forget_descriptor(&mut self, fd: i32) {
         if let Some(file) = self.process().descriptors.remove(&fd) {
             self.release(file);
         }
     }
 
-    pub fn close(mut self, fd: i32) -> SysResult {
+    pub fn close(&mut self, fd: i32) -> SysResult {
         let file = self.process().descriptors.remove(&fd).ok_or(EBADF)?;
         let result = native!(close, fd);
         self.release(file);
         result
     }
 
-    pub fn close_range(mut self, first: u32, last: u32, flags: usize) -> SysResult {
+    pub fn close_range(&mut self, first: u32, last: u32, flags: usize) -> SysResult {
         // `CLOSE_RANGE_CLOEXEC`, which `linux-raw-sys` does not define.
         const ONLY_ON_EXEC: usize = 4;
         if first > last {
@@ -125,14 +131,15 @@ impl Task {
         Ok(0)
     }
 
-    pub fn dup3(mut self, from: i32, to: i32, flags: usize) -> SysResult {
+    pub fn dup3(&mut self, from: i32, to: i32, flags: usize) -> SysResult {
         let file = self.file_id(from)?;
         if to >= self.descriptor_limit() {
             return Err(EBADF);
         }
         let fd = OwnedFd::new(native!(dup3, from, to, flags))?;
         self.forget_descriptor(to);
-        self.install(Ok(fd), self.retain(file))
+        self.retain(file);
+        self.install(Ok(fd), file)
     }
 }
 

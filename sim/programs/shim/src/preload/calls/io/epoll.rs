@@ -5,13 +5,16 @@ use crate::preload::kernel::Kernel;
 use crate::preload::kernel::io::epoll::{Epoll, Interest};
 use crate::preload::kernel::readiness::events_if;
 use crate::preload::prelude::*;
+use crate::preload::sys::plain::plain;
 
-/// `struct epoll_event`, which is packed on x86-64.
-#[repr(C, packed)]
-#[derive(Clone, Copy)]
-struct EpollEvent {
-    events: u32,
-    data: u64,
+plain! {
+    /// `struct epoll_event`, which is packed on x86-64.
+    #[repr(C, packed)]
+    #[derive(Clone, Copy)]
+    struct EpollEvent {
+        events: u32,
+        data: u64,
+    }
 }
 
 impl Kernel {
@@ -38,7 +41,7 @@ impl Kernel {
 impl Task {
     /// Returns the events to report to `thread` for `interest`. An edge-triggered interest has none
     /// unless the file has had a wakeup since the last report.
-    fn pending_events(self, interest: &Interest, thread: Pid) -> u32 {
+    fn pending_events(&self, interest: &Interest, thread: Pid) -> u32 {
         let ready = self.readiness(interest.file, thread) & interest.events;
         let (Some(reported_edges), 1..) = (interest.reported_edges, ready) else {
             return ready;
@@ -52,7 +55,7 @@ impl Task {
     }
 
     /// Whether `epoll` has any event to report to `thread`.
-    pub fn epoll_is_ready(self, epoll: &Epoll, thread: Pid) -> bool {
+    pub fn epoll_is_ready(&self, epoll: &Epoll, thread: Pid) -> bool {
         epoll
             .interests
             .iter()
@@ -60,7 +63,7 @@ impl Task {
     }
 
     pub fn epoll_ctl(
-        mut self,
+        &mut self,
         epoll: FileId,
         operation: usize,
         fd: i32,
@@ -107,7 +110,7 @@ impl Task {
     }
 
     /// Returns at most `limit` pending events and marks them as reported.
-    fn collect_events(mut self, epoll: FileId, limit: usize) -> SysResult<Vec<EpollEvent>> {
+    fn collect_events(&mut self, epoll: FileId, limit: usize) -> SysResult<Vec<EpollEvent>> {
         let mut interests = std::mem::take(self.interests(epoll)?);
         let (mut ready, mut reported) = (Vec::new(), Vec::new());
         interests.retain(|interest| {
@@ -136,7 +139,7 @@ impl Task {
     }
 
     pub fn epoll_wait(
-        self,
+        &mut self,
         epoll: FileId,
         to: usize,
         limit: i32,

@@ -5,7 +5,7 @@ use crate::preload::kernel::readiness::Edges;
 use crate::preload::prelude::*;
 
 impl Task {
-    pub fn eventfd(self, count: u32, flags: usize) -> SysResult {
+    pub fn eventfd(&mut self, count: u32, flags: usize) -> SysResult {
         let event = EventFd {
             count: count.into(),
             is_semaphore: flags & EFD_SEMAPHORE != 0,

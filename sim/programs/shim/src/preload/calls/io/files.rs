@@ -6,7 +6,7 @@ use crate::preload::prelude::*;
 
 impl Task {
     /// Creates a file with one reference, which the caller owns.
-    pub fn create_file(mut self, kind: Kind, flags: usize) -> FileId {
+    pub fn create_file(&mut self, kind: Kind, flags: usize) -> FileId {
         let id = self.next_serial();
         let flags = flags & !(O_CLOEXEC | O_CREAT | O_EXCL | O_TRUNC | O_NOCTTY);
         self.files.insert(
@@ -22,7 +22,7 @@ impl Task {
     }
 
     /// Adds a reference to a file and returns its ID.
-    pub fn retain(mut self, id: FileId) -> FileId {
+    pub fn retain(&mut self, id: FileId) -> FileId {
         if let Ok(file) = self.file(id) {
             file.references += 1;
         }
@@ -30,7 +30,7 @@ impl Task {
     }
 
     /// Drops a reference, and closes the file if it was the last one.
-    pub fn release(mut self, id: FileId) {
+    pub fn release(&mut self, id: FileId) {
         if let Ok(file) = self.file(id)
             && file.references > 1
         {
@@ -62,7 +62,7 @@ impl Task {
     }
 
     /// Returns the poll events of a file. For a `signalfd`, they depend on the polling `thread`.
-    pub fn readiness(self, id: FileId, thread: Pid) -> u32 {
+    pub fn readiness(&self, id: FileId, thread: Pid) -> u32 {
         let Some(file) = self.files.get(&id) else {
             return 0;
         };
@@ -82,7 +82,7 @@ impl Task {
     }
 
     /// Returns a file's wakeup counters, which edge-triggered `epoll` compares.
-    pub fn edges(self, id: FileId) -> Edges {
+    pub fn edges(&self, id: FileId) -> Edges {
         let read = match self.files.get(&id).map(|file| &file.kind) {
             Some(Kind::Pipe(end)) => return end.pipe.borrow().edges,
             Some(Kind::Terminal(end)) => return end.edges(),

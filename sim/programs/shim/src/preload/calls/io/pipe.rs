@@ -7,7 +7,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::InodeKey;
 
 impl Task {
-    pub fn pipe(mut self, to: usize, flags: usize) -> SysResult {
+    pub fn pipe(&mut self, to: usize, flags: usize) -> SysResult {
         check_flags(flags)?;
         let pipe = new_pipe(self.next_serial(), None);
         let ends = [O_RDONLY, O_WRONLY]
@@ -17,7 +17,7 @@ impl Task {
 
     /// Opens a named pipe. Blocks until the other end is opened, unless `flags` contain
     /// `O_NONBLOCK` or `O_RDWR`.
-    pub fn open_fifo(mut self, node: InodeKey, inode: u64, flags: usize) -> SysResult {
+    pub fn open_fifo(&mut self, node: InodeKey, inode: u64, flags: usize) -> SysResult {
         let existing = self.files.values().find_map(|file| match &file.kind {
             Kind::Pipe(end) if end.pipe.borrow().node == Some(node) => Some(end.pipe.clone()),
             _ => None,
@@ -46,6 +46,7 @@ impl Task {
                 return Err(RESTART);
             }
         }
-        self.install_emulated(self.retain(file), flags)
+        self.retain(file);
+        self.install_emulated(file, flags)
     }
 }

@@ -2,6 +2,7 @@
 //! timeouts elapse in virtual time.
 
 use crate::preload::prelude::*;
+use crate::preload::sys::plain::plain;
 
 /// The events that make a descriptor ready in each of the three sets of `select`.
 const SELECT_EVENTS: [u32; 3] = [
@@ -10,21 +11,23 @@ const SELECT_EVENTS: [u32; 3] = [
     EPOLLPRI,
 ];
 
-/// `struct pollfd`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-struct PollFd {
-    fd: i32,
-    events: u16,
-    /// The events that occurred (`revents`).
-    ready: u16,
+plain! {
+    /// `struct pollfd`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    struct PollFd {
+        fd: i32,
+        events: u16,
+        /// The events that occurred (`revents`).
+        ready: u16,
+    }
 }
 
 impl Task {
     /// Waits until an entry is ready, and returns the number of ready entries. The events in
     /// `always` count even if an entry did not request them.
     fn poll_entries(
-        self,
+        &mut self,
         entries: &mut [PollFd],
         always: u32,
         deadline: Option<Deadline>,
@@ -52,7 +55,7 @@ impl Task {
         }
     }
 
-    pub fn poll(self, at: usize, count: usize, deadline: Option<Deadline>) -> SysResult {
+    pub fn poll(&mut self, at: usize, count: usize, deadline: Option<Deadline>) -> SysResult {
         if count as u64 > reserved::END {
             return Err(EINVAL);
         }
@@ -62,7 +65,7 @@ impl Task {
     }
 
     /// Implements `select`. `sets` holds the addresses of the read, write and exception sets.
-    pub fn select(self, count: i32, sets: &[usize], deadline: Option<Deadline>) -> SysResult {
+    pub fn select(&mut self, count: i32, sets: &[usize], deadline: Option<Deadline>) -> SysResult {
         let count = u64::try_from(count).or(Err(EINVAL))?.min(reserved::END) as usize;
         let sets = || sets.iter().zip(SELECT_EVENTS).filter(|(at, _)| **at != 0);
         let mut entries = Vec::new();

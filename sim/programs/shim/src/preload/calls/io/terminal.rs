@@ -10,7 +10,7 @@ use std::rc::Rc;
 
 impl Task {
     /// Returns the slave end of the first terminal that satisfies `filter`, without opening it.
-    pub fn find_terminal(self, filter: impl Fn(&TerminalEnd) -> bool) -> Option<TerminalEnd> {
+    pub fn find_terminal(&self, filter: impl Fn(&TerminalEnd) -> bool) -> Option<TerminalEnd> {
         self.files.values().find_map(|file| match &file.kind {
             Kind::Terminal(end) if filter(end) => Some(TerminalEnd {
                 is_master: false,
@@ -21,7 +21,7 @@ impl Task {
     }
 
     /// Returns the master end of a new terminal, without opening it.
-    pub fn new_terminal(self) -> TerminalEnd {
+    pub fn new_terminal(&self) -> TerminalEnd {
         let number = (0..)
             .find(|number| self.find_terminal(|end| end.number() == *number).is_none())
             .unwrap_or(0);
@@ -36,7 +36,7 @@ impl Task {
 
     /// Opens `end` and returns a descriptor. Without `O_NOCTTY`, a slave may also become the
     /// controlling terminal of the caller's session.
-    pub fn open_terminal(self, end: TerminalEnd, flags: usize) -> SysResult {
+    pub fn open_terminal(&mut self, end: TerminalEnd, flags: usize) -> SysResult {
         if !end.is_master {
             *end.terminal.borrow_mut().slaves.get_or_insert(0) += 1;
             if flags & O_NOCTTY == 0 && self.pid != INIT {
@@ -47,7 +47,7 @@ impl Task {
     }
 
     /// Makes the terminal of `end` the controlling terminal of the caller's session.
-    fn acquire_terminal(mut self, end: &TerminalEnd) -> SysResult {
+    fn acquire_terminal(&mut self, end: &TerminalEnd) -> SysResult {
         let session = self.process().attributes.session;
         let is_taken = self.is_alive(end.session())
             || self
@@ -62,7 +62,7 @@ impl Task {
     }
 
     /// Closes `end`. Closing the master hangs up the terminal and sends `SIGHUP`.
-    pub fn close_terminal(self, end: &TerminalEnd) {
+    pub fn close_terminal(&mut self, end: &TerminalEnd) {
         let mut terminal = end.terminal.borrow_mut();
         terminal.edges.wake_both();
         if end.is_master {
@@ -75,7 +75,12 @@ impl Task {
 
     /// Writes as much as fits, skipping the first `done` bytes of `buffers`. Bytes written to the
     /// master are processed as typed input.
-    pub fn write_terminal(self, end: &TerminalEnd, buffers: &Buffers, done: usize) -> SysResult {
+    pub fn write_terminal(
+        &mut self,
+        end: &TerminalEnd,
+        buffers: &Buffers,
+        done: usize,
+    ) -> SysResult {
         let mut terminal = end.terminal.borrow_mut();
         let bytes = buffers.gather(
             done,
@@ -99,7 +104,12 @@ impl Task {
         }
     }
 
-    pub fn terminal_ioctl(self, end: &TerminalEnd, request: usize, argument: usize) -> SysResult {
+    pub fn terminal_ioctl(
+        &mut self,
+        end: &TerminalEnd,
+        request: usize,
+        argument: usize,
+    ) -> SysResult {
         match request {
             TIOCSCTTY => return self.acquire_terminal(end),
             TIOCGPTPEER if end.is_master => {

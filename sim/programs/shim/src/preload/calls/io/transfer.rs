@@ -14,15 +14,15 @@ impl Task {
     /// Repeats `attempt` while it fails with `EAGAIN`, waiting for `events` in between. Respects
     /// `O_NONBLOCK`, `MSG_DONTWAIT` in `flags`, and socket timeouts.
     pub fn retry_until_ready<T>(
-        mut self,
+        &mut self,
         id: FileId,
         events: u32,
         flags: usize,
-        mut attempt: impl FnMut() -> SysResult<T>,
+        mut attempt: impl FnMut(&mut Self) -> SysResult<T>,
     ) -> SysResult<T> {
         let mut deadline = None;
         loop {
-            match attempt() {
+            match attempt(self) {
                 Err(EAGAIN)
                     if flags & MSG_DONTWAIT == 0 && self.file(id)?.flags & O_NONBLOCK == 0 => {}
                 result => return result,
@@ -49,15 +49,15 @@ impl Task {
     /// written so far. An error after a partial write returns the partial length. Otherwise,
     /// `EPIPE` also raises `SIGPIPE`.
     pub fn write_all(
-        self,
+        &mut self,
         id: FileId,
         length: usize,
         flags: usize,
-        mut attempt: impl FnMut(usize) -> SysResult,
+        mut attempt: impl FnMut(&mut Self, usize) -> SysResult,
     ) -> SysResult {
         let mut done = 0;
         loop {
-            match self.retry_until_ready(id, WRITABLE, flags, || attempt(done)) {
+            match self.retry_until_ready(id, WRITABLE, flags, |task| attempt(task, done)) {
                 Ok(count) if done + count < length => done += count,
                 Ok(_) => return Ok(length),
                 Err(_) if done > 0 => return Ok(done),
@@ -72,7 +72,7 @@ impl Task {
     }
 
     /// Reads at `offset`, or at the file position if `offset` is `None`.
-    pub fn read(mut self, fd: i32, buffers: &Buffers, offset: Option<usize>) -> SysResult {
+    pub fn read(&mut self, fd: i32, buffers: &Buffers, offset: Option<usize>) -> SysResult {
         let id = self.file_id(fd)?;
         let file = self.file(id)?;
         match (&file.kind, offset) {
@@ -83,13 +83,14 @@ impl Task {
             (Kind::Socket(_), _) => self.recvfrom(id, buffers, 0, 0, 0),
             _ => buffers.scatter(
                 0,
-                &self.retry_until_ready(id, READABLE, 0, || self.try_read(id, buffers.length))?,
+                &self
+                    .retry_until_ready(id, READABLE, 0, |task| task.try_read(id, buffers.length))?,
             ),
         }
     }
 
     /// Reads at most `capacity` bytes from an emulated file, without blocking.
-    fn try_read(mut self, id: FileId, capacity: usize) -> SysResult<Vec<u8>> {
+    fn try_read(&mut self, id: FileId, capacity: usize) -> SysResult<Vec<u8>> {
         match &mut self.file(id)?.kind {
             Kind::Pipe(end) => end.pipe.borrow_mut().read(capacity),
             Kind::Terminal(end) => end.read(capacity),
@@ -105,7 +106,7 @@ impl Task {
     /// Writes at `offset`, or at the file position if `offset` is `None`. `flags` are the flags of
     /// `pwritev2`.
     pub fn write(
-        mut self,
+        &mut self,
         fd: i32,
         buffers: &Buffers,
         offset: Option<usize>,
@@ -124,17 +125,17 @@ impl Task {
             _ if file.flags & O_ACCMODE == O_RDONLY => Err(EBADF),
             (Kind::Socket(_), _) => self.sendto(id, buffers, wait, 0, 0),
             (Kind::Event(_), _) => {
-                self.retry_until_ready(id, WRITABLE, wait, || self.try_write(id, buffers, 0))
+                self.retry_until_ready(id, WRITABLE, wait, |task| task.try_write(id, buffers, 0))
             }
             _ if buffers.length == 0 => Ok(0),
-            _ => self.write_all(id, buffers.length, wait, |done| {
-                self.try_write(id, buffers, done)
+            _ => self.write_all(id, buffers.length, wait, |task, done| {
+                task.try_write(id, buffers, done)
             }),
         }
     }
 
     /// Writes to an emulated file without blocking, skipping the first `done` bytes of `buffers`.
-    fn try_write(mut self, id: FileId, buffers: &Buffers, done: usize) -> SysResult {
+    fn try_write(&mut self, id: FileId, buffers: &Buffers, done: usize) -> SysResult {
         match &mut self.file(id)?.kind {
             Kind::Pipe(end) => end.pipe.borrow_mut().write(buffers, done),
             Kind::Event(event) => event.write(&buffers.gather(0, 8)?),
@@ -155,7 +156,7 @@ impl Task {
     }
 
     /// Copies one chunk without blocking, and consumes only what the destination accepts.
-    fn copy_chunk(mut self, from: Endpoint, to: Endpoint, length: usize) -> SysResult {
+    fn copy_chunk(&mut self, from: Endpoint, to: Endpoint, length: usize) -> SysResult {
         let (source, target) = (user::read_optional(from.1)?, user::read_optional(to.1)?);
         let mut chunk = vec![0u8; length.min(WINDOW)];
         let at = chunk.as_mut_ptr() as usize;
@@ -185,11 +186,11 @@ impl Task {
 
     /// Copies `length` bytes from a native file, or fewer if the file ends first. Blocks while the
     /// destination is full.
-    fn copy_file(self, from: Endpoint, to: Endpoint, length: usize) -> SysResult {
+    fn copy_file(&mut self, from: Endpoint, to: Endpoint, length: usize) -> SysResult {
         let (target, mut done) = (self.file_id(to.0)?, 0);
         loop {
-            match self.retry_until_ready(target, WRITABLE, 0, || {
-                self.copy_chunk(from, to, length - done)
+            match self.retry_until_ready(target, WRITABLE, 0, |task| {
+                task.copy_chunk(from, to, length - done)
             }) {
                 Ok(count @ 1..) => done += count,
                 Err(error) if done == 0 => return Err(error),
@@ -198,7 +199,7 @@ impl Task {
         }
     }
 
-    pub fn sendfile(mut self, to: i32, from: i32, offset: usize, length: usize) -> SysResult {
+    pub fn sendfile(&mut self, to: i32, from: i32, offset: usize, length: usize) -> SysResult {
         self.native_file(from, EINVAL)?;
         if self.descriptor(to)?.flags & O_APPEND != 0 {
             return Err(EINVAL);
@@ -207,7 +208,7 @@ impl Task {
     }
 
     pub fn copy_file_range(
-        mut self,
+        &mut self,
         from: Endpoint,
         to: Endpoint,
         length: usize,
@@ -229,23 +230,28 @@ impl Task {
         self.copy_file(from, to, length)
     }
 
-    pub fn splice(self, from: Endpoint, to: Endpoint, length: usize, flags: usize) -> SysResult {
+    pub fn splice(
+        &mut self,
+        from: Endpoint,
+        to: Endpoint,
+        length: usize,
+        flags: usize,
+    ) -> SysResult {
         let ids = [self.file_id(from.0)?, self.file_id(to.0)?];
         let is_pipe =
             ids.map(|id| matches!(self.files[&id].kind, Kind::Pipe(_) | Kind::Console(_)));
         if is_pipe == [false; 2] || self.files[&ids[1]].flags & O_APPEND != 0 {
             return Err(EINVAL);
         }
-        let wait = |side: usize, events: u32| {
+        let mut wait = |side: usize, events: u32| {
             let flags = if is_pipe[side] && flags & SPLICE_F_NONBLOCK != 0 {
                 MSG_DONTWAIT
             } else {
                 0
             };
-            let is_ready =
-                || self.readiness(ids[side], self.tid) & (events | EPOLLERR | EPOLLHUP) != 0;
-            self.retry_until_ready(ids[side], events, flags, || {
-                is_ready().then_some(()).ok_or(EAGAIN)
+            self.retry_until_ready(ids[side], events, flags, |task| {
+                let ready = task.readiness(ids[side], task.tid) & (events | EPOLLERR | EPOLLHUP);
+                (ready != 0).then_some(()).ok_or(EAGAIN)
             })
         };
         wait(0, READABLE)?;

@@ -11,9 +11,9 @@ impl Task {
     /// Runs `attempt` until it returns `Some` or fails. Between attempts, blocks until any IPC
     /// object changes.
     pub(super) fn wait_for_ipc(
-        self,
+        &mut self,
         deadline: Option<Deadline>,
-        mut attempt: impl FnMut(Self) -> SysResult<Option<usize>>,
+        mut attempt: impl FnMut(&mut Self) -> SysResult<Option<usize>>,
     ) -> SysResult {
         loop {
             if let Some(result) = attempt(self)? {

@@ -13,20 +13,20 @@ const MAX_MESSAGE: usize = 8192;
 const CAPACITY: usize = 16384;
 
 impl Task {
-    pub fn msgget(mut self, key: i32, flags: usize) -> SysResult {
+    pub fn msgget(&mut self, key: i32, flags: usize) -> SysResult {
         let owner = self.owner();
         self.ipc
             .queues
             .open(key, flags, owner, |_| true, || Ok(Queue::default()))
     }
 
-    pub fn msgsnd(mut self, id: i32, at: usize, length: usize, flags: usize) -> SysResult {
+    pub fn msgsnd(&mut self, id: i32, at: usize, length: usize, flags: usize) -> SysResult {
         let kind: i64 = user::read(at)?;
         if kind <= 0 || length > MAX_MESSAGE {
             return Err(EINVAL);
         }
         self.ipc.queues.get(id)?;
-        self.wait_for_ipc(None, |mut task| {
+        self.wait_for_ipc(None, |task| {
             let queue = &mut task.ipc.queues.get(id).or(Err(EIDRM))?.value;
             if queue.bytes + length > CAPACITY || queue.messages.len() == CAPACITY {
                 return if flags & IPC_NOWAIT != 0 {
@@ -45,7 +45,7 @@ impl Task {
     }
 
     pub fn msgrcv(
-        mut self,
+        &mut self,
         id: i32,
         to: usize,
         capacity: usize,
@@ -53,7 +53,7 @@ impl Task {
         flags: usize,
     ) -> SysResult {
         self.ipc.queues.get(id)?;
-        self.wait_for_ipc(None, |mut task| {
+        self.wait_for_ipc(None, |task| {
             let queue = &mut task.ipc.queues.get(id).or(Err(EIDRM))?.value;
             let mut kinds = queue.messages.iter().map(|(kind, _)| *kind).zip(0..);
             // `wanted` is `msgtyp`. Zero selects the oldest message, a positive value selects by
@@ -80,7 +80,7 @@ impl Task {
         })
     }
 
-    pub fn msgctl(mut self, id: i32, command: usize, at: usize) -> SysResult {
+    pub fn msgctl(&mut self, id: i32, command: usize, at: usize) -> SysResult {
         let object = self.ipc.queues.get(id)?;
         match command {
             // The fields of `struct msqid_ds`: three times, the queued bytes and messages, the

@@ -13,7 +13,7 @@ const SHM_RDONLY: usize = 0o10000;
 const SHM_RND: usize = 0o20000;
 
 impl Task {
-    pub fn shmget(mut self, key: i32, size: usize, flags: usize) -> SysResult {
+    pub fn shmget(&mut self, key: i32, size: usize, flags: usize) -> SysResult {
         let (owner, ticket, creator) = (self.owner(), self.next_serial(), self.pid);
         let create = || {
             if size == 0 || flags & SHM_HUGETLB != 0 {
@@ -34,7 +34,7 @@ impl Task {
             .open(key, flags, owner, |segment| size <= segment.size, create)
     }
 
-    pub fn shmat(mut self, id: i32, at: usize, flags: usize) -> SysResult {
+    pub fn shmat(&mut self, id: i32, at: usize, flags: usize) -> SysResult {
         let segment = self.ipc.segments.get(id)?.value;
         let at = if flags & SHM_RND != 0 {
             at & !(PAGE - 1)
@@ -56,23 +56,24 @@ impl Task {
         Ok(start)
     }
 
-    pub fn shmdt(mut self, at: usize) -> SysResult {
+    pub fn shmdt(&mut self, at: usize) -> SysResult {
         let (Backing::Segment(id), 0) = self.locate_memory(at, true) else {
             return Err(EINVAL);
         };
-        self.munmap(at, self.ipc.segments.get(id)?.value.size)?;
+        let size = self.ipc.segments.get(id)?.value.size;
+        self.munmap(at, size)?;
         self.destroy_unused_segments();
         Ok(0)
     }
 
     /// Returns the stash tickets of all segments.
-    pub fn segment_tickets(self) -> Vec<u64> {
+    pub fn segment_tickets(&self) -> Vec<u64> {
         let objects = self.ipc.segments.objects.values();
         objects.map(|object| object.value.ticket).collect()
     }
 
     /// Counts the mappings of segment `id` in all processes.
-    fn attachments(self, id: i32) -> u64 {
+    fn attachments(&self, id: i32) -> u64 {
         let mappings = self
             .processes
             .values()
@@ -83,7 +84,7 @@ impl Task {
     }
 
     /// Destroys the removed segments that are no longer attached.
-    pub fn destroy_unused_segments(mut self) {
+    pub fn destroy_unused_segments(&mut self) {
         let mut objects = std::mem::take(&mut self.ipc.segments.objects);
         // Taking the backing file out of the stash closes it. If that fails, the segment stays
         // until the next call.
@@ -95,7 +96,7 @@ impl Task {
         self.ipc.segments.objects = objects;
     }
 
-    pub fn shmctl(mut self, id: i32, command: usize, at: usize) -> SysResult {
+    pub fn shmctl(&mut self, id: i32, command: usize, at: usize) -> SysResult {
         let attachments = self.attachments(id);
         let object = self.ipc.segments.get(id)?;
         match command {

@@ -3,6 +3,7 @@
 use crate::preload::kernel::ipc::Semaphore;
 use crate::preload::kernel::ipc::table::{IPC_NOWAIT, IPC_RMID, IPC_SET, IPC_STAT};
 use crate::preload::prelude::*;
+use crate::preload::sys::plain::plain;
 use std::collections::BTreeMap;
 
 // From `linux/sem.h`.
@@ -19,17 +20,19 @@ const MAX_SET_SIZE: usize = 32000;
 /// The maximum number of operations in one `semop` call (`SEMOPM`).
 const MAX_OPERATIONS: usize = 500;
 
-/// `struct sembuf`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-struct Operation {
-    index: u16,
-    change: i16,
-    flags: u16,
+plain! {
+    /// `struct sembuf`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    struct Operation {
+        index: u16,
+        change: i16,
+        flags: u16,
+    }
 }
 
 impl Task {
-    pub fn semget(mut self, key: i32, count: usize, flags: usize) -> SysResult {
+    pub fn semget(&mut self, key: i32, count: usize, flags: usize) -> SysResult {
         let owner = self.owner();
         let create = || {
             (1..=MAX_SET_SIZE)
@@ -43,7 +46,7 @@ impl Task {
     }
 
     pub fn semop(
-        mut self,
+        &mut self,
         id: i32,
         at: usize,
         count: usize,
@@ -59,7 +62,7 @@ impl Task {
     }
 
     /// Applies all operations or none. Returns `None` if the caller must wait.
-    fn try_semop(mut self, id: i32, operations: &[Operation]) -> SysResult<Option<usize>> {
+    fn try_semop(&mut self, id: i32, operations: &[Operation]) -> SysResult<Option<usize>> {
         let (pid, now) = (self.pid, self.read_clock(Clock::Wall) / SECOND);
         let object = self.ipc.semaphores.get(id).or(Err(EIDRM))?;
         let mut set = object.value.clone();
@@ -86,7 +89,7 @@ impl Task {
     }
 
     /// Reverts the `SEM_UNDO` operations of the exiting process.
-    pub fn undo_semaphores(mut self) {
+    pub fn undo_semaphores(&mut self) {
         let pid = self.pid;
         for semaphore in self
             .ipc
@@ -101,7 +104,7 @@ impl Task {
         self.wake_all(Wait::Ipc);
     }
 
-    pub fn semctl(mut self, id: i32, index: usize, command: usize, argument: usize) -> SysResult {
+    pub fn semctl(&mut self, id: i32, index: usize, command: usize, argument: usize) -> SysResult {
         let last_pid = self.pid;
         let with_value = |value| {
             (0..=MAX_VALUE)

@@ -46,7 +46,7 @@ pub fn as_ipv4(address: SocketAddr) -> SysResult<SocketAddrV4> {
 impl Task {
     /// Converts the simulator's address of a socket to the one that the program sees, if the
     /// message does not specify IPv6.
-    pub fn visible(self, address: SocketAddrV4) -> SocketAddr {
+    pub fn visible(&self, address: SocketAddrV4) -> SocketAddr {
         let ip = self.setup.ip_family.first_address(*address.ip());
         (ip, address.port()).into()
     }

@@ -51,7 +51,11 @@ impl ControlWriter<'_> {
 
 impl Task {
     /// Adds the control messages of `sendmsg` on a Unix socket to `packet`.
-    pub(super) fn read_ancillary(self, message: &MessageHeader, packet: &mut Packet) -> SysResult {
+    pub(super) fn read_ancillary(
+        &mut self,
+        message: &MessageHeader,
+        packet: &mut Packet,
+    ) -> SysResult {
         let mut offset = 0;
         while offset + HEADER_BYTES <= message.control_length {
             let header: ControlHeader = user::read(message.control + offset)?;
@@ -78,7 +82,7 @@ impl Task {
     }
 
     /// Takes a reference to the file `fd` so that it can be sent to another process.
-    fn export_file(mut self, fd: i32) -> SysResult<PassedFile> {
+    fn export_file(&mut self, fd: i32) -> SysResult<PassedFile> {
         let ticket =
             matches!(self.descriptor(fd)?.kind, Kind::Native(_)).then(|| self.next_serial());
         if let Some(ticket) = ticket {
@@ -91,7 +95,7 @@ impl Task {
     }
 
     /// Creates a descriptor in the running process for a received file.
-    fn import_file(self, passed: PassedFile, close_on_exec: bool) -> SysResult<i32> {
+    fn import_file(&mut self, passed: PassedFile, close_on_exec: bool) -> SysResult<i32> {
         let fd = match passed.ticket {
             Some(ticket) => self.install(stash::take(ticket), passed.file)?,
             None => self.install_emulated(passed.file, 0)?,
@@ -101,7 +105,7 @@ impl Task {
     }
 
     /// Releases passed files that no process will receive.
-    pub(super) fn discard_files(self, files: Vec<PassedFile>) {
+    pub(super) fn discard_files(&mut self, files: Vec<PassedFile>) {
         for passed in files {
             drop(passed.ticket.map(stash::take));
             self.release(passed.file);
@@ -110,7 +114,7 @@ impl Task {
 
     /// Writes the control messages for a received packet, and installs its passed descriptors.
     pub(super) fn write_ancillary(
-        self,
+        &mut self,
         id: FileId,
         message: &mut MessageHeader,
         mut packet: Packet,

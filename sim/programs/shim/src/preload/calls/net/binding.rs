@@ -12,6 +12,15 @@ const FIRST_EPHEMERAL_PORT: u64 = 32768;
 const EPHEMERAL_PORTS: u64 = 61000 - FIRST_EPHEMERAL_PORT;
 
 impl Socket {
+    /// Returns a detached socket with the same local address and options.
+    pub fn binding(&self) -> Self {
+        Self {
+            local: self.local.clone(),
+            options: self.options.clone(),
+            ..Self::default()
+        }
+    }
+
     fn is_ipv6_only(&self) -> bool {
         self.integer_option(IPPROTO_IPV6, IPV6_V6ONLY) != 0
     }
@@ -53,17 +62,17 @@ impl Socket {
 
 impl Task {
     /// Whether `ip` is an address of this host.
-    pub(super) fn is_local(self, ip: IpAddr) -> bool {
+    pub(super) fn is_local(&self, ip: IpAddr) -> bool {
         ip.is_loopback() || self.public_ips().any(|own| own == ip)
     }
 
     /// Iterates over the addresses at which other hosts reach this one.
-    pub(super) fn public_ips(self) -> impl Iterator<Item = IpAddr> {
+    pub(super) fn public_ips(&self) -> impl Iterator<Item = IpAddr> + use<> {
         self.setup.ip_family.addresses(self.setup.address)
     }
 
     /// Fails with `EADDRINUSE` if another socket prevents socket `id` from using `address`.
-    pub(super) fn check_port(self, id: FileId, address: SocketAddr) -> SysResult<()> {
+    pub(super) fn check_port(&self, id: FileId, address: SocketAddr) -> SysResult<()> {
         let socket = self.socket_ref(id)?;
         let is_taken = self
             .sockets()
@@ -81,7 +90,7 @@ impl Task {
     }
 
     /// Records a socket that stays in `TIME_WAIT` for `duration_ns`.
-    pub fn hold_port(mut self, address: SocketAddr, is_reusable: bool, duration_ns: u64) {
+    pub fn hold_port(&mut self, address: SocketAddr, is_reusable: bool, duration_ns: u64) {
         let now = self.now;
         let all = &mut self.network.time_wait;
         if all
@@ -99,7 +108,7 @@ impl Task {
     }
 
     /// Allocates the next unused ephemeral port, in round-robin order.
-    fn ephemeral_port(mut self) -> SysResult<u16> {
+    fn ephemeral_port(&mut self) -> SysResult<u16> {
         for _ in 0..EPHEMERAL_PORTS {
             let port =
                 (FIRST_EPHEMERAL_PORT + self.network.ports_allocated % EPHEMERAL_PORTS) as u16;
@@ -114,7 +123,7 @@ impl Task {
     }
 
     /// Returns the local address of an IP socket, after binding it to a free port if necessary.
-    pub(super) fn ensure_bound(mut self, id: FileId) -> SysResult<SocketAddr> {
+    pub(super) fn ensure_bound(&mut self, id: FileId) -> SysResult<SocketAddr> {
         let socket = self.socket(id)?;
         let local = match socket.local.inet() {
             Some(local) => local,
@@ -127,7 +136,7 @@ impl Task {
     /// Returns the source and destination addresses for sending from socket `id` to `to`. Binds the
     /// socket if necessary, and treats an unspecified destination as loopback.
     pub(super) fn route(
-        self,
+        &mut self,
         id: FileId,
         mut to: SocketAddr,
     ) -> SysResult<(SocketAddr, SocketAddr)> {
@@ -164,7 +173,7 @@ impl Task {
     /// `SOCK_DGRAM`. The most specific binding wins. If several sockets share the port, the
     /// sender's port selects one of them.
     pub(super) fn find_receiver(
-        self,
+        &self,
         kind: usize,
         from: SocketAddr,
         to: SocketAddr,
@@ -189,11 +198,12 @@ impl Task {
     }
 
     /// Finds the listener or datagram socket that is bound to a Unix address.
-    pub(super) fn find_unix(self, kind: usize, name: &[u8]) -> SysResult<FileId> {
+    pub(super) fn find_unix(&mut self, kind: usize, name: &[u8]) -> SysResult<FileId> {
         let node = if name[0] == 0 {
             None
         } else {
-            Some(self.resolve(AT_FDCWD, name)?.stat(0)?.key())
+            let stat = self.resolve(AT_FDCWD, name)?.stat(0)?;
+            Some(self.fs.key(&stat))
         };
         let matches = |socket: &Socket| match node {
             Some(_) => socket.node == node,
@@ -208,7 +218,7 @@ impl Task {
         }
     }
 
-    pub fn bind(mut self, id: FileId, at: usize, length: usize) -> SysResult {
+    pub fn bind(&mut self, id: FileId, at: usize, length: usize) -> SysResult {
         let Socket { domain, kind, .. } = *self.socket(id)?;
         let mut address = Address::read(domain, at, length)?;
         match &mut address {
@@ -230,12 +240,13 @@ impl Task {
                 self.socket(id)?.has_fixed_port = true;
             }
             Address::Unix(path) if path[0] != 0 => {
-                let path = self.creatable(self.resolve(AT_FDCWD, path)?);
+                let path = self.resolve(AT_FDCWD, path)?;
+                let path = self.creatable(path);
                 let path =
                     path.map_err(|error| if error == EEXIST { EADDRINUSE } else { error })?;
                 self.mknod(&path, S_IFSOCK | 0o777)
                     .map_err(|error| if error == EEXIST { EADDRINUSE } else { error })?;
-                let node = Some(path.stat(0)?.key());
+                let node = Some(self.fs.key(&path.stat(0)?));
                 // Linux may have reused the inode of a socket file that was removed.
                 let stale = self
                     .sockets()
@@ -264,12 +275,12 @@ impl Task {
         Ok(0)
     }
 
-    pub fn getsockname(self, id: FileId, to: usize, length: usize) -> SysResult {
+    pub fn getsockname(&self, id: FileId, to: usize, length: usize) -> SysResult {
         let socket = self.socket_ref(id)?;
         write_address(&socket.local.encode(socket.domain), to, length)
     }
 
-    pub fn getpeername(self, id: FileId, to: usize, length: usize) -> SysResult {
+    pub fn getpeername(&self, id: FileId, to: usize, length: usize) -> SysResult {
         match self.socket_ref(id)? {
             socket if socket.state == State::Connected => {
                 write_address(&socket.remote.encode(socket.domain), to, length)
@@ -279,7 +290,7 @@ impl Task {
     }
 
     /// Changes the host's IP address, and rebinds the sockets that were bound to the old one.
-    pub fn change_address(mut self, address: Ipv4Addr) {
+    pub fn change_address(&mut self, address: Ipv4Addr) {
         let old = std::mem::replace(&mut self.setup.address, address);
         for file in self.files.values_mut() {
             if let Kind::Socket(socket) = &mut file.kind

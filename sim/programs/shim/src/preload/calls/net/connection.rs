@@ -14,7 +14,7 @@ const MAX_BACKLOG: u32 = 4096;
 
 impl Task {
     /// Returns the port of `socket` if other hosts can reach it and no other socket listens on it.
-    fn exclusive_public_port(self, socket: &Socket) -> Option<u16> {
+    fn exclusive_public_port(&self, socket: &Socket) -> Option<u16> {
         let port = socket.local.inet()?.port();
         let public = || self.public_ips().map(|ip| SocketAddr::new(ip, port));
         (public().any(|address| socket.is_bound_to(address))
@@ -22,11 +22,14 @@ impl Task {
         .then_some(port)
     }
 
-    pub fn listen(mut self, id: FileId, backlog: u32) -> SysResult {
+    pub fn listen(&mut self, id: FileId, backlog: u32) -> SysResult {
         let socket = self.socket_ref(id)?;
         match socket.state {
             _ if socket.kind == SOCK_DGRAM => return Err(EOPNOTSUPP),
-            State::Idle if socket.is_tcp() => self.check_port(id, self.ensure_bound(id)?)?,
+            State::Idle if socket.is_tcp() => {
+                let local = self.ensure_bound(id)?;
+                self.check_port(id, local)?
+            }
             State::Idle | State::Listening if socket.local != Address::Unnamed => {}
             _ => return Err(EINVAL),
         }
@@ -39,13 +42,13 @@ impl Task {
         }
         let socket = self.socket(id)?;
         (socket.state, socket.backlog) = (State::Listening, backlog.min(MAX_BACKLOG));
-        self.report_backlogs(self.socket_ref(id)?);
+        self.report_backlogs(&self.socket_ref(id)?.binding());
         Ok(0)
     }
 
     /// Creates the server side of a connection and queues it for `accept`.
     pub(super) fn queue_connection(
-        mut self,
+        &mut self,
         listener: FileId,
         local: Address,
     ) -> SysResult<FileId> {
@@ -77,9 +80,15 @@ impl Task {
         Ok(id)
     }
 
-    pub fn accept(mut self, listener: FileId, to: usize, length: usize, flags: usize) -> SysResult {
-        let id = self.retry_until_ready(listener, READABLE, 0, move || {
-            match self.socket(listener)? {
+    pub fn accept(
+        &mut self,
+        listener: FileId,
+        to: usize,
+        length: usize,
+        flags: usize,
+    ) -> SysResult {
+        let id = self.retry_until_ready(listener, READABLE, 0, |task| {
+            match task.socket(listener)? {
                 socket if socket.state == State::Listening => {
                     socket.unaccepted.front().copied().ok_or(EAGAIN)
                 }
@@ -90,7 +99,8 @@ impl Task {
         let socket = self.socket(id)?;
         write_address(&socket.remote.encode(socket.domain), to, length)?;
         // The connection stays queued if no descriptor is available.
-        let fd = self.install_emulated(self.retain(id), flags)?;
+        self.retain(id);
+        let fd = self.install_emulated(id, flags)?;
         self.socket(listener)?.unaccepted.pop_front();
         self.report_dequeued(id);
         self.report_if_drained(id);
@@ -99,7 +109,7 @@ impl Task {
         Ok(fd)
     }
 
-    pub fn connect(mut self, id: FileId, at: usize, length: usize) -> SysResult {
+    pub fn connect(&mut self, id: FileId, at: usize, length: usize) -> SysResult {
         let Socket {
             domain,
             kind,
@@ -114,9 +124,8 @@ impl Task {
             Address::Unix(name) => {
                 let listener = self.find_unix(kind, &name)?;
                 let local = self.socket(listener)?.local.clone();
-                return self
-                    .connect_pair([id, self.queue_connection(listener, local)?])
-                    .and(Ok(0));
+                let peer = self.queue_connection(listener, local)?;
+                return self.connect_pair([id, peer]).and(Ok(0));
             }
             Address::Inet(to) => {
                 self.start_tcp(id, to)?;
@@ -126,7 +135,7 @@ impl Task {
             }
             _ => return Err(EINVAL),
         }
-        match self.retry_until_ready(id, WRITABLE, 0, || self.connect_outcome(id)) {
+        match self.retry_until_ready(id, WRITABLE, 0, |task| task.connect_outcome(id)) {
             Err(EAGAIN) => Err(if connect_pending {
                 EALREADY
             } else {
@@ -137,7 +146,7 @@ impl Task {
     }
 
     /// Starts a TCP connection attempt without blocking. `connect_outcome` returns the result.
-    fn start_tcp(mut self, id: FileId, to: SocketAddr) -> SysResult<()> {
+    fn start_tcp(&mut self, id: FileId, to: SocketAddr) -> SysResult<()> {
         let (from, to) = self.route(id, to)?;
         let socket = self.socket(id)?;
         (socket.local, socket.remote) = (Address::Inet(from), Address::Inet(to));
@@ -147,7 +156,8 @@ impl Task {
         }
         match self.find_receiver(SOCK_STREAM, from, to) {
             Some(listener) => {
-                self.connect_pair([id, self.queue_connection(listener, Address::Inet(to))?])?
+                let peer = self.queue_connection(listener, Address::Inet(to))?;
+                self.connect_pair([id, peer])?
             }
             None if self.setup.has_neighbors => self.connect_remote(
                 id,
@@ -160,7 +170,7 @@ impl Task {
     }
 
     /// Returns the result of a connection attempt, or `EAGAIN` while it is pending.
-    fn connect_outcome(mut self, id: FileId) -> SysResult {
+    fn connect_outcome(&mut self, id: FileId) -> SysResult {
         let socket = self.socket(id)?;
         socket.connect_pending = socket.state == State::Connecting;
         match socket.state {
@@ -174,7 +184,7 @@ impl Task {
         }
     }
 
-    pub fn shutdown(mut self, id: FileId, how: usize) -> SysResult {
+    pub fn shutdown(&mut self, id: FileId, how: usize) -> SysResult {
         let socket = self.socket(id)?;
         let (read, write) = (how != SHUT_WR, how != SHUT_RD && !socket.write_closed);
         socket.edges.wake_both();
@@ -183,7 +193,7 @@ impl Task {
             State::Listening if read => {
                 socket.state = State::Idle;
                 let unaccepted = take(&mut socket.unaccepted);
-                self.stop_listening(self.socket_ref(id)?, unaccepted);
+                self.stop_listening(&self.socket_ref(id)?.binding(), unaccepted);
                 return Ok(0);
             }
             State::Listening => return Ok(0),
@@ -213,7 +223,7 @@ impl Task {
 
     /// Resets the connections that a closing listener has not accepted, and reports the change to
     /// the simulator.
-    fn stop_listening(mut self, listener: &Socket, unaccepted: impl IntoIterator<Item = FileId>) {
+    fn stop_listening(&mut self, listener: &Socket, unaccepted: impl IntoIterator<Item = FileId>) {
         let port = self.exclusive_public_port(listener);
         self.report_backlogs(listener);
         for id in unaccepted {
@@ -230,7 +240,7 @@ impl Task {
 
     /// Keeps the address of a closing TCP socket in use if it sends the first FIN. Ephemeral ports
     /// are not tracked, because the allocator would skip them anyway.
-    fn begin_time_wait(self, socket: &Socket) {
+    fn begin_time_wait(&mut self, socket: &Socket) {
         if let Some(address) = socket.local.inet()
             && socket.is_tcp()
             && socket.has_fixed_port
@@ -250,7 +260,7 @@ impl Task {
 
     /// Closes a socket after its last reference is dropped, and notifies its peer. Unread data or a
     /// zero `SO_LINGER` resets the connection.
-    pub fn close_socket(mut self, mut socket: Socket) {
+    pub fn close_socket(&mut self, mut socket: Socket) {
         if socket.state == State::Listening {
             let unaccepted = take(&mut socket.unaccepted);
             self.stop_listening(&socket, unaccepted);

@@ -14,7 +14,7 @@ const MAX_UDP_PAYLOAD: usize = 65507;
 impl Task {
     /// Sets the default destination of a datagram socket. `Address::Unnamed` disconnects the
     /// socket.
-    pub(super) fn connect_datagram(mut self, id: FileId, mut to: Address) -> SysResult {
+    pub(super) fn connect_datagram(&mut self, id: FileId, mut to: Address) -> SysResult {
         let mut peer = Peer::None;
         match &mut to {
             Address::Inet(remote) => {
@@ -37,7 +37,7 @@ impl Task {
     /// Sends one datagram without blocking. `packet` supplies the destination and metadata. If a
     /// Unix datagram is queued, its passed files are moved out of `packet`.
     pub(super) fn send_datagram(
-        mut self,
+        &mut self,
         id: FileId,
         buffers: &Buffers,
         packet: &mut Packet,
@@ -80,7 +80,7 @@ impl Task {
 
     /// Sends a UDP datagram from socket `id` to another host, the built-in DNS server or a socket
     /// of this host.
-    fn send_udp(self, id: FileId, to: SocketAddr, bytes: Vec<u8>) -> SysResult<()> {
+    fn send_udp(&mut self, id: FileId, to: SocketAddr, bytes: Vec<u8>) -> SysResult<()> {
         if to.ip() == Ipv4Addr::BROADCAST
             && self
                 .socket_ref(id)?
@@ -125,7 +125,7 @@ impl Task {
 
     /// Delivers a UDP datagram to a socket of this host. Returns `false` if the port is closed. A
     /// full socket drops the datagram silently.
-    pub fn deliver_udp(mut self, from: SocketAddr, to: SocketAddr, bytes: Vec<u8>) -> bool {
+    pub fn deliver_udp(&mut self, from: SocketAddr, to: SocketAddr, bytes: Vec<u8>) -> bool {
         let (from, to) = self.via_loopback(SOCK_DGRAM, from, to);
         let Some(Ok(socket)) = self
             .find_receiver(SOCK_DGRAM, from, to)
@@ -146,7 +146,7 @@ impl Task {
 
     /// Handles a datagram from `from` that reached the closed port `to`. If the sending socket is
     /// connected, its next call fails with `ECONNREFUSED`.
-    pub fn port_unreachable(mut self, from: SocketAddr, to: SocketAddr) {
+    pub fn port_unreachable(&mut self, from: SocketAddr, to: SocketAddr) {
         if let Some(id) = self.find_receiver(SOCK_DGRAM, to, from)
             && let Ok(socket) = self.socket(id)
             && socket.state == State::Connected

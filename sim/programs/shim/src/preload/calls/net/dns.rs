@@ -11,7 +11,7 @@ pub const SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 
 
 impl Task {
     /// Returns the response to a query, or `None` if the query is malformed.
-    pub(super) fn dns_response(self, query: &[u8]) -> Option<Vec<u8>> {
+    pub(super) fn dns_response(&self, query: &[u8]) -> Option<Vec<u8>> {
         dns::respond(query, &self.setup.local_names(), self.setup.ip_family)
     }
 }

@@ -130,7 +130,7 @@ impl Interface {
 }
 
 impl Task {
-    fn interfaces(self) -> [Interface; 2] {
+    fn interfaces(&self) -> [Interface; 2] {
         const UP: usize = IFF_UP | IFF_RUNNING | IFF_LOWER_UP;
         let (address, family) = (self.setup.address, self.setup.ip_family);
         let [a, b, c, d] = address.octets();
@@ -165,7 +165,7 @@ impl Task {
 
     /// Queues the response to a request on netlink socket `id`. Supports listing links, addresses
     /// and routes. Returns the length of the request.
-    pub(super) fn netlink_request(mut self, id: FileId, request: &[u8]) -> SysResult {
+    pub(super) fn netlink_request(&mut self, id: FileId, request: &[u8]) -> SysResult {
         // `struct nlmsghdr` has the type at offset 4 and the sequence number at 8. The address
         // family is the first byte after the header.
         let family = usize::from(*request.get(NETLINK_HEADER).ok_or(EINVAL)?);
@@ -199,7 +199,7 @@ impl Task {
         Ok(request.len())
     }
 
-    pub fn socket_ioctl(self, id: FileId, request: usize, argument: usize) -> SysResult {
+    pub fn socket_ioctl(&mut self, id: FileId, request: usize, argument: usize) -> SysResult {
         let socket = self.socket_ref(id)?;
         match request {
             FIONREAD if socket.kind == SOCK_DGRAM => user::write(
@@ -227,7 +227,7 @@ impl Task {
     }
 
     /// Implements `SIOCGIFCONF` for the `struct ifconf` at address `at`.
-    fn list_interfaces(self, at: usize) -> SysResult {
+    fn list_interfaces(&self, at: usize) -> SysResult {
         let (capacity, to) = (
             user::read::<u32>(at)? as usize,
             user::read::<usize>(at + 8)?,
@@ -251,7 +251,7 @@ impl Task {
 
     /// Implements the `ioctl` calls that read one property of the interface named in the
     /// `struct ifreq` at address `at`.
-    fn query_interface(self, request: usize, at: usize) -> SysResult {
+    fn query_interface(&mut self, request: usize, at: usize) -> SysResult {
         let name = user::string(at)?;
         let interface = self
             .interfaces()

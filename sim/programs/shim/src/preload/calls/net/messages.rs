@@ -70,7 +70,7 @@ impl Socket {
 impl Task {
     /// Sends without blocking, skipping the first `done` bytes. `packet` supplies the metadata.
     fn try_send(
-        mut self,
+        &mut self,
         id: FileId,
         buffers: &Buffers,
         done: usize,
@@ -116,7 +116,7 @@ impl Task {
     /// Sends all of `buffers`, blocking if necessary. `header` supplies the destination and the
     /// control messages.
     fn send(
-        self,
+        &mut self,
         id: FileId,
         buffers: &Buffers,
         flags: usize,
@@ -135,8 +135,8 @@ impl Task {
             result = self.read_ancillary(header, &mut packet);
         }
         result = result.and_then(|_| {
-            self.write_all(id, buffers.length, flags, |done| {
-                self.try_send(id, buffers, done, &mut packet)
+            self.write_all(id, buffers.length, flags, |task, done| {
+                task.try_send(id, buffers, done, &mut packet)
             })
         });
         self.discard_files(packet.files);
@@ -146,7 +146,7 @@ impl Task {
     /// Receives without blocking into `buffers`, skipping their first `done` bytes. Stores the
     /// metadata in `details`.
     fn try_receive(
-        mut self,
+        &mut self,
         id: FileId,
         buffers: &Buffers,
         done: usize,
@@ -193,7 +193,7 @@ impl Task {
     }
 
     /// Signals to edge-triggered `epoll` that socket `id` has more room to send.
-    fn notify_writer(mut self, id: FileId) {
+    fn notify_writer(&mut self, id: FileId) {
         if let Ok(socket) = self.socket(id) {
             socket.edges.write += 1;
         }
@@ -201,7 +201,12 @@ impl Task {
 
     /// Receives into `buffers`, blocking if necessary. Returns the untruncated length and the
     /// metadata of the received data.
-    fn receive(self, id: FileId, buffers: &Buffers, flags: usize) -> SysResult<(usize, Packet)> {
+    fn receive(
+        &mut self,
+        id: FileId,
+        buffers: &Buffers,
+        flags: usize,
+    ) -> SysResult<(usize, Packet)> {
         let waits_for_all = self.socket_ref(id)?.kind == SOCK_STREAM
             && flags & (MSG_WAITALL | MSG_PEEK) == MSG_WAITALL;
         if flags & (MSG_OOB | MSG_ERRQUEUE) != 0 {
@@ -209,8 +214,8 @@ impl Task {
         }
         let (mut done, mut details) = (0, Packet::default());
         loop {
-            match self.retry_until_ready(id, READABLE, flags, || {
-                self.try_receive(id, buffers, done, flags, &mut details)
+            match self.retry_until_ready(id, READABLE, flags, |task| {
+                task.try_receive(id, buffers, done, flags, &mut details)
             }) {
                 Ok(count @ 1..) if waits_for_all && done + count < buffers.length => done += count,
                 Err(error) if done == 0 => return Err(error),
@@ -220,7 +225,7 @@ impl Task {
     }
 
     pub fn sendto(
-        self,
+        &mut self,
         id: FileId,
         buffers: &Buffers,
         flags: usize,
@@ -239,7 +244,7 @@ impl Task {
         )
     }
 
-    pub fn sendmsg(self, id: FileId, at: usize, flags: usize) -> SysResult {
+    pub fn sendmsg(&mut self, id: FileId, at: usize, flags: usize) -> SysResult {
         let header: MessageHeader = user::read(at)?;
         self.send(
             id,
@@ -250,7 +255,7 @@ impl Task {
     }
 
     pub fn recvfrom(
-        self,
+        &mut self,
         id: FileId,
         buffers: &Buffers,
         flags: usize,
@@ -273,7 +278,7 @@ impl Task {
         })
     }
 
-    pub fn recvmsg(self, id: FileId, at: usize, flags: usize) -> SysResult {
+    pub fn recvmsg(&mut self, id: FileId, at: usize, flags: usize) -> SysResult {
         let mut header: MessageHeader = user::read(at)?;
         let buffers = Buffers::vector(header.parts, header.part_count)?;
         let (length, details) = self.receive(id, &buffers, flags)?;
@@ -297,17 +302,17 @@ impl Task {
     /// Calls `transfer` with the address of each `struct mmsghdr` in the array at `at`, until one
     /// call fails. Returns the number of messages transferred, or the error if the first one fails.
     fn transfer_batch(
-        self,
+        &mut self,
         id: FileId,
         at: usize,
         count: u32,
-        transfer: impl Fn(usize) -> SysResult,
+        transfer: impl Fn(&mut Self, usize) -> SysResult,
     ) -> SysResult {
         self.socket_ref(id)?;
         let count = count.min(MAX_BATCH) as usize;
         for index in 0..count {
             let entry = at + index * BATCH_ENTRY;
-            match transfer(entry) {
+            match transfer(self, entry) {
                 Ok(length) => user::write(entry + size_of::<MessageHeader>(), length as u32)?,
                 Err(error) if index == 0 => return Err(error),
                 Err(_) => return Ok(index),
@@ -316,12 +321,12 @@ impl Task {
         Ok(count)
     }
 
-    pub fn sendmmsg(self, id: FileId, at: usize, count: u32, flags: usize) -> SysResult {
-        self.transfer_batch(id, at, count, |entry| self.sendmsg(id, entry, flags))
+    pub fn sendmmsg(&mut self, id: FileId, at: usize, count: u32, flags: usize) -> SysResult {
+        self.transfer_batch(id, at, count, |task, entry| task.sendmsg(id, entry, flags))
     }
 
     pub fn recvmmsg(
-        self,
+        &mut self,
         id: FileId,
         at: usize,
         count: u32,
@@ -330,10 +335,10 @@ impl Task {
     ) -> SysResult {
         // As on Linux, the timeout is checked only between messages.
         let deadline = self.timeout(timeout)?;
-        self.transfer_batch(id, at, count, |entry| match entry == at {
-            false if self.has_passed(deadline) => Err(EAGAIN),
-            false if flags & WAIT_FOR_ONE != 0 => self.recvmsg(id, entry, flags | MSG_DONTWAIT),
-            _ => self.recvmsg(id, entry, flags),
+        self.transfer_batch(id, at, count, |task, entry| match entry == at {
+            false if task.has_passed(deadline) => Err(EAGAIN),
+            false if flags & WAIT_FOR_ONE != 0 => task.recvmsg(id, entry, flags | MSG_DONTWAIT),
+            _ => task.recvmsg(id, entry, flags),
         })
     }
 }

@@ -153,7 +153,7 @@ impl Socket {
 impl Task {
     /// Implements `getsockopt`. `key` is the protocol level and the option name.
     pub fn getsockopt(
-        mut self,
+        &mut self,
         id: FileId,
         key: (usize, usize),
         to: usize,
@@ -168,7 +168,7 @@ impl Task {
 
     /// Implements `setsockopt`. `key` is the protocol level and the option name.
     pub fn setsockopt(
-        mut self,
+        &mut self,
         id: FileId,
         key: (usize, usize),
         at: usize,

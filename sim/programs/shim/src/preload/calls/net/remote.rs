@@ -17,14 +17,14 @@ impl Kernel {
 
 impl Task {
     /// Returns the address by which the simulator carries local traffic between neighbors.
-    pub(super) fn own_address(self, port: u16) -> SocketAddr {
+    pub(super) fn own_address(&self, port: u16) -> SocketAddr {
         (self.setup.ip_family.first_address(self.setup.address), port).into()
     }
 
     /// If traffic is from a neighbor and a socket of this `kind` would receive it on loopback,
     /// returns its addresses there. Otherwise returns them unchanged.
     pub(super) fn via_loopback(
-        self,
+        &self,
         kind: usize,
         from: SocketAddr,
         to: SocketAddr,
@@ -44,7 +44,7 @@ impl Task {
 
     /// Assigns a connection ID to socket `id`, and asks the simulator to connect it to `to`.
     pub(super) fn connect_remote(
-        mut self,
+        &mut self,
         id: FileId,
         from: SocketAddr,
         to: SocketAddr,
@@ -63,7 +63,7 @@ impl Task {
     }
 
     /// Associates socket `id` with a connection ID, and reports any non-default TCP timeouts.
-    fn attach_connection(mut self, id: FileId, connection: u32) -> SysResult<()> {
+    fn attach_connection(&mut self, id: FileId, connection: u32) -> SysResult<()> {
         self.network.connections.insert(connection, id);
         let socket = self.socket(id)?;
         socket.peer = Peer::Remote(connection);
@@ -76,7 +76,7 @@ impl Task {
 
     /// Reports the total backlog on the public addresses of `changed`, which has just started or
     /// stopped listening.
-    pub(super) fn report_backlogs(self, changed: &Socket) {
+    pub(super) fn report_backlogs(&mut self, changed: &Socket) {
         let Some(port) = changed.local.inet().map(|local| local.port()) else {
             return;
         };
@@ -104,7 +104,7 @@ impl Task {
     }
 
     /// Reports that socket `id` has left its listener's queue, if it came from another host.
-    pub(super) fn report_dequeued(self, id: FileId) {
+    pub(super) fn report_dequeued(&mut self, id: FileId) {
         if let Ok(socket) = self.socket_ref(id)
             && let (Some(local), Some(remote)) = (socket.local.inet(), socket.remote.inet())
             && !self.is_local(remote.ip())
@@ -116,7 +116,7 @@ impl Task {
 
     /// Reports that socket `id` has no unread data, if that is so and it leads to another host. The
     /// simulator needs this to choose between a FIN and a reset when it kills the program.
-    pub(super) fn report_if_drained(self, id: FileId) {
+    pub(super) fn report_if_drained(&mut self, id: FileId) {
         if self.setup.has_simulator
             && let Ok(socket) = self.socket_ref(id)
             && let Peer::Remote(connection) = socket.peer
@@ -127,7 +127,7 @@ impl Task {
     }
 
     /// Queues a connection from another host for `accept`, or resets it if no socket listens.
-    pub fn on_incoming(self, connection: u32, port: u16, from: SocketAddr) {
+    pub fn on_incoming(&mut self, connection: u32, port: u16, from: SocketAddr) {
         let own = self
             .public_ips()
             .find(|own| own.is_ipv4() == from.is_ipv4());
@@ -142,7 +142,7 @@ impl Task {
 
     /// Creates the socket for an incoming connection. Fails if no socket listens on `to`.
     fn queue_incoming(
-        mut self,
+        &mut self,
         connection: u32,
         from: SocketAddr,
         to: SocketAddr,
@@ -158,14 +158,14 @@ impl Task {
     }
 
     /// Completes an outgoing connection that the peer has accepted.
-    pub fn on_accepted(mut self, connection: u32) {
+    pub fn on_accepted(&mut self, connection: u32) {
         if let Some(socket) = self.connection(connection) {
             socket.state = State::Connected;
             socket.edges.wake_both();
         }
     }
 
-    pub fn on_received(mut self, connection: u32, bytes: Vec<u8>) {
+    pub fn on_received(&mut self, connection: u32, bytes: Vec<u8>) {
         if let Some(socket) = self.connection(connection)
             && !bytes.is_empty()
         {
@@ -177,7 +177,7 @@ impl Task {
     }
 
     /// Handles the peer's shutdown of its sending side.
-    pub fn on_ended(mut self, connection: u32) {
+    pub fn on_ended(&mut self, connection: u32) {
         if let Some(socket) = self.connection(connection) {
             socket.read_closed = true;
             socket.edges.read += 1;
@@ -185,7 +185,7 @@ impl Task {
     }
 
     /// Reopens the send window after the peer has read `bytes`.
-    pub fn on_taken(mut self, connection: u32, bytes: usize) {
+    pub fn on_taken(&mut self, connection: u32, bytes: usize) {
         if let Some(socket) = self.connection(connection) {
             socket.in_flight = socket.in_flight.saturating_sub(bytes);
             socket.edges.write += 1;
@@ -193,7 +193,7 @@ impl Task {
     }
 
     /// Ends a connection or connection attempt. The socket's next call fails with `error`.
-    pub fn fail_connection(mut self, connection: u32, error: Errno) {
+    pub fn fail_connection(&mut self, connection: u32, error: Errno) {
         if let Some(socket) = self.connection(connection) {
             // Linux reports a reset that follows the peer's FIN as a broken pipe.
             let is_broken_pipe = error == ECONNRESET && socket.read_closed && !socket.write_closed;

@@ -74,7 +74,7 @@ impl Kernel {
 }
 
 impl Task {
-    fn new_socket(self, domain: usize, kind: usize, protocol: usize) -> SysResult<Kind> {
+    fn new_socket(&mut self, domain: usize, kind: usize, protocol: usize) -> SysResult<Kind> {
         let mut socket = Socket {
             domain,
             kind: kind & TYPE_MASK,
@@ -98,11 +98,12 @@ impl Task {
         Ok(Kind::Socket(Box::new(socket)))
     }
 
-    pub fn open_socket(self, domain: usize, kind: usize, protocol: usize) -> SysResult {
-        self.open_anonymous(self.new_socket(domain, kind, protocol)?, kind & !TYPE_MASK)
+    pub fn open_socket(&mut self, domain: usize, kind: usize, protocol: usize) -> SysResult {
+        let socket = self.new_socket(domain, kind, protocol)?;
+        self.open_anonymous(socket, kind & !TYPE_MASK)
     }
 
-    pub fn socketpair(self, domain: usize, kind: usize, to: usize) -> SysResult {
+    pub fn socketpair(&mut self, domain: usize, kind: usize, to: usize) -> SysResult {
         if domain != AF_UNIX {
             return Err(EOPNOTSUPP);
         }
@@ -117,7 +118,7 @@ impl Task {
     }
 
     /// Connects two sockets of this host to each other.
-    pub(super) fn connect_pair(mut self, [a, b]: [FileId; 2]) -> SysResult<()> {
+    pub(super) fn connect_pair(&mut self, [a, b]: [FileId; 2]) -> SysResult<()> {
         for (id, other) in [(a, b), (b, a)] {
             let peer = self.socket(other)?;
             let (address, identity) = (peer.local.clone(), peer.identity);

@@ -23,7 +23,7 @@ fn hexadecimal(address: &Address, domain: usize) -> String {
 
 impl Task {
     /// Lists the TCP sockets of `domain`, without a final newline.
-    pub fn tcp_table(self, domain: usize) -> String {
+    pub fn tcp_table(&self, domain: usize) -> String {
         let sockets = self
             .sockets()
             .filter(|(_, it)| it.is_tcp() && it.domain == domain);

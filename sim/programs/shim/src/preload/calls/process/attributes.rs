@@ -8,7 +8,7 @@ use crate::preload::sys::arch;
 const NAME_SIZE: usize = 16;
 
 impl Task {
-    pub fn setpgid(mut self, id: Pid, group: Pid) -> SysResult {
+    pub fn setpgid(&mut self, id: Pid, group: Pid) -> SysResult {
         let (pid, caller) = (self.target_pid(id), self.pid);
         let group = if group == 0 { pid } else { group };
         let session = self.process().attributes.session;
@@ -28,7 +28,7 @@ impl Task {
         Ok(0)
     }
 
-    pub fn setsid(mut self) -> SysResult {
+    pub fn setsid(&mut self) -> SysResult {
         let pid = self.pid;
         let attributes = &mut self.process().attributes;
         if attributes.group == pid {
@@ -39,18 +39,18 @@ impl Task {
     }
 
     /// Returns the affinity mask that contains every simulated CPU.
-    pub fn all_cpus(self) -> u64 {
+    pub fn all_cpus(&self) -> u64 {
         u64::MAX >> (64 - self.setup.processors.clamp(1, 64))
     }
 
-    pub fn sched_getaffinity(mut self, id: Pid, size: usize, to: usize) -> SysResult {
+    pub fn sched_getaffinity(&mut self, id: Pid, size: usize, to: usize) -> SysResult {
         if size < 8 {
             return Err(EINVAL);
         }
         user::write(to, self.target(id)?.attributes.affinity).and(Ok(8))
     }
 
-    pub fn sched_setaffinity(mut self, id: Pid, size: usize, at: usize) -> SysResult {
+    pub fn sched_setaffinity(&mut self, id: Pid, size: usize, at: usize) -> SysResult {
         let mut mask = 0u64;
         user::copy(&raw mut mask as usize, at, size.min(8))?;
         let (mask, caller) = (mask & self.all_cpus(), self.tid);
@@ -67,7 +67,7 @@ impl Task {
     }
 
     /// Implements `sched_setscheduler`, or `sched_setparam` if `policy` is `None`.
-    pub fn sched_setscheduler(mut self, id: Pid, policy: Option<usize>, at: usize) -> SysResult {
+    pub fn sched_setscheduler(&mut self, id: Pid, policy: Option<usize>, at: usize) -> SysResult {
         let priority: i32 = user::read(at)?;
         let current = &mut self.target(id)?.attributes.policy;
         let policy = policy.unwrap_or(current.0);
@@ -81,7 +81,7 @@ impl Task {
     }
 
     /// Implements `setpriority`, or `getpriority` if `new` is `None`.
-    pub fn priority(mut self, which: usize, id: Pid, new: Option<i32>) -> SysResult {
+    pub fn priority(&mut self, which: usize, id: Pid, new: Option<i32>) -> SysResult {
         let process = match which {
             PRIO_PROCESS | PRIO_PGRP => self.target(id)?,
             PRIO_USER => self.process(),
@@ -95,14 +95,14 @@ impl Task {
         Ok(0)
     }
 
-    pub fn set_thread_name(mut self, tid: Pid, name: &[u8]) {
+    pub fn set_thread_name(&mut self, tid: Pid, name: &[u8]) {
         if let Some(thread) = self.threads.get_mut(&tid) {
             thread.name = name[..name.len().min(NAME_SIZE - 1)].to_vec();
             thread.is_named = true;
         }
     }
 
-    pub fn prctl(mut self, arguments @ [option, value, ..]: [usize; 6]) -> SysResult {
+    pub fn prctl(&mut self, arguments @ [option, value, ..]: [usize; 6]) -> SysResult {
         match option {
             PR_SET_NAME => {
                 let had_priority = self.may_be_compiler(self.tid);

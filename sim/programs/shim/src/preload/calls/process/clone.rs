@@ -61,7 +61,7 @@ impl Task {
     /// Creates the simulated thread or process, and sets up `context` to make the native `clone`
     /// when the shim returns.
     pub fn start_clone(
-        mut self,
+        &mut self,
         context: &mut Context,
         [flags, stack, parent_tid, child_tid, tls, _]: [usize; 6],
     ) -> SysResult {
@@ -137,7 +137,11 @@ impl Task {
             // Linux suspends the parent, so the child must run next.
             self.thread().wait = Wait::Vfork;
             self.set_running(child);
-            record.child.1.unpark();
+            // SAFETY: the child cannot run before the native `clone`, after which the parent parks.
+            #[allow(unsafe_code, reason = "passes the kernel to the child")]
+            unsafe {
+                record.child.1.unpark(self)
+            };
         }
         // Add a second reference, so that the parent and the child each own one.
         std::mem::forget(Rc::clone(&record));
@@ -147,7 +151,7 @@ impl Task {
     }
 
     /// Creates the state of the process `child` as a copy of the running process.
-    fn copy_process(mut self, child: Pid, flags: usize) {
+    fn copy_process(&mut self, child: Pid, flags: usize) {
         self.report_fork();
         let parent = &self.processes[&self.pid];
         let process = Process {
@@ -179,9 +183,9 @@ impl Task {
 
     /// Waits until the child is scheduled, and then completes its side of the call. `address` is
     /// the address of the `CloneState`.
-    pub fn finish_clone_in_child(self, context: &mut Context, address: usize) -> SysResult {
+    pub fn finish_clone_in_child(&mut self, context: &mut Context, address: usize) -> SysResult {
         let record = CloneState::read(address);
-        record.child.1.park();
+        record.child.1.park(self);
         CloneState::release(address);
         context.finish_clone(record.registers);
         self.record_native_ids();
@@ -194,7 +198,7 @@ impl Task {
     /// Completes the parent's side of the call, and removes the simulated child if the native
     /// `result` is an error. `address` is the address of the `CloneState`.
     pub fn finish_clone_in_parent(
-        mut self,
+        &mut self,
         context: &mut Context,
         result: SysResult,
         address: usize,
@@ -202,7 +206,7 @@ impl Task {
         let record = CloneState::read(address);
         let child = record.child.0;
         if result.is_ok() && record.flags & CLONE_VFORK != 0 {
-            record.parent.1.park();
+            record.parent.1.park(self);
         }
         CloneState::release(address);
         context.finish_clone(record.registers);

@@ -102,7 +102,7 @@ fn tunables(environment: &Strings) -> Vec<u8> {
 
 impl Task {
     /// Searches `PATH` for an executable, unless its `name` has a slash.
-    pub fn find_command(self, name: &[u8], environment: &Strings) -> SysResult<Vec<u8>> {
+    pub fn find_command(&mut self, name: &[u8], environment: &Strings) -> SysResult<Vec<u8>> {
         if name.contains(&b'/') {
             return Ok(name.to_vec());
         }
@@ -115,13 +115,14 @@ impl Task {
     }
 
     /// Like [`Task::prepare_exec`], after [`Task::find_command`].
-    pub fn prepare_command(self, command: Strings, environment: Strings) -> SysResult<()> {
+    pub fn prepare_command(&mut self, command: Strings, environment: Strings) -> SysResult<()> {
         let name = self.find_command(command.first().ok_or(EINVAL)?, &environment)?;
-        self.prepare_exec(self.resolve(AT_FDCWD, &name)?, name, command, environment)
+        let path = self.resolve(AT_FDCWD, &name)?;
+        self.prepare_exec(path, name, command, environment)
     }
 
     /// Replaces the running process with `command`, in the same environment. Returns on failure.
-    pub fn execute_command(mut self, command: Strings) -> Errno {
+    pub fn execute_command(&mut self, command: Strings) -> Errno {
         let variables = self.process().image.environment.split(|byte| *byte == 0);
         let environment = variables
             .filter(|it| !it.is_empty())
@@ -132,7 +133,7 @@ impl Task {
     }
 
     pub fn execveat(
-        self,
+        &mut self,
         directory: i32,
         name: usize,
         arguments: usize,
@@ -160,7 +161,7 @@ impl Task {
     /// Follows `#!` lines to an ELF file, and inserts the interpreters into `arguments`. Returns
     /// the ELF file and its path.
     fn find_executable(
-        self,
+        &mut self,
         mut path: Path,
         mut name: Vec<u8>,
         arguments: &mut Strings,
@@ -188,7 +189,7 @@ impl Task {
     }
 
     /// Returns whether the dynamic linker will preload the shim and find the other libraries.
-    fn can_preload(self, executable: &Executable, environment: &Strings) -> SysResult<bool> {
+    fn can_preload(&mut self, executable: &Executable, environment: &Strings) -> SysResult<bool> {
         let Some(linker) = executable.interpreter() else {
             return Ok(false);
         };
@@ -214,7 +215,7 @@ impl Task {
     /// Checks the executable, and stores the native call for `commit_exec`. `name` is the path as
     /// the program spelled it.
     pub fn prepare_exec(
-        mut self,
+        &mut self,
         path: Path,
         name: Vec<u8>,
         mut arguments: Strings,
@@ -299,7 +300,7 @@ impl Task {
     }
 
     /// Performs the native `execve` that `prepare_exec` stored. Returns only if the call fails.
-    pub fn commit_exec(mut self) -> Errno {
+    pub fn commit_exec(&mut self) -> Errno {
         let Some(exec) = &self.exec else {
             return EINVAL;
         };
@@ -328,7 +329,7 @@ impl Task {
 
     /// Completes an `execve` from inside the new executable: removes the other threads, and resets
     /// signal handlers, timers and close-on-exec descriptors. Returns the number of arguments.
-    pub fn finish_exec(mut self) -> usize {
+    pub fn finish_exec(&mut self) -> usize {
         let exec = self.exec.take().unwrap_or_default();
         let (tid, pid) = (self.tid, self.pid);
         let mut thread = self.threads.remove(&tid).unwrap_or_default();

@@ -22,7 +22,7 @@ fn decode_status(status: i32) -> (i32, i32) {
 
 impl Task {
     /// Implements `exit`, which ends the running thread. The last thread also ends its process.
-    pub fn exit_thread(mut self, context: &Context, code: i32) -> ! {
+    pub fn exit_thread(&mut self, context: &Context, code: i32) -> ! {
         let tid = self.tid;
         if self.threads_of(self.pid).count() == 1 {
             self.exit_process((code & 0xff) << 8);
@@ -37,7 +37,7 @@ impl Task {
     }
 
     /// Ends the running process with a wait status.
-    pub fn exit_process(mut self, status: i32) -> ! {
+    pub fn exit_process(&mut self, status: i32) -> ! {
         for tid in self.thread_ids() {
             self.release_futexes(tid);
         }
@@ -50,13 +50,13 @@ impl Task {
     }
 
     /// Returns the IDs of the running process's threads.
-    pub fn thread_ids(self) -> Vec<Pid> {
+    pub fn thread_ids(&self) -> Vec<Pid> {
         self.threads_of(self.pid).map(|(tid, _)| tid).collect()
     }
 
     /// Removes thread `tid` from the thread table, and releases the files that its current call
     /// holds.
-    pub(super) fn remove_thread(mut self, tid: Pid) {
+    pub(super) fn remove_thread(&mut self, tid: Pid) {
         let Some(thread) = self.threads.remove(&tid) else {
             return;
         };
@@ -71,7 +71,7 @@ impl Task {
     }
 
     /// Wakes the thread that created the running process with `vfork`, if there is one.
-    pub(super) fn resume_vfork_parent(mut self) {
+    pub(super) fn resume_vfork_parent(&mut self) {
         if let Some(parent) = self.process().vfork_parent.take()
             && let Some(thread) = self.threads.get_mut(&parent)
         {
@@ -81,7 +81,7 @@ impl Task {
 
     /// Turns the running process into a zombie with the wait `status`. Does not access the
     /// process's memory or native descriptors, so it also works if the native process is gone.
-    pub fn retire_process(mut self, status: i32) {
+    pub fn retire_process(&mut self, status: i32) {
         let pid = self.pid;
         if pid == INIT {
             self.finish(match decode_status(status) {
@@ -111,7 +111,7 @@ impl Task {
 
     /// Moves the running process's children to the nearest subreaper, or orphans them if there is
     /// none. Also sends their parent-death signals.
-    fn reparent_children(mut self) {
+    fn reparent_children(&mut self) {
         let mut new_parent = self.process().parent;
         while let Some(ancestor) = self.processes.get(&new_parent)
             && !ancestor.is_subreaper
@@ -131,7 +131,7 @@ impl Task {
     }
 
     /// Returns the `siginfo_t` that describes the wait `status` of the child `pid`.
-    fn child_info(self, pid: Pid, signal: i32, status: i32) -> SignalInfo {
+    fn child_info(&self, pid: Pid, signal: i32, status: i32) -> SignalInfo {
         let (code, value) = decode_status(status);
         let [uid, _] = self.processes[&pid].attributes.credentials.owner();
         SignalInfo::new(signal, code).with([pid as u32, uid], value as u64)
@@ -139,7 +139,7 @@ impl Task {
 
     /// Records the wait `status` of a process that has exited, stopped or continued. Signals its
     /// parent and wakes the threads that wait for children.
-    pub fn notify_parent(mut self, pid: Pid, status: i32) {
+    pub fn notify_parent(&mut self, pid: Pid, status: i32) {
         let Ok(child) = self.target(pid) else { return };
         child.status = Some(status);
         let (parent, exited) = (child.parent, child.zombie);
@@ -164,7 +164,7 @@ impl Task {
     /// `siginfo_t`, which are both zero if `WNOHANG` finds no change. Writes the child's resource
     /// usage to the address `usage`.
     fn wait_for_child(
-        mut self,
+        &mut self,
         kind: usize,
         id: Pid,
         options: usize,
@@ -221,7 +221,7 @@ impl Task {
         }
     }
 
-    pub fn wait4(self, target: Pid, to: usize, options: usize, usage: usize) -> SysResult {
+    pub fn wait4(&mut self, target: Pid, to: usize, options: usize, usage: usize) -> SysResult {
         let kind = match target {
             _ if options & (WEXITED | WNOWAIT) != 0 => return Err(EINVAL),
             -1 => P_ALL,
@@ -237,7 +237,7 @@ impl Task {
     }
 
     pub fn waitid(
-        self,
+        &mut self,
         kind: usize,
         id: i32,
         to: usize,

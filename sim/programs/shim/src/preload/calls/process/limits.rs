@@ -24,7 +24,7 @@ fn set_native(process: i32, resource: usize, soft: u64) -> bool {
 
 impl Task {
     /// Returns the initial soft and hard limit. Not even root can raise the hard limit further.
-    fn initial_limit(self, resource: usize) -> [u64; 2] {
+    fn initial_limit(&self, resource: usize) -> [u64; 2] {
         match resource {
             RLIMIT_DATA => [self.setup.memory_bytes; 2],
             RLIMIT_FSIZE => [self.setup.file_bytes; 2],
@@ -38,12 +38,12 @@ impl Task {
     }
 
     /// Whether the running process has zabsim's limit on the size of files, and not its own.
-    pub fn has_default_size_limit(mut self) -> bool {
+    pub fn has_default_size_limit(&mut self) -> bool {
         self.process().attributes.limits[RLIMIT_FSIZE][0] == self.setup.file_bytes
     }
 
     /// Sets the limits of the first process, and warns if the real machine's limits are lower.
-    pub fn initialize_limits(mut self) {
+    pub fn initialize_limits(&mut self) {
         self.process().attributes.limits =
             std::array::from_fn(|resource| self.initial_limit(resource));
         set_native(0, RLIMIT_CORE, 0);
@@ -57,7 +57,7 @@ impl Task {
         }
     }
 
-    pub fn prlimit(mut self, id: Pid, resource: usize, new: usize, old: usize) -> SysResult {
+    pub fn prlimit(&mut self, id: Pid, resource: usize, new: usize, old: usize) -> SysResult {
         let previous = *self
             .target(id)?
             .attributes

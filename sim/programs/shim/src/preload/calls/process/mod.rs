@@ -54,13 +54,13 @@ impl Kernel {
 
 impl Task {
     /// Records the native IDs of the running thread and process, and passes them to the watchdog.
-    pub fn record_native_ids(mut self) {
+    pub fn record_native_ids(&mut self) {
         self.thread().native_id = native!(gettid).unwrap_or(0) as i32;
         self.process().native_id = native!(getpid).unwrap_or(0) as i32;
         self.publish_running();
     }
 
-    pub fn pidfd_open(self, pid: Pid, flags: usize) -> SysResult {
+    pub fn pidfd_open(&mut self, pid: Pid, flags: usize) -> SysResult {
         self.processes
             .get(&pid)
             .ok_or(if pid > 0 { ESRCH } else { EINVAL })?;
@@ -68,7 +68,7 @@ impl Task {
     }
 
     /// Returns the process that `fd` refers to. `fd` is a `pidfd` or an open `/proc/PID` directory.
-    pub fn pidfd_target(mut self, fd: i32) -> SysResult<Pid> {
+    pub fn pidfd_target(&mut self, fd: i32) -> SysResult<Pid> {
         match &self.descriptor(fd)?.kind {
             Kind::Process(pid) => Ok(*pid),
             Kind::Native(file) => {

@@ -34,7 +34,7 @@ fn has_marker(bytes: &[u8]) -> bool {
 impl Task {
     /// Whether `executable` has a sanitizer's runtime, or gets one from the libraries in
     /// `preloaded`.
-    pub(super) fn is_sanitized(self, executable: &Executable, preloaded: &[u8]) -> bool {
+    pub(super) fn is_sanitized(&self, executable: &Executable, preloaded: &[u8]) -> bool {
         // Reading all constant data is slow, so first look for cheaper signs. MemorySanitizer has
         // dynamic symbols, and the others start from `.preinit_array`, which is otherwise rare.
         let names = executable.symbol_names().unwrap_or_default();

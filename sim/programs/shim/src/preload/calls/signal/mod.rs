@@ -71,14 +71,14 @@ impl Task {
     }
 
     /// Returns the set of signals that are pending for thread `tid` or for its process.
-    pub fn pending_signals(self, tid: Pid) -> u64 {
+    pub fn pending_signals(&self, tid: Pid) -> u64 {
         let thread = &self.threads[&tid];
         signal_set(&thread.pending) | signal_set(&self.processes[&thread.pid].pending)
     }
 
     /// Returns the signals that thread `tid` must handle now. A signal that was sent to the whole
     /// process is delivered to the oldest thread that accepts it.
-    pub fn deliverable_signals(self, tid: Pid, thread: &Thread, process: &Process) -> u64 {
+    pub fn deliverable_signals(&self, tid: Pid, thread: &Thread, process: &Process) -> u64 {
         if thread.pending.is_empty() && process.pending.is_empty() {
             return 0;
         }
@@ -92,7 +92,7 @@ impl Task {
     }
 
     /// Sends a signal to a process, or to its thread `tid`. Invalid signals are ignored.
-    pub fn send_signal(mut self, pid: Pid, tid: Option<Pid>, info: SignalInfo) {
+    pub fn send_signal(&mut self, pid: Pid, tid: Option<Pid>, info: SignalInfo) {
         let signal = info.signal;
         if !(1..=64).contains(&signal) || !self.is_alive(pid) {
             return;
@@ -106,7 +106,7 @@ impl Task {
         let is_unblocked = self
             .threads_of(pid)
             .any(|(id, thread)| tid.is_none_or(|tid| tid == id) && thread.mask & bit(signal) == 0);
-        let kernel = &mut *self;
+        let kernel = &mut **self;
         let Some(process) = kernel.processes.get_mut(&pid) else {
             return;
         };
@@ -131,25 +131,25 @@ impl Task {
         }
     }
 
-    pub fn signal_group(self, group: Pid, signal: i32) {
+    pub fn signal_group(&mut self, group: Pid, signal: i32) {
         for pid in self.select_processes(|_, process| process.attributes.group == group) {
             self.send_signal(pid, None, SignalInfo::new(signal, SI_KERNEL));
         }
     }
 
     /// Sends a signal to the running thread.
-    pub fn raise(self, signal: i32) {
+    pub fn raise(&mut self, signal: i32) {
         self.send_signal(self.pid, Some(self.tid), self.signal_info(signal, SI_USER));
     }
 
     /// Describes a signal that the running process sends.
-    pub fn signal_info(self, signal: i32, code: i32) -> SignalInfo {
+    pub fn signal_info(&self, signal: i32, code: i32) -> SignalInfo {
         SignalInfo::new(signal, code).with([self.pid as u32, self.owner()[0]], 0)
     }
 
     /// Removes the signals in `set` from the queues of a process and its threads.
-    fn discard_signals(mut self, pid: Pid, set: u64) {
-        let kernel = &mut *self;
+    fn discard_signals(&mut self, pid: Pid, set: u64) {
+        let kernel = &mut **self;
         let threads = kernel
             .threads
             .values_mut()
@@ -164,7 +164,7 @@ impl Task {
     }
 
     /// Stops a process with `signal`, or resumes the process if `signal` is `None`.
-    fn set_stopped(mut self, pid: Pid, signal: Option<i32>) {
+    fn set_stopped(&mut self, pid: Pid, signal: Option<i32>) {
         if let Some(process) = self.processes.get_mut(&pid)
             && process.stopped != signal.is_some()
             && process.killed_by.is_none()
@@ -177,7 +177,7 @@ impl Task {
     }
 
     /// Removes the lowest pending signal in `set`.
-    fn dequeue_signal(mut self, set: u64) -> Option<SignalInfo> {
+    fn dequeue_signal(&mut self, set: u64) -> Option<SignalInfo> {
         if set == 0 {
             return None;
         }
@@ -195,14 +195,14 @@ impl Task {
     }
 
     /// Ends the running process if it has received a fatal signal.
-    pub fn exit_if_killed(mut self) {
+    pub fn exit_if_killed(&mut self) {
         if let Some(signal) = self.process().killed_by {
             self.exit_process(signal);
         }
     }
 
     /// Stores the `result` of a system call, if there was one, and delivers pending signals.
-    pub fn return_to_program(mut self, context: &mut Context, result: Option<SysResult>) {
+    pub fn return_to_program(&mut self, context: &mut Context, result: Option<SysResult>) {
         self.link.call = None;
         let mut restart = false;
         match result {
@@ -250,13 +250,13 @@ impl Task {
     }
 
     /// Restores the signal mask that a call such as `ppoll` replaced temporarily.
-    fn restore_mask(mut self) {
+    fn restore_mask(&mut self) {
         let thread = self.thread();
         thread.mask = thread.saved_mask.take().unwrap_or(thread.mask);
     }
 
     /// Delivers a signal that the current instruction caused. It cannot be blocked or ignored.
-    pub fn deliver_fault(mut self, context: &mut Context, info: SignalInfo) {
+    pub fn deliver_fault(&mut self, context: &mut Context, info: SignalInfo) {
         let is_blocked = self.thread().mask & bit(info.signal) != 0;
         if is_blocked || disposition(self.process(), info.signal) != Disposition::Handle {
             self.exit_process(info.signal);
@@ -266,7 +266,7 @@ impl Task {
 
     /// Makes the thread resume in the program's handler for a signal. Kills the process if the
     /// signal frame cannot be written.
-    fn run_handler(mut self, context: &mut Context, info: SignalInfo) {
+    fn run_handler(&mut self, context: &mut Context, info: SignalInfo) {
         let slot = &mut self.process().actions[info.signal as usize];
         let action = *slot;
         if action.flags & SA_RESETHAND != 0 {

@@ -6,7 +6,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::context::{Action, Context, Stack};
 
 impl Task {
-    pub fn sigaction(mut self, signal: i32, new: usize, old: usize) -> SysResult {
+    pub fn sigaction(&mut self, signal: i32, new: usize, old: usize) -> SysResult {
         if !(1..=64).contains(&signal) || (new != 0 && bit(signal) & UNBLOCKABLE != 0) {
             return Err(EINVAL);
         }
@@ -20,7 +20,7 @@ impl Task {
         user::write_optional(old, previous)
     }
 
-    pub fn sigprocmask(mut self, how: usize, new: usize, old: usize) -> SysResult {
+    pub fn sigprocmask(&mut self, how: usize, new: usize, old: usize) -> SysResult {
         let thread = self.thread();
         let previous = thread.mask;
         if let Some(set) = user::read_optional::<u64>(new)? {
@@ -35,7 +35,7 @@ impl Task {
         user::write_optional(old, previous)
     }
 
-    pub fn sigreturn(mut self, context: &mut Context) -> SysResult {
+    pub fn sigreturn(&mut self, context: &mut Context) -> SysResult {
         let Ok(mask) = context.leave_handler() else {
             self.exit_process(SIGSEGV)
         };
@@ -43,7 +43,7 @@ impl Task {
         Ok(0)
     }
 
-    pub fn sigaltstack(mut self, context: &Context, new: usize, old: usize) -> SysResult {
+    pub fn sigaltstack(&mut self, context: &Context, new: usize, old: usize) -> SysResult {
         let previous = self.thread().alternate_stack;
         let in_use = previous.contains(context.registers.rsp);
         if let Some(stack) = user::read_optional::<Stack>(new)? {
@@ -66,29 +66,33 @@ impl Task {
     /// Runs `wait` with the signal mask at address `mask`, or with the current mask if the address
     /// is null. If a signal interrupts `wait`, the mask stays in effect until the signal is
     /// delivered.
-    pub fn with_mask(mut self, mask: usize, wait: impl FnOnce() -> SysResult) -> SysResult {
+    pub fn with_mask(
+        &mut self,
+        mask: usize,
+        wait: impl FnOnce(&mut Self) -> SysResult,
+    ) -> SysResult {
         let Some(mask) = user::read_optional::<u64>(mask)? else {
-            return wait();
+            return wait(self);
         };
         let thread = self.thread();
         thread.saved_mask = Some(std::mem::replace(&mut thread.mask, mask & !UNBLOCKABLE));
-        let result = wait();
+        let result = wait(self);
         if result != Err(EINTR) {
             self.restore_mask();
         }
         result
     }
 
-    pub fn pause(self) -> SysResult {
+    pub fn pause(&mut self) -> SysResult {
         self.block(Wait::Sleep, None);
         Err(EINTR)
     }
 
-    pub fn sigpending(mut self, to: usize) -> SysResult {
+    pub fn sigpending(&mut self, to: usize) -> SysResult {
         user::write(to, self.pending_signals(self.tid) & self.thread().mask)
     }
 
-    pub fn sigtimedwait(self, set: usize, to: usize, timeout: usize) -> SysResult {
+    pub fn sigtimedwait(&mut self, set: usize, to: usize, timeout: usize) -> SysResult {
         let set = user::read::<u64>(set)? & !UNBLOCKABLE;
         let deadline = self.timeout(timeout)?;
         let interrupted = self.pending_signals(self.tid) & set == 0
@@ -101,7 +105,7 @@ impl Task {
     }
 
     /// Checks that the process exists, the signal is valid, and the signal queue has room.
-    fn check_signal(self, pid: Pid, signal: i32) -> SysResult<()> {
+    fn check_signal(&self, pid: Pid, signal: i32) -> SysResult<()> {
         let process = self.processes.get(&pid).ok_or(ESRCH)?;
         let queued = || {
             process.pending.len()
@@ -120,13 +124,13 @@ impl Task {
     }
 
     /// Reads the `siginfo_t` of `sigqueue` and similar calls.
-    pub fn queued_info(self, signal: i32, at: usize) -> SysResult<SignalInfo> {
+    pub fn queued_info(&self, signal: i32, at: usize) -> SysResult<SignalInfo> {
         let mut info = user::read_optional(at)?.unwrap_or(self.signal_info(signal, SI_USER));
         info.signal = signal;
         Ok(info)
     }
 
-    pub fn kill(mut self, target: Pid, info: SignalInfo) -> SysResult {
+    pub fn kill(&mut self, target: Pid, info: SignalInfo) -> SysResult {
         let own_group = self.process().attributes.group;
         let target = self
             .threads
@@ -146,7 +150,7 @@ impl Task {
     }
 
     /// Sends a signal to a thread. If `pid` is `None`, as for `tkill`, its process is not checked.
-    pub fn tgkill(self, pid: Option<Pid>, tid: Pid, info: SignalInfo) -> SysResult {
+    pub fn tgkill(&mut self, pid: Option<Pid>, tid: Pid, info: SignalInfo) -> SysResult {
         let owner = self
             .threads
             .get(&tid)
@@ -160,7 +164,7 @@ impl Task {
         Ok(0)
     }
 
-    pub fn signalfd(mut self, fd: i32, set: usize, flags: usize) -> SysResult {
+    pub fn signalfd(&mut self, fd: i32, set: usize, flags: usize) -> SysResult {
         let set = user::read::<u64>(set)? & !UNBLOCKABLE;
         if fd == -1 {
             return self.open_anonymous(Kind::Signals(set), flags);
@@ -173,7 +177,7 @@ impl Task {
     }
 
     /// Dequeues signals as `struct signalfd_siginfo` records.
-    pub fn read_signalfd(self, set: u64, capacity: usize) -> SysResult<Vec<u8>> {
+    pub fn read_signalfd(&mut self, set: u64, capacity: usize) -> SysResult<Vec<u8>> {
         /// The size of one record, in bytes.
         const SIZE: usize = 128;
         let mut bytes = Vec::new();

@@ -41,7 +41,7 @@ pub fn resource_usage(cpu: u64) -> [[i64; 2]; 9] {
 
 impl Task {
     /// Returns the clock that a `clockid_t` refers to.
-    fn clock(self, id: usize) -> SysResult<Clock> {
+    fn clock(&self, id: usize) -> SysResult<Clock> {
         /// The bit that marks a CPU clock's ID as belonging to a thread rather than a process.
         const PER_THREAD: usize = 4;
         Ok(match id as u32 as usize {
@@ -69,7 +69,7 @@ impl Task {
 
     /// Reads the relative `timespec` at address `at`, and converts it to a deadline. A null address
     /// means no timeout.
-    pub fn timeout(self, at: usize) -> SysResult<Option<Deadline>> {
+    pub fn timeout(&self, at: usize) -> SysResult<Option<Deadline>> {
         Ok(if at == 0 {
             None
         } else {
@@ -78,56 +78,56 @@ impl Task {
     }
 
     /// Converts a relative timeout to a deadline. A negative value means no timeout.
-    pub fn timeout_ms(self, milliseconds: i32) -> Option<Deadline> {
+    pub fn timeout_ms(&self, milliseconds: i32) -> Option<Deadline> {
         (milliseconds >= 0).then(|| self.after(milliseconds as u64 * MILLISECOND))
     }
 
     /// Runs `wait` with the timeout at address `at`, and stores the remaining time there.
     pub fn with_timeout(
-        self,
+        &mut self,
         format: Format,
         at: usize,
-        wait: impl FnOnce(Option<Deadline>) -> SysResult,
+        wait: impl FnOnce(&mut Self, Option<Deadline>) -> SysResult,
     ) -> SysResult {
         if at == 0 {
-            return wait(None);
+            return wait(self, None);
         }
         let deadline = self.after(format.read(at)?);
-        let result = wait(Some(deadline));
+        let result = wait(self, Some(deadline));
         // Ignore a failed write, because Linux tolerates a timeout in read-only memory.
         let _ = user::write(at, format.encode(self.remaining(deadline)));
         result
     }
 
-    pub fn clock_gettime(self, clock: usize, to: usize) -> SysResult {
+    pub fn clock_gettime(&self, clock: usize, to: usize) -> SysResult {
         user::write(to, Timespec.encode(self.read_clock(self.clock(clock)?)))
     }
 
-    pub fn clock_getres(self, clock: usize, to: usize) -> SysResult {
+    pub fn clock_getres(&self, clock: usize, to: usize) -> SysResult {
         self.clock(clock)?;
         user::write_optional(to, Timespec.encode(1))
     }
 
-    pub fn gettimeofday(self, to: usize, zone: usize) -> SysResult {
+    pub fn gettimeofday(&self, to: usize, zone: usize) -> SysResult {
         user::write_optional(to, Timeval.encode(self.read_clock(Clock::Wall)))?;
         user::write_optional(zone, [0i32; 2])
     }
 
-    pub fn time(self, to: usize) -> SysResult {
+    pub fn time(&self, to: usize) -> SysResult {
         let seconds = self.read_clock(Clock::Wall) / SECOND;
         user::write_optional(to, seconds)?;
         Ok(seconds as usize)
     }
 
     /// Reads the time stamp counter, which runs at 1 GHz.
-    pub fn rdtsc(self) -> u64 {
+    pub fn rdtsc(&mut self) -> u64 {
         self.publish_progress();
         self.charge(1, CALL_COST);
         self.read_clock(Clock::Monotonic)
     }
 
     pub fn clock_nanosleep(
-        self,
+        &mut self,
         clock: usize,
         flags: usize,
         time: usize,
@@ -144,13 +144,13 @@ impl Task {
         Err(EINTR)
     }
 
-    pub fn times(mut self, to: usize) -> SysResult {
+    pub fn times(&mut self, to: usize) -> SysResult {
         let own = self.read_clock(Clock::ProcessCpu(self.pid));
         user::write_optional(to, [own / TICK, 0, self.process().children_cpu / TICK, 0])?;
         Ok((self.read_clock(Clock::Monotonic) / TICK) as usize)
     }
 
-    pub fn getrusage(mut self, who: i32, to: usize) -> SysResult {
+    pub fn getrusage(&mut self, who: i32, to: usize) -> SysResult {
         let cpu = match who {
             RUSAGE_SELF => self.read_clock(Clock::ProcessCpu(self.pid)),
             RUSAGE_THREAD => self.read_clock(Clock::ThreadCpu(self.tid)),

@@ -5,21 +5,24 @@ use crate::preload::calls::signal::bit;
 use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::kernel::timers::{Schedule, SignalTimer, TimerFd};
 use crate::preload::prelude::*;
+use crate::preload::sys::plain::plain;
 
-/// The start of `struct sigevent`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-struct Notification {
-    value: u64,
-    signal: i32,
-    method: i32,
-    thread: Pid,
-    padding: i32,
+plain! {
+    /// The start of `struct sigevent`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    struct Notification {
+        value: u64,
+        signal: i32,
+        method: i32,
+        thread: Pid,
+        padding: i32,
+    }
 }
 
 impl Task {
     /// Advances a schedule past the current time, and returns the number of expirations.
-    fn expire(self, schedule: &mut Schedule) -> u64 {
+    fn expire(&self, schedule: &mut Schedule) -> u64 {
         let Some(next) = schedule.next.filter(|_| self.has_passed(schedule.next)) else {
             return 0;
         };
@@ -36,7 +39,7 @@ impl Task {
 
     /// Reads the `itimerspec` or `itimerval` at address `at`. `flags` may contain `TIMER_ABSTIME`.
     fn read_schedule(
-        self,
+        &self,
         format: Format,
         at: usize,
         clock: Clock,
@@ -48,7 +51,7 @@ impl Task {
     }
 
     /// Writes a schedule's interval and remaining time to address `to`, unless the address is null.
-    fn write_schedule(self, format: Format, to: usize, mut schedule: Schedule) -> SysResult {
+    fn write_schedule(&self, format: Format, to: usize, mut schedule: Schedule) -> SysResult {
         self.expire(&mut schedule);
         let remaining = schedule
             .next
@@ -61,7 +64,7 @@ impl Task {
 
     /// Whether a timer of process `pid` may send its signal. A periodic POSIX timer does not fire
     /// again while its previous signal is pending.
-    fn can_fire(self, pid: Pid, timer: &SignalTimer) -> bool {
+    fn can_fire(&self, pid: Pid, timer: &SignalTimer) -> bool {
         let is_pending = || {
             let mut targets = self
                 .threads_of(pid)
@@ -76,7 +79,7 @@ impl Task {
 
     /// Returns the virtual time of the next expiration of any timer, or `u64::MAX` if there is
     /// none.
-    pub fn next_timer(self) -> u64 {
+    pub fn next_timer(&self) -> u64 {
         let mut next = u64::MAX;
         for ((pid, _), timer) in &self.timers {
             if self.can_fire(*pid, timer) {
@@ -94,7 +97,7 @@ impl Task {
     }
 
     /// Sends the signals of all expired timers.
-    pub fn fire_timers(mut self) {
+    pub fn fire_timers(&mut self) {
         self.scheduler.has_cpu_timers = false;
         if self.timers.is_empty() {
             return;
@@ -112,7 +115,7 @@ impl Task {
 
     /// Adds the expirations that timer `id` missed while its signal was pending to its overrun
     /// count, and returns that count.
-    pub fn collect_overruns(self, id: i32) -> u32 {
+    pub fn collect_overruns(&mut self, id: i32) -> u32 {
         let Ok(mut timer) = self.posix_timer(id) else {
             return 0;
         };
@@ -123,7 +126,7 @@ impl Task {
     }
 
     /// Saves a timer of the running process, and fires it if it has already expired.
-    fn store_timer(mut self, id: i32, timer: SignalTimer) {
+    fn store_timer(&mut self, id: i32, timer: SignalTimer) {
         let key = (self.pid, id);
         self.timers.insert(key, timer);
         self.scheduler.next_tick = self
@@ -134,7 +137,7 @@ impl Task {
     }
 
     /// Returns a copy of the running process's POSIX timer `id`, or `EINVAL` if there is none.
-    fn posix_timer(self, id: i32) -> SysResult<SignalTimer> {
+    fn posix_timer(&self, id: i32) -> SysResult<SignalTimer> {
         self.timers
             .get(&(self.pid, id))
             .copied()
@@ -142,7 +145,7 @@ impl Task {
             .ok_or(EINVAL)
     }
 
-    pub fn timer_create(mut self, clock: usize, notification: usize, to: usize) -> SysResult {
+    pub fn timer_create(&mut self, clock: usize, notification: usize, to: usize) -> SysResult {
         let clock = self.clock(clock)?;
         let limit = self.process().attributes.limits[RLIMIT_SIGPENDING][0] as i32;
         let id = (0..limit)
@@ -178,7 +181,7 @@ impl Task {
         Ok(0)
     }
 
-    pub fn timer_settime(self, id: i32, flags: usize, new: usize, old: usize) -> SysResult {
+    pub fn timer_settime(&mut self, id: i32, flags: usize, new: usize, old: usize) -> SysResult {
         let timer = self.posix_timer(id)?;
         let schedule = self.read_schedule(Timespec, new, timer.clock, flags)?;
         self.store_timer(
@@ -192,15 +195,15 @@ impl Task {
         self.write_schedule(Timespec, old, timer.schedule)
     }
 
-    pub fn timer_gettime(self, id: i32, to: usize) -> SysResult {
+    pub fn timer_gettime(&self, id: i32, to: usize) -> SysResult {
         self.write_schedule(Timespec, to, self.posix_timer(id)?.schedule)
     }
 
-    pub fn timer_getoverrun(self, id: i32) -> SysResult {
+    pub fn timer_getoverrun(&self, id: i32) -> SysResult {
         Ok(self.posix_timer(id)?.overruns as usize)
     }
 
-    pub fn timer_delete(mut self, id: i32) -> SysResult {
+    pub fn timer_delete(&mut self, id: i32) -> SysResult {
         self.posix_timer(id)?;
         let key = (self.pid, id);
         self.timers.remove(&key);
@@ -209,7 +212,7 @@ impl Task {
 
     /// Returns the interval or CPU-limit timer that sends `signal`. It is disarmed if it was never
     /// set.
-    fn built_in_timer(self, pid: Pid, signal: i32) -> SignalTimer {
+    fn built_in_timer(&self, pid: Pid, signal: i32) -> SignalTimer {
         self.timers
             .get(&(pid, -signal))
             .copied()
@@ -227,7 +230,7 @@ impl Task {
     }
 
     /// Implements `setitimer`, or `getitimer` if `new` is null.
-    pub fn itimer(self, which: usize, new: usize, old: usize) -> SysResult {
+    pub fn itimer(&mut self, which: usize, new: usize, old: usize) -> SysResult {
         let signal = *[SIGALRM, SIGVTALRM, SIGPROF].get(which).ok_or(EINVAL)?;
         let timer = self.built_in_timer(self.pid, signal);
         if new != 0 {
@@ -237,7 +240,7 @@ impl Task {
         self.write_schedule(Timeval, old, timer.schedule)
     }
 
-    pub fn alarm(self, seconds: u32) -> SysResult {
+    pub fn alarm(&mut self, seconds: u32) -> SysResult {
         let timer = self.built_in_timer(self.pid, SIGALRM);
         let next = (seconds > 0).then(|| self.after(u64::from(seconds) * SECOND));
         self.store_timer(
@@ -253,7 +256,7 @@ impl Task {
     }
 
     /// Arms the timers that enforce `RLIMIT_CPU`.
-    pub fn apply_cpu_limit(mut self, pid: Pid) {
+    pub fn apply_cpu_limit(&mut self, pid: Pid) {
         let limits = self.processes[&pid].attributes.limits[RLIMIT_CPU];
         for (signal, seconds) in [SIGXCPU, SIGKILL].into_iter().zip(limits) {
             self.timers.remove(&(pid, -signal));
@@ -272,7 +275,7 @@ impl Task {
         }
     }
 
-    pub fn timerfd_create(mut self, clock: usize, flags: usize) -> SysResult {
+    pub fn timerfd_create(&mut self, clock: usize, flags: usize) -> SysResult {
         let clock @ (Clock::Wall | Clock::Monotonic) = self.clock(clock)? else {
             return Err(EINVAL);
         };
@@ -284,7 +287,7 @@ impl Task {
         };
         let fd = self.open_anonymous(Kind::Timer(timer), flags)?;
         let id = self.file_id(fd as i32)?;
-        let kernel = &mut *self;
+        let kernel = &mut **self;
         kernel
             .scheduler
             .timer_files
@@ -294,7 +297,7 @@ impl Task {
     }
 
     /// Returns a copy of the state of file `id`, or `EINVAL` if the file is not a `timerfd`.
-    fn timerfd(mut self, id: FileId) -> SysResult<TimerFd> {
+    fn timerfd(&mut self, id: FileId) -> SysResult<TimerFd> {
         match self.file(id)?.kind {
             Kind::Timer(timer) => Ok(timer),
             _ => Err(EINVAL),
@@ -302,7 +305,7 @@ impl Task {
     }
 
     /// Saves the state of a `timerfd`, and makes the scheduler check it at its next expiration.
-    fn store_timerfd(mut self, id: FileId, timer: TimerFd) -> SysResult<()> {
+    fn store_timerfd(&mut self, id: FileId, timer: TimerFd) -> SysResult<()> {
         self.scheduler.next_tick = self
             .scheduler
             .next_tick
@@ -314,7 +317,13 @@ impl Task {
         Ok(())
     }
 
-    pub fn timerfd_settime(self, id: FileId, flags: usize, new: usize, old: usize) -> SysResult {
+    pub fn timerfd_settime(
+        &mut self,
+        id: FileId,
+        flags: usize,
+        new: usize,
+        old: usize,
+    ) -> SysResult {
         /// The combination of flags with which a jump of the wall clock cancels the timer.
         const CANCELABLE: usize = TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET;
         if flags & !CANCELABLE != 0 {
@@ -335,18 +344,19 @@ impl Task {
         self.write_schedule(Timespec, old, timer.schedule)
     }
 
-    pub fn timerfd_gettime(self, id: FileId, to: usize) -> SysResult {
-        self.write_schedule(Timespec, to, self.timerfd(id)?.schedule)
+    pub fn timerfd_gettime(&mut self, id: FileId, to: usize) -> SysResult {
+        let timer = self.timerfd(id)?;
+        self.write_schedule(Timespec, to, timer.schedule)
     }
 
-    pub fn timerfd_is_ready(self, timer: &TimerFd) -> bool {
+    pub fn timerfd_is_ready(&self, timer: &TimerFd) -> bool {
         self.has_passed(timer.schedule.next)
             || timer.epoch.is_some_and(|epoch| epoch != self.epoch.wall_ns)
     }
 
     /// Consumes the expirations of a `timerfd`, and returns their number as 8 bytes. Fails with
     /// `ECANCELED` if a jump of the wall clock has canceled the timer.
-    pub fn read_timerfd(self, id: FileId) -> SysResult<Vec<u8>> {
+    pub fn read_timerfd(&mut self, id: FileId) -> SysResult<Vec<u8>> {
         let mut timer = self.timerfd(id)?;
         let count = self.expire(&mut timer.schedule);
         let epoch = timer.epoch.and(Some(self.epoch.wall_ns));

@@ -7,7 +7,6 @@
 
 use super::FileSystem;
 use crate::preload::sys::fs::{InodeKey, Stat};
-use crate::preload::task::Task;
 use std::collections::BTreeMap;
 
 /// A one-to-one mapping between native numbers and keys. Numbers that are not listed map to
@@ -53,11 +52,9 @@ impl FileSystem {
             self.aliases.assign(*copy, key);
         }
     }
-}
 
-impl Stat {
-    /// Returns the key of the file that this native metadata describes.
-    pub fn key(&self) -> InodeKey {
-        Task.fs.aliases.key((self.device, self.inode))
+    /// Returns the key of the file that native metadata describes.
+    pub fn key(&self, stat: &Stat) -> InodeKey {
+        self.aliases.key((stat.device, stat.inode))
     }
 }

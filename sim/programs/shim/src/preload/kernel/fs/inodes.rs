@@ -21,6 +21,11 @@ pub enum Area {
 }
 
 impl Area {
+    /// Whether the files must be copied up before a change. `has_root` is set if the host has a
+    /// copy-on-write root.
+    pub fn is_lower(self, has_root: bool) -> bool {
+        self == Area::Protected || has_root && self.is_outside()
+    }
     /// Whether the files are the user's, such as those of a project.
     pub fn is_users(self) -> bool {
         matches!(self, Area::Shared | Area::Protected)

@@ -4,6 +4,7 @@ use crate::abi::{errno::*, *};
 use crate::preload::kernel::ids::Pid;
 use crate::preload::kernel::readiness::{Edges, READABLE, WRITABLE, events_if};
 use crate::preload::sys::SysResult;
+use crate::preload::sys::plain::plain;
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -11,16 +12,18 @@ use std::rc::Rc;
 /// The size of the buffer in each direction, in bytes.
 pub const CAPACITY: usize = 4096;
 
-/// The kernel's `struct termios`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct Settings {
-    pub input: u32,
-    output: u32,
-    control: u32,
-    local: u32,
-    discipline: u8,
-    characters: [u8; 19],
+plain! {
+    /// The kernel's `struct termios`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    pub struct Settings {
+        pub input: u32,
+        output: u32,
+        control: u32,
+        local: u32,
+        discipline: u8,
+        characters: [u8; 19],
+    }
 }
 
 impl Default for Settings {

@@ -1,6 +1,7 @@
 //! Manages the keys, IDs and permissions that all kinds of System V object have in common.
 
 use crate::abi::errno::*;
+use crate::preload::sys::plain::plain;
 use crate::preload::sys::{SysResult, user};
 use std::collections::BTreeMap;
 
@@ -22,17 +23,19 @@ pub const IPC_STAT: usize = 2;
 /// The maximum number of objects of each kind.
 const MAX_OBJECTS: usize = 4096;
 
-/// `struct ipc64_perm`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct Permissions {
-    pub key: i32,
-    /// The owner's user and group ID.
-    owner: [u32; 2],
-    /// The creator's user and group ID.
-    creator: [u32; 2],
-    mode: u32,
-    unused: [u32; 6],
+plain! {
+    /// `struct ipc64_perm`.
+    #[repr(C)]
+    #[derive(Clone, Copy)]
+    pub struct Permissions {
+        pub key: i32,
+        /// The owner's user and group ID.
+        owner: [u32; 2],
+        /// The creator's user and group ID.
+        creator: [u32; 2],
+        mode: u32,
+        unused: [u32; 6],
+    }
 }
 
 /// A semaphore set, message queue or shared memory segment, with its common metadata.

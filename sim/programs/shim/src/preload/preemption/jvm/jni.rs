@@ -3,7 +3,8 @@
 //! Each interface is a pointer to a table of functions. A method that returns `None` has failed,
 //! and has cleared any Java exception.
 
-use super::super::agent::{call, op};
+use super::super::agent::op;
+use crate::preload::sys::reentry::Reentry;
 use std::ffi::CStr;
 
 /// A reference to a Java object, or 0 for `null`.
@@ -141,6 +142,11 @@ pub struct Env(usize);
 pub type Member = (&'static CStr, &'static CStr, &'static CStr);
 
 impl Env {
+    /// Makes the pseudo system call `number`, a constant from [`op`].
+    pub fn call_shim(self, number: usize, first: usize, second: usize) -> usize {
+        // SAFETY: only the JVM's callbacks have an `Env`, and they have no handle.
+        unsafe { Reentry::new() }.syscall(number, first, second, 0)
+    }
     pub fn vm(self) -> Vm {
         let mut vm = 0;
         invoke!(self, 219, &raw mut vm);
@@ -241,7 +247,7 @@ impl Env {
         let to_string = (c"java/lang/Object", c"toString", c"()Ljava/lang/String;");
         let string = self.call(object, to_string, &[])?;
         let text = self.checked(invoke!(self, 169, string))?;
-        call(op::APPEND, text, 0);
+        self.call_shim(op::APPEND, text, 0);
         invoke!(self, 170, string, text);
         Some(())
     }

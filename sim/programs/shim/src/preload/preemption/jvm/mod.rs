@@ -20,7 +20,7 @@ mod sites_class;
 
 pub(super) use sites_class::sites_class;
 
-use super::agent::{FLAGS_MAX, call, op};
+use super::agent::{FLAGS_MAX, op};
 use super::starts_with_any;
 use crate::preload::kernel::preemption::sites::Place;
 use crate::preload::prelude::*;
@@ -50,15 +50,15 @@ extern "C" fn on_load(vm: Vm, _options: usize, _: usize) -> i32 {
 extern "C" fn on_init(_: Tools, env: Env, _thread: Object) {
     let has_started = start(env).is_some();
     env.clear_exception();
-    call(op::JVM_STARTED, has_started.into(), 0);
+    env.call_shim(op::JVM_STARTED, has_started.into(), 0);
 }
 
 fn start(env: Env) -> Option<()> {
     // The JVM calls agents in the order in which they created their environments.
     let tools = env.vm().tools()?;
-    let length = call(op::SITES_CLASS, 0, 0);
+    let length = env.call_shim(op::SITES_CLASS, 0, 0);
     let bytes = tools.allocate(length)?;
-    call(op::TAKE, bytes, 0);
+    env.call_shim(op::TAKE, bytes, 0);
     let class = env.define_class(sites_class::NAME, bytes, length);
     tools.deallocate(bytes);
     class?;
@@ -83,13 +83,13 @@ extern "C" fn on_class(
     new_bytes: *mut usize,
 ) {
     if name != 0 && redefined == 0 && preloading::is_built_in(env, loader) {
-        call(op::CLASS_LOADED, name, length as usize);
+        env.call_shim(op::CLASS_LOADED, name, length as usize);
     }
     if loader != 0
-        && let length @ 1..0x1000_0000 = call(op::INSTRUMENT_CLASS, bytes, length as usize)
+        && let length @ 1..0x1000_0000 = env.call_shim(op::INSTRUMENT_CLASS, bytes, length as usize)
         && let Some(to) = tools.allocate(length)
     {
-        call(op::TAKE, to, 0);
+        env.call_shim(op::TAKE, to, 0);
         // SAFETY: the JVM passes the addresses of its own variables.
         unsafe { (*new_length, *new_bytes) = (length as i32, to) };
     }
@@ -97,21 +97,21 @@ extern "C" fn on_class(
 
 /// Handles a pass of an armed site. The JVM finds the native methods by their names.
 #[cfg_attr(preloaded, unsafe(export_name = "Java_java_lang_ZabsimSites_pass"))]
-extern "C" fn pass(_: Env, _class: Object, index: i32) {
-    if let duration_ns @ 1.. = call(op::PASS, index as usize, 0) {
-        call(op::PREEMPT, duration_ns, 0);
+extern "C" fn pass(env: Env, _class: Object, index: i32) {
+    if let duration_ns @ 1.. = env.call_shim(op::PASS, index as usize, 0) {
+        env.call_shim(op::PREEMPT, duration_ns, 0);
     }
 }
 
 /// Lets time pass and other threads run, after a large number of sites.
 #[cfg_attr(preloaded, unsafe(export_name = "Java_java_lang_ZabsimSites_compute"))]
-extern "C" fn compute(_: Env, _class: Object) {
-    call(op::COMPUTE, 0, 0);
+extern "C" fn compute(env: Env, _class: Object) {
+    env.call_shim(op::COMPUTE, 0, 0);
 }
 
 impl Task {
     /// Returns a class file with sites, or `None` if it needs none or is malformed.
-    pub(super) fn instrument_class(mut self, bytes: &[u8]) -> Option<Vec<u8>> {
+    pub(super) fn instrument_class(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         let class = Class::parse(bytes)?;
         let rules = selection::Rules::of(&class)?;
         let class_name = String::from_utf8_lossy(class.name).replace('/', ".");

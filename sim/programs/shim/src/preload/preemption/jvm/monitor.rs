@@ -1,7 +1,7 @@
 //! The agent's thread in a JVM. It looks for deadlocks once a second, and supplies the stack of a
 //! stalled thread.
 
-use super::super::agent::{call, op};
+use super::super::agent::op;
 use super::jni::{Env, Member, Object, Tools};
 use std::ffi::CStr;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -40,14 +40,14 @@ pub fn start(tools: Tools, env: Env) -> Option<()> {
 }
 
 /// Ends the thread. An exiting JVM would otherwise wait 300 ms for it.
-pub extern "C" fn stop(_: Tools, _: Env) {
+pub extern "C" fn stop(_: Tools, env: Env) {
     IS_EXITING.store(true, Relaxed);
-    call(op::WAKE, 0, 0);
+    env.call_shim(op::WAKE, 0, 0);
 }
 
 extern "C" fn run(tools: Tools, env: Env, _: usize) {
     let mut has_deadlock = false;
-    while call(op::WAIT, 0, 0) == 0 {
+    while env.call_shim(op::WAIT, 0, 0) == 0 {
         if IS_EXITING.load(Relaxed) {
             return;
         }
@@ -55,16 +55,16 @@ extern "C" fn run(tools: Tools, env: Env, _: usize) {
             let deadlock = find_deadlock(tools, env);
             if std::mem::replace(&mut has_deadlock, deadlock.is_some()) != deadlock.is_some() {
                 deadlock.inspect(|threads| append_deadlock(env, *threads));
-                call(op::DEADLOCK, 0, 0);
+                env.call_shim(op::DEADLOCK, 0, 0);
             }
         });
     }
     append_running_stack(tools, env);
-    call(op::STALLED, 0, 0);
+    env.call_shim(op::STALLED, 0, 0);
 }
 
-fn append(text: &CStr) {
-    call(op::APPEND, text.as_ptr() as usize, 0);
+fn append(env: Env, text: &CStr) {
+    env.call_shim(op::APPEND, text.as_ptr() as usize, 0);
 }
 
 /// Returns the array of the `ThreadInfo`s of the deadlocked threads, if there are any.
@@ -127,23 +127,26 @@ fn first_own_frame(env: Env, stack: Object) -> Option<Object> {
 fn append_deadlock(env: Env, threads: Object) {
     let append_text = |info, getter| env.append(env.call(info, (INFO, getter, TEXT), &[])?);
     for (number, info) in env.elements(threads).enumerate() {
-        append(if number == 0 {
-            c"thread "
-        } else {
-            c"; thread "
-        });
+        append(
+            env,
+            if number == 0 {
+                c"thread "
+            } else {
+                c"; thread "
+            },
+        );
         append_text(info, c"getThreadName");
-        append(c" waits");
+        append(env, c" waits");
         let stack = env.call(info, (INFO, c"getStackTrace", STACK), &[]);
         if let Some(frame) = stack.and_then(|stack| first_own_frame(env, stack)) {
-            append(c" in ");
+            append(env, c" in ");
             env.append(frame);
         }
-        append(c" for ");
+        append(env, c" for ");
         append_text(info, c"getLockName");
-        append(c", which thread ");
+        append(env, c", which thread ");
         append_text(info, c"getLockOwnerName");
-        append(c" holds");
+        append(env, c" holds");
     }
 }
 
@@ -177,7 +180,7 @@ fn append_running_stack(tools: Tools, env: Env) -> Option<()> {
     })?;
     for frame in env.elements(stack).take(FRAMES_MAX) {
         env.append(frame);
-        append(c"\n");
+        append(env, c"\n");
     }
     Some(())
 }

@@ -51,7 +51,7 @@ fn forbids_preloading(option: &str) -> bool {
 impl Task {
     /// Adds the default options to the arguments of a `java` command, and the agent if it can load.
     pub fn add_jvm_options(
-        mut self,
+        &mut self,
         arguments: &mut Vec<Vec<u8>>,
         environment: &[Vec<u8>],
         can_load_agent: bool,
@@ -94,7 +94,7 @@ impl Task {
 
     /// Returns the arguments, the values of [`OPTION_VARIABLES`] and the contents of the argument
     /// files that they name, separated by white space.
-    fn explicit_jvm_options(self, arguments: &[Vec<u8>], environment: &[Vec<u8>]) -> String {
+    fn explicit_jvm_options(&mut self, arguments: &[Vec<u8>], environment: &[Vec<u8>]) -> String {
         let values = environment.iter().filter_map(|entry| {
             OPTION_VARIABLES
                 .iter()

@@ -5,7 +5,7 @@
 //! can therefore continue from a checkpoint at that pause. If the JVM itself uses something that a
 //! restart could change, the shim ends it, and the simulator starts the program normally.
 
-use super::super::agent::{call, op};
+use super::super::agent::op;
 use super::jni::{self, Env, Object, Tools};
 use crate::preload::calls::fs::path::{Node, Path, file_name};
 use crate::preload::kernel::fs::inodes::Area;
@@ -44,12 +44,12 @@ pub fn run(env: Env) -> Option<()> {
         loader.store(env.global(env.call_static(getter, &[])?), Relaxed);
     }
     let mut name = [0u8; 512];
-    while call(op::NEXT_CLASS, name.as_mut_ptr() as usize, name.len()) != 0 {
+    while env.call_shim(op::NEXT_CLASS, name.as_mut_ptr() as usize, name.len()) != 0 {
         env.scoped(|| link(env, CStr::from_bytes_until_nul(&name).ok()?));
     }
-    if call(op::PRELOADED, 0, 0) == 1 {
+    if env.call_shim(op::PRELOADED, 0, 0) == 1 {
         for (clock, started_ms) in STARTED_MS.iter().enumerate() {
-            started_ms.store(call(op::CLOCK_MS, clock, 0), Relaxed);
+            started_ms.store(env.call_shim(op::CLOCK_MS, clock, 0), Relaxed);
         }
         let tools = env.vm().tools()?;
         tools.enable_native_binding();
@@ -88,13 +88,13 @@ extern "C" fn on_bind(
     _: usize,
     code: *mut usize,
 ) {
-    extern "C" fn start_time_ms() -> usize {
+    extern "C" fn start_time_ms(_: Env) -> usize {
         STARTED_MS[0].load(Relaxed)
     }
-    extern "C" fn uptime_ms() -> usize {
-        call(op::CLOCK_MS, 1, 0) - STARTED_MS[1].load(Relaxed)
+    extern "C" fn uptime_ms(env: Env) -> usize {
+        env.call_shim(op::CLOCK_MS, 1, 0) - STARTED_MS[1].load(Relaxed)
     }
-    let replacements: [(&CStr, extern "C" fn() -> usize); 2] = [
+    let replacements: [(&CStr, extern "C" fn(Env) -> usize); 2] = [
         (c"getStartupTime", start_time_ms),
         (c"getUptime0", uptime_ms),
     ];
@@ -108,12 +108,12 @@ extern "C" fn on_bind(
 
 impl Task {
     /// Ends a JVM whose state would not be valid for every restart.
-    fn abandon_preloading(self) -> ! {
+    fn abandon_preloading(&mut self) -> ! {
         self.fail("its classes cannot be preloaded")
     }
 
     /// Keeps a JVM that has yet to pause from using a `path` that a restart could change.
-    pub fn guard_preloading(self, path: &Path) -> SysResult<()> {
+    pub fn guard_preloading(&mut self, path: &Path) -> SysResult<()> {
         if !self.preloading.awaits_pause {
             return Ok(());
         }
@@ -148,7 +148,7 @@ impl Task {
     }
 
     /// Reports that the state of a JVM at its pause depends on the entry at a native path.
-    pub fn report_lookup(self, native: &[u8]) {
+    pub fn report_lookup(&mut self, native: &[u8]) {
         if self.preloading.awaits_pause {
             self.queue_event_once(Event::LookedUp {
                 path: native.to_vec(),
@@ -157,7 +157,7 @@ impl Task {
     }
 
     /// Implements [`op::CLASS_LOADED`].
-    pub(in super::super) fn observe_class(self, name: &[u8], bytes: u32) {
+    pub(in super::super) fn observe_class(&mut self, name: &[u8], bytes: u32) {
         let name = String::from_utf8_lossy(name).replace('/', ".");
         let listed = &self.setup.preloaded_classes;
         if self.preloading.awaits_pause {
@@ -176,7 +176,7 @@ impl Task {
     }
 
     /// Implements [`op::NEXT_CLASS`].
-    pub(in super::super) fn write_next_class(mut self, to: usize, capacity: usize) -> SysResult {
+    pub(in super::super) fn write_next_class(&mut self, to: usize, capacity: usize) -> SysResult {
         let Some((name, _)) = self.setup.preloaded_classes.get(self.preloading.taken) else {
             return Ok(0);
         };
@@ -188,7 +188,7 @@ impl Task {
     }
 
     /// Implements [`op::PRELOADED`].
-    pub(in super::super) fn finish_preloading(mut self) -> bool {
+    pub(in super::super) fn finish_preloading(&mut self) -> bool {
         if !std::mem::take(&mut self.preloading.awaits_pause) {
             return false;
         }

@@ -17,25 +17,27 @@ fn split_ending(path: &Path) -> (&[u8], &[u8]) {
 }
 
 impl Task {
-    fn is_in_root(self, path: &Path) -> bool {
+    fn is_in_root(&self, path: &Path) -> bool {
         (self.has_copies() || path.area == Area::Protected)
             && path.node.is_none()
             && path.area != Area::System
     }
 
     /// Returns the path of `place`, with the ending of `original`.
-    fn moved_to(self, original: &Path, mut place: Place) -> SysResult<Path> {
+    fn moved_to(&mut self, original: &Path, mut place: Place) -> SysResult<Path> {
         place.native.extend(split_ending(original).1);
         self.path_of(place)
     }
 
     /// Returns a path through which the existing file at `path` can be changed.
-    pub fn changeable(self, path: Path) -> SysResult<Path> {
+    pub fn changeable(&mut self, path: Path) -> SysResult<Path> {
         let path = self.detect_protected(path);
         if let Some(Node::Link(target)) = &path.node
-            && self.is_lower(self.area_of(target))
+            && let area = self.area_of(target)
+            && self.is_lower(area)
         {
-            return self.path_of(self.copy_up(target)?);
+            let copy = self.copy_up(target)?;
+            return self.path_of(copy);
         }
         if !self.is_in_root(&path) {
             return Ok(path);
@@ -51,7 +53,7 @@ impl Task {
             // The descriptor already refers to a copy, which may have been removed.
             true if is_descriptor
                 && is_stamped(&stat)
-                && self.fs.root.copied.contains(&stat.key()) =>
+                && self.fs.root.copied.contains(&self.fs.key(&stat)) =>
             {
                 Ok(Path::new(
                     path.visible.clone(),
@@ -59,12 +61,15 @@ impl Task {
                     Area::Private,
                 ))
             }
-            true => self.moved_to(&path, self.copy_up(&path.visible)?),
+            true => {
+                let copy = self.copy_up(&path.visible)?;
+                self.moved_to(&path, copy)
+            }
         }
     }
 
     /// Returns a path through which the entry at `path` can be removed or replaced.
-    pub fn replaceable(self, path: Path) -> SysResult<Path> {
+    pub fn replaceable(&mut self, path: Path) -> SysResult<Path> {
         let path = self.detect_protected(path);
         let (entry, ending) = split_ending(&path);
         // Linux refuses to change `.` and `..`.
@@ -83,14 +88,19 @@ impl Task {
         match fs::stat_at(AT_FDCWD, entry, AT_SYMLINK_NOFOLLOW) {
             Ok(stat) if !stat.is(S_IFDIR) && !ending.is_empty() => Err(ENOTDIR),
             _ if !self.is_lower(path.area) => Ok(path),
-            Ok(stat) if stat.is(S_IFDIR) || self.is_open(stat.key()) => self.changeable(path),
-            Ok(_) | Err(ENOENT) => self.moved_to(&path, self.upper_entry(&path.visible)?),
+            Ok(stat) if stat.is(S_IFDIR) || self.is_open(self.fs.key(&stat)) => {
+                self.changeable(path)
+            }
+            Ok(_) | Err(ENOENT) => {
+                let upper = self.upper_entry(&path.visible)?;
+                self.moved_to(&path, upper)
+            }
             Err(error) => Err(error),
         }
     }
 
     /// Returns a path through which a new entry can be created at `path`.
-    pub fn creatable(self, path: Path) -> SysResult<Path> {
+    pub fn creatable(&mut self, path: Path) -> SysResult<Path> {
         let path = self.detect_protected(path);
         if !self.is_in_root(&path) {
             return Ok(path);
@@ -99,7 +109,8 @@ impl Task {
             Ok(_) => Err(EEXIST),
             Err(ENOENT) if self.adds_machine_bytecode(&path) => Err(EROFS),
             Err(ENOENT) if self.is_lower(path.area) => {
-                self.moved_to(&path, self.upper_entry(&path.visible)?)
+                let upper = self.upper_entry(&path.visible)?;
+                self.moved_to(&path, upper)
             }
             Err(ENOENT) => Ok(path),
             Err(error) => Err(error),
@@ -107,7 +118,7 @@ impl Task {
     }
 
     /// Returns the paths through which the first of `paths` can be renamed to the second.
-    pub fn renamable(self, paths: [Path; 2]) -> SysResult<[Path; 2]> {
+    pub fn renamable(&mut self, paths: [Path; 2]) -> SysResult<[Path; 2]> {
         let paths = paths.map(|path| self.detect_protected(path));
         let in_root = || {
             paths
@@ -123,8 +134,8 @@ impl Task {
         }
         let [from, to] = paths;
         let from = match split_ending(&from).1 {
-            b"" => self.replaceable(self.changeable(from)?)?,
-            _ => self.changeable(self.replaceable(from)?)?,
+            b"" => self.changeable(from).and_then(|it| self.replaceable(it))?,
+            _ => self.replaceable(from).and_then(|it| self.changeable(it))?,
         };
         let to = self.replaceable(to)?;
         // A copied directory has stubs, which mean nothing on the real machine.

@@ -48,11 +48,12 @@ pub(super) fn create_stub(lower: &[u8], native: &[u8]) -> SysResult {
 impl Task {
     /// Creates a copy of `lower` at the native path `to`. A directory's entries become stubs,
     /// unless the copy `is_deep`.
-    pub(super) fn copy_to(mut self, lower: &Place, to: &[u8], is_deep: bool) -> SysResult {
+    pub(super) fn copy_to(&mut self, lower: &Place, to: &[u8], is_deep: bool) -> SysResult {
         let native = fs::stat_at(AT_FDCWD, &lower.native, AT_SYMLINK_NOFOLLOW)?;
         let path = nul_terminated(to);
         let owner = self.lower_owner(lower);
-        self.inode(native.key(), &lower.visible).owner = owner;
+        let key = self.fs.key(&native);
+        self.inode(key, &lower.visible).owner = owner;
         let stat = self.virtualize(native, &lower.visible, lower.area);
         if native.is(S_IFLNK) {
             create_link(&fs::read_link(AT_FDCWD, &lower.native)?, to)?;
@@ -89,11 +90,12 @@ impl Task {
             AT_SYMLINK_NOFOLLOW
         )?;
         let (key, copy) = (
-            native.key(),
+            self.fs.key(&native),
             fs::stat_at(AT_FDCWD, to, AT_SYMLINK_NOFOLLOW)?,
         );
         // The lower file gets the copy's key, which may have belonged to a removed file.
-        self.fs.inodes.remove(&copy.key());
+        let stale = self.fs.key(&copy);
+        self.fs.inodes.remove(&stale);
         self.fs
             .adopt_copies(&[((native.device, native.inode), (copy.device, copy.inode))]);
         self.fs.root.copied.insert(key);
@@ -104,7 +106,7 @@ impl Task {
     }
 
     /// Copies up the file at a visible path without links, and its parents. Returns its place.
-    pub(super) fn copy_up(mut self, visible: &[u8]) -> SysResult<Place> {
+    pub(super) fn copy_up(&mut self, visible: &[u8]) -> SysResult<Place> {
         let lower = self.locate(visible, false)?;
         if !self.is_lower(lower.area) {
             return Ok(lower);
@@ -130,7 +132,7 @@ impl Task {
     }
 
     /// Copies up the directory of a visible path, and returns the place of the path's entry there.
-    pub(super) fn upper_entry(self, visible: &[u8]) -> SysResult<Place> {
+    pub(super) fn upper_entry(&mut self, visible: &[u8]) -> SysResult<Place> {
         if let Some(place) = self.mounted_at(visible) {
             return match place.area {
                 Area::Protected => self.detach(&place),
@@ -148,16 +150,16 @@ impl Task {
     /// Natively accesses `path`. Permissions do not restrict the root user of an image,
     /// even if they restrict the real user.
     pub fn with_privileges<T>(
-        mut self,
+        &mut self,
         path: &Path,
-        access: impl Fn() -> SysResult<T>,
+        access: impl Fn(&mut Self) -> SysResult<T>,
     ) -> SysResult<T> {
-        match access() {
+        match access(self) {
             // Lower files belong to the real machine, so their modes must never change.
             result if self.is_lower(path.area) => result,
             Err(EACCES) if self.image().is_some() && self.credentials().can(CAP_DAC_OVERRIDE) => {
                 with_access(parent(path.native()), || {
-                    access().or_else(|_| with_access(path.native(), &access))
+                    access(self).or_else(|_| with_access(path.native(), || access(self)))
                 })
             }
             result => result,

@@ -21,17 +21,18 @@ impl Kernel {
 }
 
 impl Task {
-    pub(super) fn is_open(mut self, key: InodeKey) -> bool {
+    pub(super) fn is_open(&mut self, key: InodeKey) -> bool {
         self.descriptions(key).next().is_some()
     }
 
     /// Call this after an entry has been removed or replaced. Its path may then name another file.
-    pub fn forget_entry(mut self, entry: &Identity) {
+    pub fn forget_entry(&mut self, entry: &Identity) {
         self.fs.root.directories.clear();
         if self.has_copies() {
+            let has_root = self.setup.root.is_some();
             for (_, NativeFile { identity, .. }) in self.descriptions(entry.key) {
                 if identity.path == entry.path
-                    && (entry.file_type == S_IFDIR || Task.is_lower(identity.area))
+                    && (entry.file_type == S_IFDIR || identity.area.is_lower(has_root))
                 {
                     identity.path.extend(b" (deleted)");
                 }
@@ -40,30 +41,35 @@ impl Task {
     }
 
     /// Points all of the running process's descriptors at the copies of their files.
-    pub(super) fn follow_copies(mut self) {
-        for fd in self.process().descriptors.keys() {
-            let _ = Task.follow_copy(nr::fstat, [*fd as usize; 6]);
+    pub(super) fn follow_copies(&mut self) {
+        for fd in Vec::from_iter(self.process().descriptors.keys().copied()) {
+            let _ = self.follow_copy(nr::fstat, [fd as usize; 6]);
         }
     }
 
     /// If the first argument of a call is a descriptor of a lower file, points it at the file's
     /// copy. Also makes that copy if the call would otherwise affect other hosts.
-    pub fn follow_copy(mut self, call: usize, [fd, command, ..]: [usize; 6]) -> SysResult<()> {
-        let file = match self.descriptor(fd as i32).map(|it| &it.kind) {
-            Ok(Kind::Native(file)) if Task.is_lower(file.identity.area) => &file.identity,
+    pub fn follow_copy(&mut self, call: usize, [fd, command, ..]: [usize; 6]) -> SysResult<()> {
+        let file = match self.descriptor_ref(fd as i32).map(|it| &it.kind) {
+            Ok(Kind::Native(file)) if self.is_lower(file.identity.area) => &file.identity,
             _ => return Ok(()),
         };
-        let locks = matches!(command, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW);
-        if call == nr::fcntl && locks {
-            Task.copy_up(&file.path)?;
+        let locks =
+            call == nr::fcntl && matches!(command, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW);
+        if !locks && !self.fs.root.copied.contains(&file.key) {
+            return Ok(());
         }
-        if Task.fs.root.copied.contains(&file.key)
-            && fs::fstat(fd as i32)?.key() != file.key
+        let file = file.clone();
+        if locks {
+            self.copy_up(&file.path)?;
+        }
+        if self.fs.root.copied.contains(&file.key)
+            && self.fs.key(&fs::fstat(fd as i32)?) != file.key
             && let Ok(copy) = fs::open(
-                &Task.native_path(&file.path),
+                &self.native_path(&file.path),
                 O_RDONLY | O_NOFOLLOW | O_NONBLOCK,
             )
-            && fs::fstat(copy.0)?.key() == file.key
+            && self.fs.key(&fs::fstat(copy.0)?) == file.key
         {
             let _ =
                 native!(lseek, fd, 0, SEEK_CUR).and_then(|at| native!(lseek, copy.0, at, SEEK_SET));
@@ -74,7 +80,7 @@ impl Task {
 
     /// Attempts `flock` without blocking. Linux cannot hold the lock of a file in a copy-on-write
     /// root, because the file may be shared with other runs, and may be copied later.
-    pub fn try_flock(mut self, fd: i32, operation: usize) -> SysResult {
+    pub fn try_flock(&mut self, fd: i32, operation: usize) -> SysResult {
         let (id, file) = (self.file_id(fd)?, self.native_file(fd, EINVAL)?);
         let is_in_volume = self.setup.mounts.iter().any(|it| {
             strip_directory(&file.path, &it.visible).is_some()

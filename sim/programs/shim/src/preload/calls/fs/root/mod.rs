@@ -38,7 +38,7 @@ impl Kernel {
 
     /// Whether the files of `area` must be copied up before a change.
     pub(super) fn is_lower(&self, area: Area) -> bool {
-        area == Area::Protected || self.setup.root.is_some() && area.is_outside()
+        area.is_lower(self.setup.root.is_some())
     }
 
     /// Whether the host may have copies and stubs, so that the shim must resolve paths itself.

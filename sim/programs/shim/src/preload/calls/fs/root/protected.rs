@@ -56,19 +56,20 @@ impl Kernel {
 impl Task {
     /// Follows the links of a `path` that is about to change. Returns the resolved path if a
     /// protected mount is involved, and otherwise `path`.
-    pub(super) fn detect_protected(self, path: Path) -> Path {
+    pub(super) fn detect_protected(&mut self, path: Path) -> Path {
         if self.setup.root.is_some() || self.setup.changes.is_none() || path.node.is_some() {
             return path;
         }
         let is_protected = |it: &Path| it.area == Area::Protected;
         // Linux follows a link to `/tmp` itself into the real directory, so the shim must take
         // over.
-        let enters_tmp = |it: &Path| {
-            it.area == Area::Temporary && path.area.is_outside() && self.start_copying().is_ok()
-        };
+        let enters_tmp = |it: &Path| it.area == Area::Temporary && path.area.is_outside();
         let resolved = match &path.spelling {
-            Some((name, flags)) => (self.resolve_in_root(b"/", name, *flags).ok())
-                .filter(|it| is_protected(it) || is_protected(&path) || enters_tmp(it)),
+            Some((name, flags)) => (self.resolve_in_root(b"/", name, *flags).ok()).filter(|it| {
+                is_protected(it)
+                    || is_protected(&path)
+                    || enters_tmp(it) && self.start_copying().is_ok()
+            }),
             // A descriptor may have been opened through a link.
             None if path.native().starts_with(b"/proc/") => self
                 .resolve_in_root(b"/", &path.visible, 0)
@@ -80,7 +81,7 @@ impl Task {
     }
 
     /// Implements `mounted_at` for a host without a root. A moved directory counts as a mount.
-    pub(super) fn mounted_without_root(self, visible: &[u8]) -> Option<Place> {
+    pub(super) fn mounted_without_root(&self, visible: &[u8]) -> Option<Place> {
         let mounts = self.setup.mounts.iter().map(|it| &it.visible);
         let moved = self.setup.relocation.moves.iter().map(|(old, _)| old);
         mounts.chain(moved).find(|it| *it == visible)?;
@@ -100,14 +101,14 @@ impl Task {
     }
 
     /// Makes the shim resolve all later paths itself, also after a restart.
-    fn start_copying(mut self) -> SysResult {
+    fn start_copying(&mut self) -> SysResult {
         self.fs.root.has_copies = true.into();
         self.fs.root.directories.clear();
         create_directories(&self.below_changes(ENTRIES, b""))
     }
 
     /// Replaces a protected mount with a stub, and returns the stub's place.
-    pub(super) fn detach(self, mount: &Place) -> SysResult<Place> {
+    pub(super) fn detach(&mut self, mount: &Place) -> SysResult<Place> {
         let native = self.below_changes(ENTRIES, &mount.visible);
         create_directories(parent(&native))?;
         if !fs::exists(&native) {
@@ -130,7 +131,7 @@ impl Task {
 
     /// Returns the path at which the program sees the `target` of `link`. Without a root, targets
     /// are native paths, so one can lead into the real `/tmp`. That entry then becomes a mount.
-    pub(super) fn visible_target(mut self, link: &Place, target: Vec<u8>) -> Vec<u8> {
+    pub(super) fn visible_target(&mut self, link: &Place, target: Vec<u8>) -> Vec<u8> {
         if self.setup.root.is_some() {
             return target;
         }

@@ -37,7 +37,7 @@ fn create_directory(native: &[u8], modified: [i64; 2]) -> SysResult {
 
 impl Task {
     /// Creates the missing parts of the root, and gives the first process its user and directory.
-    pub fn enter_root(mut self) -> Result<(), Failure> {
+    pub fn enter_root(&mut self) -> Result<(), Failure> {
         let Some(root) = self.setup.root.clone() else {
             return Ok(());
         };
@@ -89,7 +89,7 @@ impl Task {
         Ok(())
     }
 
-    fn create_upper(self, root: &Root) -> SysResult {
+    fn create_upper(&mut self, root: &Root) -> SysResult {
         let lower = Place {
             visible: b"/".to_vec(),
             native: join(b"/", &root.lower),
@@ -99,7 +99,7 @@ impl Task {
     }
 
     /// Creates the directories of the generated files, which an image need not have.
-    fn create_system_directories(self, root: &Root) -> SysResult<()> {
+    fn create_system_directories(&self, root: &Root) -> SysResult<()> {
         for name in ["dev", "etc", "proc", "sys"] {
             let native = join(&root.upper, name.as_bytes());
             if !exists(&native) {
@@ -111,7 +111,7 @@ impl Task {
 
     /// Gives a new volume the contents of its bound `source`, or else the image's files at its
     /// path. The latter also applies to a volume that is still empty when the root `is_new`.
-    fn fill(self, mount: &Mount, source: Option<Vec<u8>>, is_new: bool) -> SysResult {
+    fn fill(&mut self, mount: &Mount, source: Option<Vec<u8>>, is_new: bool) -> SysResult {
         if let Some(source) = source {
             return if exists(&mount.native) {
                 Ok(0)
@@ -134,7 +134,7 @@ impl Task {
     }
 
     /// Creates a visible directory and its parents if they are missing, and returns its place.
-    fn create_directories(self, visible: &[u8]) -> SysResult<Place> {
+    fn create_directories(&mut self, visible: &[u8]) -> SysResult<Place> {
         let place = self.locate(visible, true)?;
         match fs::stat_at(AT_FDCWD, &[&place.native[..], b"/"].concat(), 0) {
             _ if place.area == Area::System => return Ok(place),
@@ -150,7 +150,7 @@ impl Task {
     }
 
     /// Makes the `native` file appear at a visible path, if nothing is there or if it `replaces`.
-    fn bind_file(self, visible: &[u8], native: &[u8], replaces: bool) -> SysResult {
+    fn bind_file(&mut self, visible: &[u8], native: &[u8], replaces: bool) -> SysResult {
         let place = self.locate(visible, true)?;
         if exists(&place.native) && !replaces || place.area == Area::System {
             return Ok(0);
@@ -161,7 +161,7 @@ impl Task {
     }
 
     /// Adds `mount` to the mount table, and creates its mount point if that is missing.
-    fn mount(mut self, mut mount: Mount) -> SysResult {
+    fn mount(&mut self, mut mount: Mount) -> SysResult {
         let stat = stat_of_stub(AT_FDCWD, &mount.native)
             .map_or_else(|| fs::stat_at(AT_FDCWD, &mount.native, 0), Ok)?;
         let point = self.locate(&mount.visible, true)?;
@@ -181,8 +181,8 @@ impl Task {
     }
 
     /// Looks up `USER[:GROUP]` in the image, and sets the credentials and the default `HOME`.
-    fn log_in(mut self, account: &str) -> Result<(), Failure> {
-        let read = |file: &[u8]| {
+    fn log_in(&mut self, account: &str) -> Result<(), Failure> {
+        let mut read = |file: &[u8]| {
             let native = self.locate(file, true)?.native;
             fs::read_text(&String::from_utf8_lossy(&native))
         };

@@ -18,12 +18,12 @@ struct Walk {
 
 impl Task {
     /// Locates an absolute visible path. `follows` applies to a link in its last component.
-    pub fn locate(self, path: &[u8], follows: bool) -> SysResult<Place> {
+    pub fn locate(&mut self, path: &[u8], follows: bool) -> SysResult<Place> {
         self.walk(path, follows, &mut Walk::default())
     }
 
     /// Resolves `name` relative to the visible directory `base`, with the `flags` of `path_at`.
-    pub fn resolve_in_root(self, base: &[u8], name: &[u8], flags: usize) -> SysResult<Path> {
+    pub fn resolve_in_root(&mut self, base: &[u8], name: &[u8], flags: usize) -> SysResult<Path> {
         if name.len() >= PATH_MAX {
             return Err(ENAMETOOLONG);
         }
@@ -48,7 +48,7 @@ impl Task {
         Ok(path)
     }
 
-    pub(super) fn path_of(self, place: Place) -> SysResult<Path> {
+    pub(super) fn path_of(&mut self, place: Place) -> SysResult<Path> {
         let mut path = Path::new(place.visible, &place.native, place.area);
         if path.area == Area::System || self.generates_in_etc(&path.visible) {
             path.node = self.generated_node(&mut path)?;
@@ -56,7 +56,7 @@ impl Task {
         Ok(path)
     }
 
-    fn walk(mut self, path: &[u8], follows: bool, walk: &mut Walk) -> SysResult<Place> {
+    fn walk(&mut self, path: &[u8], follows: bool, walk: &mut Walk) -> SysResult<Place> {
         let name = file_name(path);
         let directory = &path[..path.len() - name.len()];
         let place = match self.fs.root.directories.get(directory) {
@@ -91,7 +91,7 @@ impl Task {
 
     /// Locates the entry `name` of `directory`.
     fn step(
-        self,
+        &mut self,
         directory: Place,
         name: &[u8],
         follows: bool,
@@ -148,7 +148,7 @@ impl Task {
     }
 
     /// Returns the place of the mount at exactly this visible path. It may be a stub.
-    pub fn mounted_at(self, visible: &[u8]) -> Option<Place> {
+    pub fn mounted_at(&self, visible: &[u8]) -> Option<Place> {
         if self.setup.root.is_none() {
             return self.mounted_without_root(visible);
         }
@@ -169,7 +169,7 @@ impl Task {
     }
 
     /// Follows a link in the visible `directory`.
-    fn follow(self, directory: &[u8], target: &[u8], walk: &mut Walk) -> SysResult<Place> {
+    fn follow(&mut self, directory: &[u8], target: &[u8], walk: &mut Walk) -> SysResult<Place> {
         walk.links += 1;
         match target {
             _ if walk.links > MAX_LINKS => Err(ELOOP),
@@ -179,7 +179,7 @@ impl Task {
     }
 
     /// Follows a link in `/proc` that leads back into the root.
-    fn follow_generated(self, link: Place, walk: &mut Walk) -> SysResult<Place> {
+    fn follow_generated(&mut self, link: Place, walk: &mut Walk) -> SysResult<Place> {
         walk.is_unstable = true;
         match self.path_of(link)?.node {
             Some(Node::Link(target)) => self.follow(b"/", &target, walk),
@@ -188,7 +188,7 @@ impl Task {
     }
 
     /// Classifies a lower file. The user's own files count as shared.
-    fn lower_area(self, native: &[u8]) -> Area {
+    fn lower_area(&self, native: &[u8]) -> Area {
         let is_in = |directory: &[u8]| strip_directory(native, directory).is_some();
         let mut binds = self.setup.root.iter().flat_map(|root| &root.binds);
         match self.image() {
