@@ -10,8 +10,7 @@ mod boundary;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// The directories of the crates that must have no cycles. The shim is exempt, because its kernel
-/// state contains the objects of its system calls, which in turn use that state.
+/// The directories of the crates that must have no cycles.
 const ACYCLIC_CRATES: [&str; 31] = [
     "model",
     "model/properties",
@@ -128,6 +127,28 @@ fn directories_use_only_lower_layers() {
                     "{name}: {module} uses {used}, which is above it in the table in lib.rs"
                 );
             }
+        }
+    }
+}
+
+/// The shim's layers are the modules of `preload`, in the order of the table in its `mod.rs`.
+#[test]
+fn the_shim_uses_only_lower_layers() {
+    let header = source_dir("sim/programs/shim").join("preload/mod.rs");
+    let text = std::fs::read_to_string(header).expect("the shim");
+    let row = |module: &str| {
+        let layer = top_level_module(module.strip_prefix("preload/")?);
+        let row = text.find(&format!("//! | `{layer}` |"));
+        Some(row.unwrap_or_else(|| panic!("the table in preload/mod.rs lacks `{layer}`")))
+    };
+    let imports = Imports::of("sim/programs/shim");
+    assert_eq!(imports.cycles(), Vec::<String>::new());
+    for module in imports.files.keys() {
+        for used in imports.dependencies_of(module) {
+            assert!(
+                row(used).is_none() || row(module) <= row(used),
+                "{module} uses {used}, which is above it in the table in preload/mod.rs"
+            );
         }
     }
 }

@@ -161,6 +161,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run CPython's and Go's test suites on the shim",
             ),
             task(
+                "fuzz-shim",
+                "sim/programs/shim/.fuzz/run",
+                "Fuzz the shim's parsers",
+            ),
+            task(
                 "crash-states",
                 "tests/crash-states/run",
                 "Compare the disk model with real ext4 and XFS",

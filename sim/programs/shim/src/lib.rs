@@ -13,6 +13,8 @@ mod abi {
     include!(concat!(env!("OUT_DIR"), "/abi.rs"));
 }
 
+#[cfg(all(supported, any(test, fuzzing)))]
+pub mod fuzzing;
 #[cfg(supported)]
 mod preload;
 pub mod protocol;

@@ -34,7 +34,7 @@ mod checkpoint;
 mod entry;
 mod inspection;
 mod kernel;
-mod preemption;
+pub mod preemption;
 mod prelude;
 pub mod sys;
 mod task;

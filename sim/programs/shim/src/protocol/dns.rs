@@ -9,6 +9,8 @@ const HEADER_BYTES: usize = 12;
 /// The maximum size of a response. The server omits the addresses that do not fit, because it does
 /// not serve TCP.
 const RESPONSE_BYTES_MAX: usize = 512;
+/// The maximum size of a question: a name of 255 bytes, a type and a class.
+const QUESTION_BYTES_MAX: usize = 255 + 4;
 /// The header flags of an authoritative response, with recursion desired and available.
 const RESPONSE_FLAGS: u16 = 0x8580;
 /// The response code `NXDOMAIN`.
@@ -31,6 +33,9 @@ pub fn respond(query: &[u8], names: &[(String, Ipv4Addr)], family: IpFamily) -> 
     let name = String::from_utf8_lossy(&labels.join(&b'.')).to_ascii_lowercase();
     let kind = u16::from_be_bytes(*rest.split_off(..4)?.first_chunk()?);
     let question = &query[HEADER_BYTES..query.len() - rest.len()];
+    if question.len() > QUESTION_BYTES_MAX {
+        return None;
+    }
 
     let records = records_of(&name, names, family);
     let (mut answers, mut count) = (Vec::new(), 0);

@@ -15,10 +15,10 @@ type Symbols = (Vec<Symbol>, usize);
 
 fn read_symbols(native: &[u8]) -> SysResult<Symbols> {
     let file = fs::open(native, O_RDONLY)?;
-    let size = fs::fstat(file.0)?.size;
+    let size = fs::fstat(file.0)?.size as usize;
     let contents = native!(mmap, 0, size, PROT_READ, MAP_PRIVATE, file.0)?;
-    elf::symbols(contents, elf::SYMBOL_TABLE)
-        .or_else(|_| elf::symbols(contents, elf::DYNAMIC_SYMBOL_TABLE))
+    elf::symbols(contents, size, elf::SYMBOL_TABLE)
+        .or_else(|_| elf::symbols(contents, size, elf::DYNAMIC_SYMBOL_TABLE))
 }
 
 /// Names the function at a virtual address of a file.

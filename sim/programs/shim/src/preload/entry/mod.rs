@@ -2,11 +2,11 @@
 //! handlers and the vDSO.
 
 mod backtrace;
-pub mod bootstrap;
+mod bootstrap;
 mod loader;
 mod probes;
 mod random_device;
-pub mod stall;
+mod stall;
 mod startup;
 mod traps;
 mod vdso;

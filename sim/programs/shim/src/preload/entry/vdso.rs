@@ -15,7 +15,7 @@ pub fn patch(start: usize) -> SysResult {
     }
     let header: elf::Header = user::read(start)?;
     let size = header.sections + usize::from(header.section_count) * size_of::<elf::Section>();
-    let (symbols, names) = elf::symbols(start, elf::DYNAMIC_SYMBOL_TABLE)?;
+    let (symbols, names) = elf::symbols(start, size, elf::DYNAMIC_SYMBOL_TABLE)?;
     native!(mprotect, start, size, PROT_READ | PROT_WRITE | PROT_EXEC)?;
     for symbol in symbols {
         let code = match &user::string(names + symbol.name as usize)?[..] {

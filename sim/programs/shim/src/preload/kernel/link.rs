@@ -24,7 +24,7 @@ pub struct Link {
     pub report: Report,
     /// The approximate size of `report`, in bytes.
     pub report_bytes: usize,
-    /// The numbers of threads and descriptors in the latest [`Event::Resources`].
+    /// The numbers of threads and descriptors in the latest `Event::Resources`.
     pub resources: (u32, u32),
     /// The size of the text in all reports of this step, in bytes.
     pub text_bytes: usize,

@@ -32,7 +32,7 @@ pub struct SharedMapping {
 /// The used parts of an address space.
 #[derive(Clone, Default)]
 pub struct Layout {
-    /// The distance from the end of [`MAPPINGS`] to the latest mapping.
+    /// The distance from the end of `MAPPINGS` to the latest mapping.
     pub used_bytes: usize,
     /// The end of the `brk` heap, or `None` until the program asks for it.
     pub program_break: Option<usize>,

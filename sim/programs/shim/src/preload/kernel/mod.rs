@@ -23,15 +23,14 @@ pub mod scheduler;
 pub mod signal;
 pub mod timers;
 
-use super::calls::process::exec::PendingExec;
 use super::sys::heap;
 use crate::protocol::Epoch;
 use crate::protocol::internal::Setup;
+use exec::PendingExec;
 use file::File;
 use freezer::Freezer;
 use fs::FileSystem;
-use ids::INIT;
-use ids::{FileId, Pid};
+use ids::{FileId, INIT, Pid};
 use ipc::Ipc;
 use loops::{CountingLoop, Probe};
 use net::Network;

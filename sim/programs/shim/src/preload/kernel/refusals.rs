@@ -21,6 +21,6 @@ pub struct Refusals {
     pub first_use_ns: BTreeMap<String, u64>,
     /// The uses that can still be suspected.
     pub recent: Vec<Refusal>,
-    /// The call in the latest [`Event::Suspected`], if any.
+    /// The call in the latest `Event::Suspected`, if any.
     pub reported: Option<String>,
 }

@@ -4,57 +4,14 @@
 //! access the shim's heap. It reads one *flag* for each site, which is 0 while the site is armed,
 //! and makes pseudo system calls for everything else.
 
+use super::op::{self, FLAGS_MAX};
 use crate::preload::kernel::preemption::sites::SiteIndex;
 use crate::preload::prelude::*;
-
-/// The maximum number of sites that have a flag.
-pub(super) const FLAGS_MAX: usize = 1 << 22;
 
 /// The virtual time that [`op::COMPUTE`] takes, in nanoseconds.
 const COMPUTE_NS: u64 = MILLISECOND;
 /// The time between two returns of [`op::WAIT`], in nanoseconds.
 const WAIT_NS: u64 = SECOND;
-
-/// The numbers of the pseudo system calls. Each thread has its own *buffer* in the shim.
-pub(super) mod op {
-    /// Maps the flags if necessary, and returns their address.
-    pub const FLAGS: usize = 0x7a10;
-    /// Passes the site with this index, and returns the duration of its preemption or 0.
-    pub const PASS: usize = 0x7a11;
-    /// Stops the thread for the duration that `PASS` returned.
-    pub const PREEMPT: usize = 0x7a12;
-    /// Accounts for a long computation.
-    pub const COMPUTE: usize = 0x7a13;
-    /// Appends a C string to the agent's buffer.
-    pub const APPEND: usize = 0x7a14;
-    /// Moves the agent's buffer to an address.
-    pub const TAKE: usize = 0x7a15;
-    /// Instruments a class file into the agent's buffer. Returns its length, or 0 for no change.
-    pub const INSTRUMENT_CLASS: usize = 0x7a16;
-    /// Puts the class that reads the flags into the agent's buffer, and returns its length.
-    pub const SITES_CLASS: usize = 0x7a17;
-    /// Reports whether the JVM's agent works.
-    pub const JVM_STARTED: usize = 0x7a18;
-    /// Waits for a while. Returns 1 if the shim needs the stack of a stalled thread.
-    pub const WAIT: usize = 0x7a19;
-    /// Reports the deadlock that the agent's buffer describes. An empty buffer retracts it.
-    pub const DEADLOCK: usize = 0x7a1a;
-    /// Ends the stalled program. The agent's buffer has the stack.
-    pub const STALLED: usize = 0x7a1b;
-    /// Returns the index of the site at a file name and a line, or `FLAGS_MAX` if there is none.
-    pub const PYTHON_SITE: usize = 0x7a1c;
-    /// Ends the `WAIT` of the process's agent.
-    pub const WAKE: usize = 0x7a1d;
-    /// Reports the name and the size of a class that a built-in class loader defines.
-    pub const CLASS_LOADED: usize = 0x7a1e;
-    /// Writes the name of the next class to preload to an address, given the capacity there.
-    /// Returns 0 if no class is left.
-    pub const NEXT_CLASS: usize = 0x7a1f;
-    /// Reports that preloading is complete. Returns 1 if the program has been paused.
-    pub const PRELOADED: usize = 0x7a20;
-    /// Returns the wall clock in milliseconds, or the monotonic clock if the argument is 1.
-    pub const CLOCK_MS: usize = 0x7a21;
-}
 
 pub fn is_agent_call(call: usize) -> bool {
     (op::FLAGS..=op::CLOCK_MS).contains(&call)
@@ -74,7 +31,8 @@ impl Task {
             op::APPEND => self.thread().agent_buffer.extend(user::string(first)?),
             op::TAKE => return user::write_slice(first, &self.take_agent_buffer()),
             op::INSTRUMENT_CLASS => {
-                let class = self.instrument_class(&user::read_slice(first, second)?);
+                let bytes = user::read_slice(first, second)?;
+                let class = super::jvm::instrument_class(&mut self.preemptions.sites, &bytes);
                 self.thread().agent_buffer = class.unwrap_or_default();
                 return Ok(self.thread().agent_buffer.len());
             }

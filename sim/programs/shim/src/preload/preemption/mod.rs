@@ -14,13 +14,14 @@
 //! | Calls in Python | `python.rs` | A flag, which a profile function reads |
 //!
 //! The sites belong to the host, but breakpoints and flags are in the memory of each process. A
-//! process updates them from [`Sites::changes`] whenever one of its threads leaves the shim.
+//! process updates them from `Sites::changes` whenever one of its threads leaves the shim.
 
 mod agent;
 mod breakpoints;
 mod calls;
 mod deadlock;
-mod jvm;
+pub mod jvm;
+mod op;
 mod python;
 mod random;
 mod sites;

@@ -9,8 +9,8 @@
 //! the GIL, provides one.
 #![allow(unsafe_code, reason = "calls into CPython")]
 
-use super::agent::{FLAGS_MAX, op};
 use super::breakpoints::{HLT, make_writable, patch};
+use super::op::{self, FLAGS_MAX};
 use crate::preload::kernel::preemption::sites::{Place, SiteIndex, Weight};
 use crate::preload::prelude::*;
 use crate::preload::sys::PAGE;

@@ -1,6 +1,9 @@
 //! Parses x86-64 ELF files, reads their symbols, and maps executables that the shim must load
 //! itself.
 
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
+
 use super::fs::{self, OwnedFd};
 use super::plain::{Plain, plain};
 use super::{PAGE, SysResult, native, user};
@@ -80,12 +83,20 @@ plain! {
     }
 }
 
-/// Reads the symbol table with section type `kind` from the ELF file whose bytes are at address
-/// `start`. Returns the symbols and the address of their string table.
-pub fn symbols(start: usize, kind: u32) -> SysResult<(Vec<Symbol>, usize)> {
-    let header: Header = user::read(start)?;
-    let sections: Vec<Section> =
-        user::read_slice(start + header.sections, header.section_count.into())?;
+/// Reads the symbol table with section type `kind` from the ELF file whose `size` bytes are at
+/// address `start`. Returns the symbols and the address of their string table.
+pub fn symbols(start: usize, size: usize, kind: u32) -> SysResult<(Vec<Symbol>, usize)> {
+    // Returns the address of a range of the file.
+    let locate = |offset: usize, length: usize| match offset.checked_add(length) {
+        Some(end) if end <= size => Ok(start + offset),
+        _ => Err(ENOEXEC),
+    };
+    let header: Header = user::read(locate(0, size_of::<Header>())?)?;
+    let count = usize::from(header.section_count);
+    let sections: Vec<Section> = user::read_slice(
+        locate(header.sections, count * size_of::<Section>())?,
+        count,
+    )?;
     let table = sections
         .iter()
         .find(|section| section.kind == kind)
@@ -94,8 +105,8 @@ pub fn symbols(start: usize, kind: u32) -> SysResult<(Vec<Symbol>, usize)> {
     // Limit the count, so that a corrupt file cannot cause a huge allocation.
     let count = (table.size / size_of::<Symbol>()).min(1 << 21);
     Ok((
-        user::read_slice(start + table.offset, count)?,
-        start + names.offset,
+        user::read_slice(locate(table.offset, table.size)?, count)?,
+        locate(names.offset, names.size)?,
     ))
 }
 
@@ -206,9 +217,10 @@ impl Executable {
         };
         let first = loaded().next().ok_or(ENOEXEC)?;
         let low = first.address & !(PAGE - 1);
-        let high = loaded().fold(low, |end, next| {
-            end.max(next.address.saturating_add(next.memory_size))
+        let high = loaded().try_fold(low, |end, next| {
+            Some(end.max(next.address.checked_add(next.memory_size)?))
         });
+        let high = high.ok_or(ENOEXEC)?;
         let map = |at: usize, length: usize, protection: usize, flags: usize, offset: usize| {
             native!(
                 mmap,
@@ -220,7 +232,7 @@ impl Executable {
                 offset
             )
         };
-        let bias = match self.header.kind {
+        let base = match self.header.kind {
             POSITION_INDEPENDENT => reserve(high - low)?,
             _ => map(
                 low,
@@ -229,7 +241,9 @@ impl Executable {
                 MAP_ANONYMOUS | MAP_FIXED_NOREPLACE,
                 0,
             )?,
-        } - low;
+        };
+        // The bias is negative if the file's addresses are above the reserved ones.
+        let bias = base.wrapping_sub(low);
         for segment in loaded().filter(|segment| segment.memory_size > 0) {
             if segment.address < low || segment.file_size > segment.memory_size {
                 return Err(ENOEXEC);
@@ -237,7 +251,7 @@ impl Executable {
             // ELF and `mmap` list read, write and execute in opposite orders.
             let protection = (segment.flags.reverse_bits() >> 29) as usize;
             let padding = segment.address % PAGE;
-            let start = bias + segment.address - padding;
+            let start = bias.wrapping_add(segment.address) - padding;
             map(
                 start,
                 padding + segment.memory_size,
@@ -262,10 +276,11 @@ impl Executable {
                 }
             }
         }
+        let file_start = bias.wrapping_add(first.address).wrapping_sub(first.offset);
         Ok(Mapped {
             bias,
-            entry: bias + self.header.entry,
-            segments: bias + first.address - first.offset + self.header.segments,
+            entry: bias.wrapping_add(self.header.entry),
+            segments: file_start.wrapping_add(self.header.segments),
             segment_count: self.segments.len(),
         })
     }

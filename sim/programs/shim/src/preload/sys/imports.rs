@@ -34,7 +34,8 @@ imports! {
     stdout "stdout": fn();
     set_buffering "setvbuf": fn(usize, usize, i32, usize) -> i32;
     find_symbol "dlsym": fn(usize, *const c_char) -> usize;
-    create_thread "pthread_create": fn(*mut usize, usize, unsafe extern "C" fn(usize) -> usize, usize) -> i32;
+    create_thread "pthread_create":
+        fn(*mut usize, usize, unsafe extern "C" fn(usize) -> usize, usize) -> i32;
     save_thread "PyEval_SaveThread": fn(Object) -> Object;
     release_thread "PyEval_ReleaseThread": fn(Object) -> Object;
     restore_thread "PyEval_RestoreThread": fn(Object);

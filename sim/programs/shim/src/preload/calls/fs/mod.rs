@@ -10,7 +10,7 @@ mod directory;
 mod disk;
 mod entries;
 mod inodes;
-pub mod inotify;
+mod inotify;
 mod links;
 mod machine;
 pub mod metadata;

@@ -3,10 +3,10 @@
 
 mod control;
 mod descriptors;
-pub mod epoll;
-pub mod eventfd;
+mod epoll;
+mod eventfd;
 mod files;
-pub mod pipe;
+mod pipe;
 mod poll;
-pub mod terminal;
+mod terminal;
 mod transfer;

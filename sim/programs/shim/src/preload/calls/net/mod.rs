@@ -14,7 +14,7 @@ mod interfaces;
 mod messages;
 mod options;
 mod remote;
-pub mod socket;
+mod socket;
 mod table;
 
 pub use address::as_ipv6;

@@ -4,7 +4,7 @@
 use super::sanitizers::add_default_options;
 use crate::preload::calls::fs::path::{Path, file_name};
 use crate::preload::calls::signal::{DEFAULT, IGNORE};
-use crate::preload::kernel::exec::StringArray;
+use crate::preload::kernel::exec::{PendingExec, StringArray};
 use crate::preload::kernel::preemption::instrumentation::Instrumentation;
 use crate::preload::kernel::process::Image;
 use crate::preload::prelude::*;
@@ -27,22 +27,6 @@ const MAX_ARGUMENT_BYTES: usize = 2 << 20;
 
 /// A list of arguments or environment entries, without their terminators.
 type Strings = Vec<Vec<u8>>;
-
-/// An `execve` in progress. A successful call does not return, so the shim's shared kernel state
-/// owns the call's data, and `finish_exec` frees it in the new executable.
-#[derive(Default)]
-pub struct PendingExec {
-    /// The description of the new executable, which replaces the process's current one.
-    image: Image,
-    /// The new name of the main thread.
-    name: Vec<u8>,
-    argument_count: usize,
-    /// The executable's descriptor, if it must stay open for the native call.
-    inherited: Option<i32>,
-    native_path: Vec<u8>,
-    native_arguments: StringArray,
-    native_environment: StringArray,
-}
 
 /// Reads the null-terminated array of C strings at address `at`, such as `argv`.
 fn read_strings(at: usize) -> SysResult<Strings> {

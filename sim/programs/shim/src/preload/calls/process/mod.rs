@@ -3,7 +3,7 @@
 
 mod attributes;
 mod clone;
-pub mod exec;
+mod exec;
 mod exit;
 mod limits;
 mod sanitizers;

@@ -1,6 +1,6 @@
 //! Implements the calls that read clocks and sleep. All clocks show virtual time.
 
-pub mod timers;
+mod timers;
 
 use crate::preload::kernel::clock::TICK;
 use crate::preload::prelude::*;

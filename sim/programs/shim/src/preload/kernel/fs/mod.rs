@@ -45,7 +45,7 @@ impl FileSystem {
 /// The state of the search for import hooks in the program's Python modules.
 #[derive(Default)]
 pub struct Modules {
-    /// The source files that have not been passed to [`compiles_modules_itself`].
+    /// The source files that have not been passed to `compiles_modules_itself`.
     pub unexamined: BTreeSet<Vec<u8>>,
     pub has_import_hook: bool,
 }

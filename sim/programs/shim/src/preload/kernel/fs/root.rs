@@ -21,6 +21,6 @@ pub struct RootState {
     pub directories: BTreeMap<Vec<u8>, Place>,
     /// The files that were copied up since the program started.
     pub copied: BTreeSet<InodeKey>,
-    /// The cached result of [`Kernel::has_copies`] for a host without a root.
+    /// The cached result of `Kernel::has_copies` for a host without a root.
     pub has_copies: OnceCell<bool>,
 }

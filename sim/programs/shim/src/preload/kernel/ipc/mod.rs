@@ -17,7 +17,7 @@ pub struct Ipc {
 /// A System V shared memory segment.
 #[derive(Clone, Copy, Default)]
 pub struct Segment {
-    /// Identifies the backing file in the [`stash`].
+    /// Identifies the backing file in the `stash`.
     pub ticket: u64,
     pub size: usize,
     pub creator: Pid,

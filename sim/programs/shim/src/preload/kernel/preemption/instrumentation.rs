@@ -11,9 +11,9 @@ use std::rc::Rc;
 #[derive(Clone, Default)]
 pub struct Instrumentation {
     pub runtime: Runtime,
-    /// The number of [`Sites::changes`] that have been applied.
+    /// The number of `Sites::changes` that have been applied.
     pub applied_changes: usize,
-    /// The last [`Preemptions::round`] that the process has seen, or 0 after it created a thread.
+    /// The last `Preemptions::round` that the process has seen, or 0 after it created a thread.
     pub round: u64,
     pub breakpoints: Breakpoints,
     /// The address of the agent's flags, or `None` if the process has no agent.

@@ -52,7 +52,7 @@ pub struct Selection {
     pub spent: (u64, u64),
 }
 
-/// The progress through [`Setup::preloaded_classes`].
+/// The progress through `Setup::preloaded_classes`.
 pub struct Preloading {
     /// Whether the command is `java`, with options that allow preloading.
     pub is_possible: bool,

@@ -63,7 +63,7 @@ impl Site {
         matches!(self.place, Place::Call { .. })
     }
 
-    /// Returns the name. For code, it is known only after [`Task::resolve_site_name`].
+    /// Returns the name. For code, it is known only after `Task::resolve_site_name`.
     pub fn name(&self) -> Option<&SiteName> {
         match &self.place {
             Place::Call { name, .. } | Place::Named(name) => Some(name),

@@ -57,10 +57,10 @@ fn instruction_length(code: &[u8], offset: usize) -> Option<usize> {
             let mut operands = Reader(code.get(offset + padding(offset) + 5..)?);
             let first = i64::from(operands.i32()?);
             let words = match opcode {
-                TABLESWITCH => 4 + i64::from(operands.i32()?) - first,
-                _ => 2 + 2 * first,
+                TABLESWITCH => 4 + usize::try_from(i64::from(operands.i32()?) - first).ok()?,
+                _ => 2 + 2 * usize::try_from(first).ok()?,
             };
-            1 + padding(offset) + 4 * usize::try_from(words).ok()?
+            1 + padding(offset) + 4 * words
         }
         0xca.. => return None,
         _ => 1,

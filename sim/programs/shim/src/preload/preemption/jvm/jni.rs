@@ -3,7 +3,7 @@
 //! Each interface is a pointer to a table of functions. A method that returns `None` has failed,
 //! and has cleared any Java exception.
 
-use super::super::agent::op;
+use super::super::op;
 use crate::preload::sys::reentry::Reentry;
 use std::ffi::CStr;
 

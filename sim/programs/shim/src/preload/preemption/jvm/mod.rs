@@ -11,6 +11,8 @@
 
 mod bytecode;
 mod class_file;
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
 mod jni;
 mod monitor;
 mod options;
@@ -20,10 +22,9 @@ mod sites_class;
 
 pub(super) use sites_class::sites_class;
 
-use super::agent::{FLAGS_MAX, op};
+use super::op::{self, FLAGS_MAX};
 use super::starts_with_any;
-use crate::preload::kernel::preemption::sites::Place;
-use crate::preload::prelude::*;
+use crate::preload::kernel::preemption::sites::{Place, Sites};
 use crate::protocol::hash_name;
 use class_file::Class;
 use jni::{Env, Object, Tools, Vm};
@@ -109,47 +110,46 @@ extern "C" fn compute(env: Env, _class: Object) {
     env.call_shim(op::COMPUTE, 0, 0);
 }
 
-impl Task {
-    /// Returns a class file with sites, or `None` if it needs none or is malformed.
-    pub(super) fn instrument_class(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
-        let class = Class::parse(bytes)?;
-        let rules = selection::Rules::of(&class)?;
-        let class_name = String::from_utf8_lossy(class.name).replace('/', ".");
-        // Inner classes share their state with the outer class.
-        let group = hash_name(selection::outermost(class.name));
-        let file: Rc<str> = String::from_utf8_lossy(class.source_file).into();
-        let mut methods = Vec::new();
-        let mut pool = class.extend_pool(sites_class::NAME.to_bytes(), b"at", b"(I)V")?;
-        for (number, method) in class.methods.iter().enumerate() {
-            let Some(code) = method.code.and_then(bytecode::Code::parse) else {
-                continue;
-            };
-            let sites = rules.sites(method, &code)?;
-            if sites.is_empty() || self.preemptions.sites.len() + sites.len() > FLAGS_MAX {
-                continue;
-            }
-            let mut name = format!("{class_name}.{}", String::from_utf8_lossy(method.name));
-            let earlier = class.methods[..number].iter();
-            if let overloads @ 1.. = earlier.filter(|it| it.name == method.name).count() {
-                name += &format!("#{}", overloads + 1);
-            }
-            let (function, name) = (hash_name(name.as_bytes()), Rc::<str>::from(name));
-            let mut calls = Vec::new();
-            for (offset, weight) in sites {
-                let place = || Place::Java {
-                    method: name.clone(),
-                    file: file.clone(),
-                    offset: offset as u16,
-                    line: code.line_at(&class, offset),
-                };
-                let key = (function, offset as u64);
-                let index = self.preemptions.sites.register(key, group, weight, place);
-                calls.push((offset, pool.add_integer(index as u32)?));
-            }
-            if let Some(code) = code.with_calls(&class, &calls, pool.method) {
-                methods.push((number, code));
-            }
+/// Returns a class file with sites, or `None` if it needs none or is malformed. Adds the sites to
+/// `known`.
+pub(super) fn instrument_class(known: &mut Sites, bytes: &[u8]) -> Option<Vec<u8>> {
+    let class = Class::parse(bytes)?;
+    let rules = selection::Rules::of(&class)?;
+    let class_name = String::from_utf8_lossy(class.name).replace('/', ".");
+    // Inner classes share their state with the outer class.
+    let group = hash_name(selection::outermost(class.name));
+    let file: Rc<str> = String::from_utf8_lossy(class.source_file).into();
+    let mut methods = Vec::new();
+    let mut pool = class.extend_pool(sites_class::NAME.to_bytes(), b"at", b"(I)V")?;
+    for (number, method) in class.methods.iter().enumerate() {
+        let Some(code) = method.code.and_then(bytecode::Code::parse) else {
+            continue;
+        };
+        let sites = rules.sites(method, &code)?;
+        if sites.is_empty() || known.len() + sites.len() > FLAGS_MAX {
+            continue;
         }
-        (!methods.is_empty()).then(|| class.write(&pool, &methods))
+        let mut name = format!("{class_name}.{}", String::from_utf8_lossy(method.name));
+        let earlier = class.methods[..number].iter();
+        if let overloads @ 1.. = earlier.filter(|it| it.name == method.name).count() {
+            name += &format!("#{}", overloads + 1);
+        }
+        let (function, name) = (hash_name(name.as_bytes()), Rc::<str>::from(name));
+        let mut calls = Vec::new();
+        for (offset, weight) in sites {
+            let place = || Place::Java {
+                method: name.clone(),
+                file: file.clone(),
+                offset: offset as u16,
+                line: code.line_at(&class, offset),
+            };
+            let key = (function, offset as u64);
+            let index = known.register(key, group, weight, place);
+            calls.push((offset, pool.add_integer(index as u32)?));
+        }
+        if let Some(code) = code.with_calls(&class, &calls, pool.method) {
+            methods.push((number, code));
+        }
     }
+    (!methods.is_empty()).then(|| class.write(&pool, &methods))
 }

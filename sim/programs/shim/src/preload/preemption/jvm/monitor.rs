@@ -1,7 +1,7 @@
 //! The agent's thread in a JVM. It looks for deadlocks once a second, and supplies the stack of a
 //! stalled thread.
 
-use super::super::agent::op;
+use super::super::op;
 use super::jni::{Env, Member, Object, Tools};
 use std::ffi::CStr;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

@@ -5,7 +5,7 @@
 //! can therefore continue from a checkpoint at that pause. If the JVM itself uses something that a
 //! restart could change, the shim ends it, and the simulator starts the program normally.
 
-use super::super::agent::op;
+use super::super::op;
 use super::jni::{self, Env, Object, Tools};
 use crate::preload::calls::fs::path::{Node, Path, file_name};
 use crate::preload::kernel::fs::inodes::Area;
