@@ -91,7 +91,7 @@ impl Task {
         if let Ok(value) = result {
             self.observe_fallback(call, a, value);
         }
-        if self.thread().wait_serial != last_wait {
+        if self.preemptions.are_active() && self.thread().wait_serial != last_wait {
             self.pass_call_site(call, true);
         }
         if let duration @ 1.. = std::mem::take(&mut self.fs.disk.unpaid_ns) {
