@@ -21,7 +21,7 @@ class Project:
     def __init__(self, home, integrations=INTEGRATIONS):
         self.home, self.directory = home, home / "checkout"
         self.adapter = home / "adapter"
-        ignored = shutil.ignore_patterns("target", "binaries", "__pycache__")
+        ignored = shutil.ignore_patterns("target", "binaries", "__pycache__", "LICENSE-*")
         shutil.copytree(integrations / self.language, self.adapter, ignore=ignored)
         shutil.copytree(HERE / "adapters" / self.language, self.directory, ignore=ignored)
         self.variables = {k: v for k, v in os.environ.items() if not k.startswith("ZABSIM_")}
