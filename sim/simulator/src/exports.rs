@@ -54,9 +54,9 @@ pub use crate::spec::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, Lapse, ProgramSpec, RequiredHolder, WHAT,
     validate_fault_hosts, validate_host_targets, validate_programs,
 };
-pub use crate::spec::random::Stream;
 pub use crate::spec::seed::{parse_seed, parse_seeds, seed_text, short_seed};
 pub use crate::{debugger, divergence, guide, origin, verification};
+pub use zabsim_machine::internal::Stream;
 pub use zabsim_types::internal::RANDOM_PREFIX;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]

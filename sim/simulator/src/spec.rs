@@ -14,7 +14,6 @@ mod client_options;
 mod date;
 mod deployment;
 pub mod fields;
-mod file_system;
 mod hints;
 mod host_options;
 mod host_target;
@@ -22,7 +21,6 @@ pub mod limits;
 pub(crate) mod process;
 pub(crate) mod programs;
 mod properties;
-pub(crate) mod random;
 mod relocation;
 pub mod renaming;
 pub mod secrets;
@@ -39,13 +37,13 @@ pub use client_options::ClientOptions;
 pub use date::Date;
 pub(crate) use deployment::CLIENT_PORT;
 pub use deployment::Deployment;
-pub use file_system::FileSystem;
 pub use hints::{Hint, HintLevel, hint_warnings};
 pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
 pub use process::{FileSource, Layers, ProcessSettings};
 pub use relocation::Relocation;
 pub use settings::{Ensemble, Environment};
+pub use zabsim_machine::internal::{FileSystem, Unsynced};
 pub use zabsim_properties::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, ViewedPart};
 pub use zabsim_security::{Requirement, Settings as SecuritySettings};
 
@@ -171,7 +169,7 @@ impl RealServerSettings {
     }
 
     pub(crate) fn selected_file_system(&self) -> FileSystem {
-        FileSystem::selected(self.file_system, self.directory_sync)
+        host_options::select_file_system(self.file_system, self.directory_sync)
     }
 
     /// Returns the value of ZooKeeper's system property `zookeeper.NAME`. A line of `configuration`
@@ -410,20 +408,6 @@ pub enum Target {
     Several(Vec<Target>),
     /// The hosts of programs, or all servers without the programs.
     Hosts(HostTarget),
-}
-
-/// The effect of a crash on unsynced writes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Unsynced {
-    /// Writes are randomly kept, lost or torn at a sector boundary.
-    #[default]
-    Drawn,
-    /// All unsynced writes are lost.
-    Lost,
-    /// All unsynced writes survive, as when the process crashes but its machine does not.
-    Kept,
-    /// The last write is torn at a sector boundary, and earlier writes survive.
-    Torn,
 }
 
 /// A client operation that the plan schedules explicitly.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const ACYCLIC_CRATES: [&str; 31] = [
+const ACYCLIC_CRATES: [&str; 32] = [
     "model",
     "model/properties",
     "model/collections",
@@ -37,6 +37,7 @@ const ACYCLIC_CRATES: [&str; 31] = [
     "sim/explore",
     "sim/images",
     "sim/invariants",
+    "sim/machine",
     "sim/programs",
     "sim/security",
     "sim/server",

@@ -7,6 +7,7 @@
 
 use crate::spec::{Aim, Hint, HintLevel, Unsynced};
 use serde::{Deserialize, Serialize};
+pub(crate) use zabsim_machine::internal::Impairment;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{ConnectionEnd, Preemption, TimelineEvent};
 use zabsim_types::{ServerId, Time, Zxid};
@@ -262,24 +263,4 @@ pub(crate) enum CloudFault {
     /// A middlebox forgets the host's connections after `idle_us` without a packet. It responds to
     /// later packets with a reset if `resets` is set, and otherwise drops them.
     DropIdle { idle_us: u64, resets: bool },
-}
-
-/// A fault's effect on the network path from one host to another.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Impairment {
-    /// Nothing is delivered.
-    Block,
-    /// Nothing is delivered until the fault ends. Connections then resume without backoff.
-    Stall,
-    /// Each packet is delayed by a duration in this range, in microseconds.
-    Delay((u64, u64)),
-    /// The path carries this many bytes per second.
-    Bandwidth(u64),
-}
-
-impl Impairment {
-    /// Whether the path delivers nothing.
-    pub(crate) fn blocks(self) -> bool {
-        matches!(self, Impairment::Block | Impairment::Stall)
-    }
 }

@@ -3,11 +3,11 @@
 
 use crate::environment::executor::BoxFuture;
 use crate::environment::scripted_ops::{ScriptedOpWatch, ScriptedOps};
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use zabsim_client::{Client, Port};
+use zabsim_machine::internal::Stream;
 use zabsim_types::ProcessId;
 
 /// The program of a client process. It is called once, when the process starts.

@@ -5,9 +5,9 @@ use crate::environment::clock::Clock;
 use crate::environment::disk::Disk;
 use crate::environment::event_queue::{Event, Queue};
 use crate::spec::Unsynced;
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use std::collections::{BTreeSet, VecDeque};
+use zabsim_machine::internal::Stream;
 use zabsim_server::{Effect, Input, Monitor, Server, Stage, Timer};
 use zabsim_types::{ServerId, Time};
 

@@ -25,12 +25,12 @@ mod templates;
 
 use crate::spec::limits::RANDOM_FAULT_TICKS_MAX;
 use crate::spec::programs::ProgramSpec;
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use crate::spec::{Action, Fault, Plan, RestartPolicy, Target, Trigger, Unsynced};
 use templates::{KINDS, Template};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;
+use zabsim_machine::internal::Stream;
 use zabsim_types::internal::RANDOM_PREFIX;
 use zabsim_types::{ServerId, Time};
 

@@ -5,12 +5,12 @@
 //! therefore see the same order, and are always complementary.
 
 use super::pattern::Ends;
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use crate::spec::{Action, Fault, HostTarget, Target};
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;
+use zabsim_machine::internal::Stream;
 use zabsim_types::ServerId;
 
 /// The state of the ensemble from which the fault injector resolves targets.

@@ -4,8 +4,8 @@
 //! and the server's phase, which separates the steps of a snapshot, truncation or synchronization.
 
 use crate::spec::limits::LandmarkEvent;
-use crate::spec::random::Stream;
 use std::collections::{BTreeMap, VecDeque};
+use zabsim_machine::internal::Stream;
 use zabsim_types::internal::fault_coverage::{SiteCoverage, Trial};
 
 /// A fault at a disk step.

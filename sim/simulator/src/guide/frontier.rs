@@ -8,8 +8,8 @@
 //! sample a few candidates, and take the one that has been reached and selected least often.
 
 use crate::spec::limits::Landmark;
-use crate::spec::random::Stream;
 use zabsim_collections::Lookup;
+use zabsim_machine::internal::Stream;
 
 /// The maximum number of states. A campaign ignores further ones, which bounds its memory.
 const STATES_MAX: usize = 200_000;

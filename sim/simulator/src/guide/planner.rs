@@ -9,11 +9,11 @@ use super::yields::Yields;
 use crate::faults::aimed::Enumeration;
 use crate::spec::limits::opportunity::Opportunity;
 use crate::spec::limits::{Captured, Landmark};
-use crate::spec::random::Stream;
 use crate::spec::{FaultGoal, streams};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::mem::take;
+use zabsim_machine::internal::Stream;
 use zabsim_types::internal::fault_coverage::{DISK_STEPS, SiteCoverage, Trial};
 
 /// The number of runs with aimed faults that precede the first derived one. These two cycles of the

@@ -9,11 +9,11 @@ use super::checkpoints::Execution;
 use super::hosts::CheckpointUse;
 use crate::environment::event_queue::Event;
 use crate::environment::program::Program;
-use crate::spec::random::reseed_streams;
 use crate::spec::seed::short_seed;
 use crate::spec::{BranchPoint, Branching};
 use std::collections::VecDeque;
 use std::mem::take;
+use zabsim_machine::internal::reseed_streams;
 use zabsim_types::Time;
 use zabsim_types::internal::run::Topic;
 

@@ -60,7 +60,7 @@ use zabsim_types::internal::run::Violation;
 pub(crate) struct Simulator {
     pub(crate) plan: Plan,
     /// The seed with which the run started. This field is not updated when the run changes its
-    /// seed, because each random stream then rekeys itself (see `spec/random.rs`).
+    /// seed, because each random stream then rekeys itself (see `Stream`).
     pub(crate) seed: u64,
     /// The progress through the run's warm-up and its changes of seed.
     pub(crate) branches: Branches,

@@ -127,6 +127,15 @@ pub enum ProgramKind {
     Check,
 }
 
+/// Returns the file system that a host's settings select. `directory_sync` is the older way to
+/// select [`FileSystem::Posix`].
+pub(super) fn select_file_system(named: Option<FileSystem>, directory_sync: bool) -> FileSystem {
+    named.unwrap_or(match directory_sync {
+        true => FileSystem::Posix,
+        false => FileSystem::Ext4,
+    })
+}
+
 impl HostOptions {
     /// Returns the options of the program's claim with this index.
     pub fn claim(&self, index: usize) -> &ClaimOptions {
@@ -135,7 +144,7 @@ impl HostOptions {
     }
 
     pub(crate) fn selected_file_system(&self) -> FileSystem {
-        FileSystem::selected(self.file_system, self.directory_sync)
+        select_file_system(self.file_system, self.directory_sync)
     }
 
     /// Returns the command of each polled claim, and of the health check.

@@ -2,7 +2,8 @@
 //!
 //! A [`Stream`](crate::Stream) is keyed by its name, so these strings are data and must not be
 //! reworded. The names of random faults (`KINDS` in `faults/generate/templates.rs`) and fault
-//! labels are hashed into stream indexes, so they are frozen too.
+//! labels are hashed into stream indexes, so they are frozen too. `zabsim-machine` names two more
+//! streams, `branch` and `host path`.
 
 /// Message latencies. The index identifies the network path.
 pub(crate) const LINK_LATENCY: &str = "link latency";
@@ -36,8 +37,6 @@ pub(crate) const PROGRAM: &str = "program";
 pub(crate) const PROGRAM_START: &str = "program start";
 /// The unsynced changes that survive the crash of a program's host. The index identifies the copy.
 pub(crate) const PROGRAM_DISK: &str = "program disk";
-/// Latency and loss on a path between hosts. The index identifies both ends.
-pub(crate) const HOST_PATH: &str = "host path";
 /// The machine ID, boots and clock offset of a host. The index is the hash of the host's name.
 pub(crate) const HOST_IDENTITY: &str = "host identity";
 /// How closely the wall clocks of the programs' hosts agree.
@@ -79,8 +78,6 @@ pub(crate) const NEMESIS_MAJORITY: &str = "nemesis majority";
 /// Servers for a random target in an event pattern. The index is the hash of the fault's label.
 pub(crate) const NEMESIS_PATTERN: &str = "nemesis pattern";
 
-/// The replacement of a stream after a branch point. The index is the old stream's next number.
-pub(crate) const BRANCH: &str = "branch";
 /// Thread scheduling and random numbers of a host after a branch point. The index identifies the
 /// host.
 pub(crate) const BRANCH_HOST: &str = "branch host";

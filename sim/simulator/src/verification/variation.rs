@@ -8,10 +8,10 @@ use super::situation::{Condition, Situation};
 use crate::faults::aimed::aimed_kind;
 use crate::faults::validate;
 use crate::spec::programs::ProgramSpec;
-use crate::spec::random::Stream;
 use crate::spec::renaming::{names_host, rename_hosts};
 use crate::spec::{Action, Fault, FaultSelection, Plan, Trigger, streams};
 use std::collections::BTreeSet;
+use zabsim_machine::internal::Stream;
 
 /// The percentages by which consecutive variations stretch time. Their number is prime, so that
 /// each combines with each copy.

@@ -94,14 +94,14 @@ fn no_run_parameter_is_a_thread_local() {
             "sim/bugs/src/",
             // Whether a panic is being caught.
             "sim/invariants/src/panics",
+            // The latest change of seed, which the run itself sets for its clients' streams.
+            "sim/machine/src/random",
             // The problem of the machine that has disturbed the current run.
             "sim/programs/src/machine_problem",
             // A cache of decoded transactions.
             "sim/server/src/encoding/txn/recent",
             // The released `during` methods.
             "sim/simulator/src/compat/ambient",
-            // The latest change of seed, which the run itself sets for its clients' streams.
-            "sim/simulator/src/spec/random",
         ]
     );
 }

@@ -1,8 +1,8 @@
 //! A simulated file: its durable bytes, its unsynced appends, and the effect of a crash on them.
 
-use crate::spec::random::Stream;
 use std::ops::Range;
 use zab::{FileName, Payload};
+use zabsim_machine::internal::Stream;
 
 /// The unit of atomic disk writes, in bytes.
 pub(crate) const SECTOR: usize = 512;

@@ -37,7 +37,6 @@ mod file;
 #[cfg(test)]
 mod tests;
 
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use crate::spec::{Environment, Unsynced};
 use crash_report::CrashReport;
@@ -47,6 +46,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use zab::{DiskData, DiskError, DiskOp, FileName, Input, Payload};
 use zabsim_collections::CompactCollect;
+use zabsim_machine::internal::Stream;
 use zabsim_types::Time;
 
 /// A server's simulated disk. An *injection* is one firing of a fault. Each lasting effect carries

@@ -3,10 +3,10 @@
 
 use super::{Net, Node};
 use crate::environment::event_queue::{Event, Queue};
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use std::collections::VecDeque;
 use zabsim_collections::CompactSort;
+use zabsim_machine::internal::Stream;
 use zabsim_types::{ClientFrame, ServerFrame, Time};
 
 /// A packet on a connection.

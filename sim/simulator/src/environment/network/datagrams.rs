@@ -5,8 +5,8 @@
 
 use super::{Net, Node};
 use crate::environment::event_queue::{Event, Queue};
-use crate::spec::random::Stream;
 use crate::spec::streams;
+use zabsim_machine::internal::Stream;
 use zabsim_types::Time;
 
 /// An in-flight election message.

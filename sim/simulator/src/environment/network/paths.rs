@@ -2,8 +2,8 @@
 
 use super::{Datagram, Node};
 use crate::spec::Environment;
-use crate::spec::random::Stream;
 use crate::spec::streams;
+use zabsim_machine::internal::Stream;
 
 /// The path from one process to another.
 #[derive(Debug, Default)]

@@ -3,9 +3,9 @@
 use super::kinds::{AimedKind, Length, Scope, Severity, THEMES, Theme, Trait};
 use super::site::{Class, Site};
 use super::usage::Usage;
-use crate::spec::random::Stream;
 use crate::spec::{Plan, TIMEOUT_US_MAX};
 use std::collections::BTreeSet;
+use zabsim_machine::internal::Stream;
 use zabsim_types::ServerId;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
 

@@ -13,9 +13,9 @@ use super::kinds::{AIMED_KINDS, AimedKind};
 use super::site::{Class, hash};
 use crate::spec::FaultGoal;
 use crate::spec::limits::opportunity::Opportunity;
-use crate::spec::random::Stream;
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
+use zabsim_machine::internal::Stream;
 use zabsim_types::internal::fault_coverage::{SiteCoverage, Trial};
 
 /// The maximum number of opportunities that an enumeration remembers.

@@ -32,7 +32,6 @@ pub(crate) use usage::Usage;
 
 use crate::spec::limits::opportunity::Opportunity;
 use crate::spec::programs::ProgramSpec;
-use crate::spec::random::Stream;
 use crate::spec::{Aim, FaultSelection, Plan, SiteOccurrence, streams};
 use choice::{Chooser, Victim, take_weighted};
 use kinds::{AimedKind, Length, Severity};
@@ -40,6 +39,7 @@ use site::Class;
 use std::collections::{BTreeMap, BTreeSet};
 use steering::{Moment, Steering};
 use usage::Novelty;
+use zabsim_machine::internal::Stream;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
 
 /// The maximum number of faults in an episode.

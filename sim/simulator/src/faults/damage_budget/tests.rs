@@ -3,8 +3,8 @@
 //! not be lost.
 
 use super::*;
-use crate::spec::random::Stream;
 use zab::{Epoch, Note, PeerId};
+use zabsim_machine::internal::Stream;
 
 /// Returns the zxid with this counter in epoch 1.
 fn z(counter: u32) -> Zxid {

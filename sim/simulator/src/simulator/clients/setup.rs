@@ -5,11 +5,11 @@ use crate::environment::executor::{BoxFuture, guarded};
 use crate::environment::network::Node;
 use crate::environment::program::{Program, ProgramContext};
 use crate::simulator::Simulator;
-use crate::spec::random::Stream;
 use crate::spec::{history_id, streams};
 use std::collections::VecDeque;
 use zabsim_client::internal::attach_log;
 use zabsim_client::{Port, Session};
+use zabsim_machine::internal::Stream;
 use zabsim_types::{CallId, ProcessId, ServerId, SessionId};
 
 /// A client's delay between connection attempts, in microseconds.

@@ -6,11 +6,11 @@ use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::network::{Item, LinkKind, Node};
 use crate::simulator::Simulator;
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use crate::spec::{Action, Target};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::Input;
+use zabsim_machine::internal::Stream;
 use zabsim_types::recording::Lane;
 use zabsim_types::{ClientFrame, ConnectRequest, ServerId, SessionId};
 

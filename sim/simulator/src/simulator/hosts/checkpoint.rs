@@ -7,13 +7,13 @@
 //! checkpoint.
 
 use super::directory::RunDirectory;
-use super::disk::{Disk, renumber};
 use super::guest::FrozenGuest;
 use super::restart_image::ImageSlot;
 use super::tape::{Recording, Tape};
 use super::{Host, Hosts};
 use std::sync::Arc;
 use zabsim_collections::Lookup;
+use zabsim_machine::internal::{Disk, renumber};
 use zabsim_programs::files::FileEvent;
 use zabsim_programs::{Snapshot, checkpoint_budget};
 

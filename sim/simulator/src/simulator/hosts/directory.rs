@@ -7,7 +7,7 @@
 
 use std::fs::{self, DirBuilder, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_programs::internal::machine_problem;
@@ -160,16 +160,6 @@ pub fn remove_abandoned_run_directories() {
         }
     }
     let _ = fs::remove_dir(home);
-}
-
-/// Creates a directory and its missing parents, with a mode that does not depend on the umask.
-pub(super) fn create_for_host(path: &Path) -> io::Result<()> {
-    if path.is_dir() {
-        return Ok(());
-    }
-    path.parent().map_or(Ok(()), create_for_host)?;
-    fs::create_dir(path)?;
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755))
 }
 
 /// Creates a directory that only this user can access, unless it already exists.

@@ -14,7 +14,6 @@ mod disk;
 mod preemptions;
 
 use super::activity::{Classes, record_step};
-use super::disk::{Disk, Loss};
 use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
 use super::identity::Identity;
@@ -31,6 +30,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
 use zabsim_collections::CompactSort;
+use zabsim_machine::internal::{Disk, Loss};
 use zabsim_programs::files::FileEvent;
 use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{Control, End, Error, Event, Input, Launch, Options, Output, WINDOW};

@@ -4,9 +4,9 @@
 //! (random(4)) and a monotonic clock that counts from that boot (clock_gettime(2)). Restarting a
 //! process changes none of them.
 
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use xxhash_rust::xxh3::xxh3_64;
+use zabsim_machine::internal::Stream;
 use zabsim_programs::Boot;
 
 const SECOND_NS: u64 = 1_000_000_000;

@@ -8,7 +8,6 @@
 mod activity;
 mod checkpoint;
 pub(crate) mod directory;
-mod disk;
 mod driver;
 mod exit;
 mod guest;
@@ -16,7 +15,6 @@ mod host;
 mod identity;
 pub(crate) mod launch;
 mod name_server;
-pub(crate) mod network;
 mod preloading;
 pub(crate) mod programs;
 mod restart_image;
@@ -29,22 +27,24 @@ mod unread;
 pub(crate) mod zookeeper;
 
 pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};
-pub(crate) use disk::Loss;
 pub(super) use driver::accepts_client;
 pub(crate) use host::{Effect, Host};
 pub(crate) use zabsim_programs::checkpoint_budget::memory_bytes as checkpoint_budget_bytes;
 
+use crate::faults::SERVERS_MAX;
 use crate::faults::aimed::Aimer;
 use crate::spec::Plan;
-use crate::spec::limits::HostDirectories;
+use crate::spec::limits::{HostDirectories, PROCESSES_MAX};
 use directory::{RunDirectory, VOLUMES, scratch_name};
 use name_server::NameServer;
-use network::{HostId, Network, Timeouts};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use survivors::{Survivor, Survivors};
-use zabsim_collections::{Lookup, LookupSet};
+use zabsim_collections::Lookup;
+use zabsim_machine::internal::{HOSTS_MAX, Network};
 use zabsim_types::{ConnectRequest, Time};
+
+const _: () = assert!(PROCESSES_MAX + SERVERS_MAX as usize <= HOSTS_MAX);
 
 /// The hosts of a run.
 pub(crate) struct Hosts {
@@ -57,11 +57,6 @@ pub(crate) struct Hosts {
     scheduled: Vec<Option<Time>>,
     network: Network,
     name_server: NameServer,
-    /// Timeout options that a process set on a socket before connecting, by (host, socket number).
-    /// They are applied when the socket connects.
-    early_timeouts: Lookup<(HostId, u32), Timeouts>,
-    /// The sockets whose next close sends a reset instead of a FIN, as (host, socket number).
-    aborting: LookupSet<(HostId, u32)>,
     programs: programs::Programs,
     /// Chooses the random faults of programs. `None` if the run aims no faults.
     aimer: Option<Aimer>,
@@ -92,9 +87,7 @@ impl Hosts {
             scheduled: Vec::new(),
             network: Network::new(seed, plan.environment.link_us),
             name_server: NameServer::new(seed),
-            early_timeouts: Lookup::new(),
             session_closers: Lookup::new(),
-            aborting: LookupSet::new(),
             programs: programs::Programs::default(),
             aimer: None,
             ensemble: zookeeper::Observer::default(),

@@ -3,12 +3,12 @@
 //! The server is not a host, so only the faults in this file and datagram loss affect it. Each host
 //! has its own random stream, so one host's lookups never change what another host observes.
 
-use super::network::HostId;
 use crate::environment::host_event::CloudFault;
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use zabsim_collections::Lookup;
+use zabsim_machine::internal::HostId;
+use zabsim_machine::internal::Stream;
 use zabsim_programs::{IpFamily, dns};
 
 /// The server's address.

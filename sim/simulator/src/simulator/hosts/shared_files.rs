@@ -4,8 +4,8 @@
 //! Hosts that declare no shared volume run in parallel, so their accesses to such a file race in
 //! real time. The run may then not reproduce.
 
-use super::network::HostId;
 use std::collections::BTreeSet;
+use zabsim_machine::internal::HostId;
 use zabsim_programs::Event;
 
 /// The paths outside a host's directories that its processes have used.

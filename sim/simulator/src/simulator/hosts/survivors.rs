@@ -3,10 +3,10 @@
 
 use super::Hosts;
 use super::directory::RunDirectory;
-use super::network::HostId;
 use crate::debugger::HostState;
 use crate::spec::limits::host_directories::{HostStacks, Remains};
 use std::sync::{Arc, Mutex, PoisonError};
+use zabsim_machine::internal::HostId;
 use zabsim_programs::Program;
 use zabsim_types::Time;
 

@@ -6,8 +6,8 @@ use crate::simulator::Simulator;
 use crate::simulator::hosts::Host;
 use crate::simulator::hosts::launch::HOST_DIRECTORY;
 use crate::simulator::hosts::zookeeper::{tune_compiler, warm_up_requests};
-use crate::spec::random::Stream;
 use crate::spec::streams;
+use zabsim_machine::internal::Stream;
 use zabsim_types::{ServerId, Time};
 
 impl Simulator {

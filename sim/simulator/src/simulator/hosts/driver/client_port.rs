@@ -1,14 +1,14 @@
 //! Routes the connections from unmodified programs to ZooKeeper's client port. The servers, whether
 //! built-in or real, treat a program as an external client. `host` identifies the program's
 //! simulated machine, and `number` is the program's own ID for a socket. The server's end of each
-//! TCP connection is a *gateway* (`network/gateway.rs`).
+//! TCP connection is a *gateway* (see `zabsim-machine`).
 
 use crate::environment::external::{ExternalInput, ExternalOutput};
 use crate::faults::aimed::{Site, Trait};
 use crate::simulator::Simulator;
-use crate::simulator::hosts::network::{GatewayInput, GatewayOutput, HostId};
 use crate::simulator::hosts::zookeeper::EnsembleConnection;
 use std::time::Duration;
+use zabsim_machine::internal::{GatewayInput, GatewayOutput, HostId};
 use zabsim_types::text::duration;
 use zabsim_types::{ServerFrame, ServerId, Time};
 use zabsim_wire::Limits;

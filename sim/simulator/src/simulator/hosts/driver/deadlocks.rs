@@ -3,8 +3,8 @@
 
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::network::HostId;
 use crate::spec::ProgramKind;
+use zabsim_machine::internal::HostId;
 use zabsim_programs::Event;
 use zabsim_types::diagnosis;
 

@@ -5,7 +5,7 @@ use crate::debugger::{HostState, StoppedRun};
 use crate::environment::external::ExternalInput;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::launch::set;
-use crate::simulator::hosts::network::HostId;
+use zabsim_machine::internal::HostId;
 use zabsim_programs::Program;
 use zabsim_types::Time;
 

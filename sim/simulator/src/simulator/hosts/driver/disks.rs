@@ -7,8 +7,8 @@
 use crate::environment::host_event::HostEvent;
 use crate::faults::aimed::{Site, Trait};
 use crate::simulator::Simulator;
-use crate::simulator::hosts::network::HostId;
 use crate::spec::{Action, EventPattern};
+use zabsim_machine::internal::HostId;
 use zabsim_programs::files::FileEvent;
 
 /// A file operation, as fault triggers see it.

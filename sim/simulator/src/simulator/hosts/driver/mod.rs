@@ -42,13 +42,13 @@ use crate::environment::network::Node;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::launch::{image_cache, min_latency_us};
 use crate::simulator::hosts::name_server;
-use crate::simulator::hosts::network::{Delivery, HostId, Network, Timeouts};
 use crate::simulator::hosts::programs::Unit;
-use crate::simulator::hosts::{Effect, Host, Loss};
+use crate::simulator::hosts::{Effect, Host};
 use crate::spec::{STOP_TIMEOUT_US, Unsynced};
 use std::io;
+use zabsim_machine::internal::{Delivery, HostId, Loss, Network};
 use zabsim_programs::internal::machine_problem;
-use zabsim_programs::{Control, Error, Event as GuestEvent, Output};
+use zabsim_programs::{Control, Error, Event as GuestEvent};
 use zabsim_types::Time;
 use zabsim_types::internal::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
@@ -235,43 +235,13 @@ impl Simulator {
     /// Performs an effect on the network.
     fn perform(&mut self, host: HostId, effect: Effect) {
         match effect {
-            Effect::Output(output) => self.perform_output(host, output),
+            Effect::Output(output) => {
+                let now = self.now;
+                self.hosts().network.apply_output(now, host, output)
+            }
             Effect::Event(event) => self.perform_event(host, event),
             Effect::Limitation(reason) => self.report_limitation(host, reason),
             Effect::Exit(_) => unreachable!("supervisors handle exits"),
-        }
-    }
-
-    /// Applies a TCP operation to the network.
-    fn perform_output(&mut self, host: HostId, output: Output) {
-        let now = self.now;
-        let Hosts {
-            network,
-            early_timeouts,
-            aborting,
-            ..
-        } = self.hosts();
-        match output {
-            Output::Listen { port } => network.listen(host, port),
-            Output::Unlisten { port } => network.unlisten(host, port),
-            Output::Connect {
-                connection,
-                from,
-                to,
-            } => {
-                network.connect(now, host, connection, from.port(), to);
-                if let Some(timeouts) = early_timeouts.remove(&(host, connection)) {
-                    network.set_timeouts(now, host, connection, timeouts);
-                }
-            }
-            Output::Send { connection, bytes } => network.send(now, host, connection, bytes),
-            Output::Taken { connection, bytes } => network.consume(now, host, connection, bytes),
-            Output::End { connection } => network.shut_down(now, host, connection),
-            Output::Close { connection } => match aborting.remove(&(host, connection)) {
-                true => network.abort(now, host, connection),
-                false => network.close(now, host, connection),
-            },
-            _ => {}
         }
     }
 
@@ -280,46 +250,12 @@ impl Simulator {
     fn perform_event(&mut self, host: HostId, event: GuestEvent) {
         self.observe_threads(host, &event);
         let now = self.now;
-        let Hosts {
-            network,
-            early_timeouts,
-            aborting,
-            ..
-        } = self.hosts();
+
         match event {
             GuestEvent::Datagram { from, to, bytes } if to == name_server::ADDRESS => {
                 self.serve_dns(host, from, &bytes)
             }
-            GuestEvent::Datagram { from, to, bytes } => {
-                network.send_datagram(now, host, from.port(), to, bytes)
-            }
-            GuestEvent::PortUnreachable { from, to } => {
-                network.reject_datagram(now, host, from, to)
-            }
-            GuestEvent::Aborted { connection } if network.flow(host, connection).is_some() => {
-                aborting.insert((host, connection));
-            }
-            GuestEvent::TcpTimeouts {
-                connection,
-                connect_ns,
-                user_ns,
-                keepalive_idle_ns,
-                keepalive_interval_ns,
-                keepalive_probes,
-            } => {
-                let timeouts = Timeouts {
-                    connect_us: connect_ns / 1_000,
-                    user_us: user_ns / 1_000,
-                    idle_us: keepalive_idle_ns / 1_000,
-                    interval_us: keepalive_interval_ns / 1_000,
-                    probes: keepalive_probes.into(),
-                };
-                match network.flow(host, connection) {
-                    Some(_) => network.set_timeouts(now, host, connection, timeouts),
-                    None => _ = early_timeouts.insert((host, connection), timeouts),
-                }
-            }
-            _ => {}
+            event => self.hosts().network.apply_event(now, host, event),
         }
     }
 
@@ -355,8 +291,6 @@ impl Simulator {
         }
         let hosts = self.hosts();
         hosts.network.stop(now, host, unsynced != Unsynced::Kept);
-        hosts.early_timeouts.retain(|(owner, _), _| *owner != host);
-        hosts.aborting.retain(|(owner, _)| *owner != host);
         let loss = self.host(host).stop(now, unsynced);
         self.check_disk_io(host, loss)
     }

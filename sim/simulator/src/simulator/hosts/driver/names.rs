@@ -7,8 +7,8 @@
 use crate::environment::host_event::CloudFault;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::name_server::{self, Records, Zone};
-use crate::simulator::hosts::network::HostId;
 use std::net::{Ipv4Addr, SocketAddrV4};
+use zabsim_machine::internal::HostId;
 use zabsim_programs::Input;
 
 impl Simulator {

@@ -3,9 +3,9 @@
 use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::faults::aimed::Site;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::Tap;
 use crate::spec::programs::without_escapes;
+use zabsim_machine::internal::HostId;
 use zabsim_properties::internal::sanitizers;
 
 /// The number of a program's standard error stream.

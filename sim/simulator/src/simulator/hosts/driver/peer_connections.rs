@@ -5,7 +5,7 @@ use crate::environment::external::ExternalInput;
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::Hosts;
-use crate::simulator::hosts::network::{Delivery, HostId};
+use zabsim_machine::internal::{Delivery, HostId};
 use zabsim_programs::{Control, Input};
 use zabsim_types::timeline::ConnectionEnd;
 

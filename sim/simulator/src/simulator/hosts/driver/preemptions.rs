@@ -4,9 +4,9 @@
 
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::network::HostId;
 use crate::spec::Action;
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
+use zabsim_machine::internal::HostId;
 use zabsim_programs::{Event, ScriptedPreemption};
 use zabsim_types::Time;
 use zabsim_types::internal::run::Topic;

@@ -6,9 +6,9 @@
 use crate::environment::external::ProgramEnd;
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{Phase, START_TIMEOUT_US, Tap, Unit, log_streams};
 use crate::spec::{Expectation, ProgramKind, Readiness};
+use zabsim_machine::internal::HostId;
 use zabsim_properties::LINE_IDLE_US;
 use zabsim_properties::assertions::is_setup_complete;
 use zabsim_types::Time;

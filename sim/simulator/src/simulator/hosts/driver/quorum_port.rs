@@ -7,9 +7,9 @@ use super::quorum::packet_name;
 use crate::faults::EventKind;
 use crate::record::trace::{Actor, Entry};
 use crate::simulator::Simulator;
-use crate::simulator::hosts::network::{Delivery, Flow, is_incoming};
 use crate::simulator::hosts::zookeeper::QUORUM_PORT;
 use zab::{Epoch, PeerId};
+use zabsim_machine::internal::{Delivery, Flow, is_incoming};
 use zabsim_programs::{Input, Output};
 use zabsim_wire::QuorumPacket;
 

@@ -4,8 +4,8 @@
 
 use super::STOP_TIMEOUT_US;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{Phase, RollingRestart};
+use zabsim_machine::internal::HostId;
 
 impl Simulator {
     /// Adds `host` to the queue of the fault injection with the ID `injection`.

@@ -232,7 +232,7 @@ impl Simulator {
             }
             output => {
                 self.observe_quorum_output(server, &output);
-                self.perform_output(server, output);
+                self.hosts().network.apply_output(now, server, output);
             }
         }
     }

@@ -6,9 +6,9 @@ use crate::environment::host_event::HostEvent;
 use crate::faults::aimed::{Aimer, CopyState, Site, Situation, Trait, Usage};
 use crate::simulator::Simulator;
 use crate::simulator::hosts::Effect;
-use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::Phase;
 use crate::spec::{EventPattern, FaultSelection, Trigger};
+use zabsim_machine::internal::HostId;
 use zabsim_programs::{Event as GuestEvent, Output};
 use zabsim_types::{ProgramId, ServerFrame, Time};
 

@@ -8,12 +8,12 @@ use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::faults::aimed::Usage;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::launch::{image, select_version};
-use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{
     Phase, Placeholders, START_TIMEOUT_US, add_probes, configure, provision, tap_files,
     update_address,
 };
 use crate::spec::{ProgramKind, Readiness, Unsynced};
+use zabsim_machine::internal::HostId;
 use zabsim_programs::internal::machine_problem;
 use zabsim_types::Time;
 

@@ -43,7 +43,7 @@ pub(crate) fn create_volumes(
 ) -> io::Result<()> {
     for volume in volumes {
         let shared = volume_directory(root, volume);
-        directory::create_for_host(&shared)?;
+        zabsim_machine::internal::create_for_host(&shared)?;
         if are_followed {
             symlink(shared, create_parents(root, volume)?)?;
         }
@@ -131,7 +131,7 @@ pub(crate) fn create_parents(root: &Path, path: &str) -> io::Result<PathBuf> {
             quoted(path)
         )));
     }
-    directory::create_for_host(full.parent().unwrap_or(root))?;
+    zabsim_machine::internal::create_for_host(full.parent().unwrap_or(root))?;
     Ok(full)
 }
 

@@ -11,17 +11,17 @@ mod resolve;
 pub(crate) use placeholders::{escape_unknown, expand, relocate};
 pub(crate) use resolve::resolve;
 
-use super::disk::{Disk, Files};
 use super::host::{Host, SIGTERM};
 use super::identity::Identity;
 use super::name_server;
 use crate::environment::setup_error::SetupError;
 use crate::spec::process::signal_number;
-use crate::spec::random::Stream;
 use crate::spec::{Action, FileSystem, Plan, ProcessSettings};
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
+use zabsim_machine::internal::Stream;
+use zabsim_machine::internal::{Disk, Files};
 use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
 
 /// The path at which every host sees its own directory.
@@ -52,7 +52,7 @@ pub(super) fn new_host(
     let changes = root.join(format!("{name}.changes"));
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
     let scratch = root.join(super::directory::scratch_name(name));
-    super::directory::create_for_host(&directory)?;
+    zabsim_machine::internal::create_for_host(&directory)?;
     [&kept, &scratch].into_iter().try_for_each(fs::create_dir)?;
     let (min_us, max_us) = plan.environment.fsync_us;
     let launch = Launch {

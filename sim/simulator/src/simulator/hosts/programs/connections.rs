@@ -9,9 +9,9 @@
 //! halts early still has its open periods. Nothing here affects the run.
 
 use crate::environment::host_event::PeerPeriod;
-use crate::simulator::hosts::network::{Flow, HostId};
 use std::collections::VecDeque;
 use zabsim_collections::Lookup;
+use zabsim_machine::internal::{Flow, HostId};
 use zabsim_types::Time;
 use zabsim_types::timeline::ConnectionEnd;
 

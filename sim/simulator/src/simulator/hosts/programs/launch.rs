@@ -6,10 +6,10 @@ use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{
     HOST_DIRECTORY, command, files, new_host, set, set_cpu_limits, set_environment,
 };
-use crate::spec::random::Stream;
 use crate::spec::{Action, HostOptions, Plan, ProcessSettings, ProgramKind, streams};
 use std::path::{Path, PathBuf};
 use std::{env, io};
+use zabsim_machine::internal::Stream;
 use zabsim_programs::Launch;
 
 /// The user ID under which a program runs by default. It is not root, because some programs refuse

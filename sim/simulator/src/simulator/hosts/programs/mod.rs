@@ -16,16 +16,16 @@ pub(crate) use placeholders::Placeholders;
 pub(crate) use security::load_security;
 pub(crate) use taps::{Tap, add_probes, log_streams, tap_files};
 
-use super::network::HostId;
 use super::zookeeper::EnsembleConnection;
 use crate::environment::external::{ConnectionId, ProgramEnd};
 use crate::spec::programs::{ProgramSpec, plain_line, regex};
-use crate::spec::random::Stream;
 use crate::spec::{HostOptions, ProcessSettings, ProgramKind, Readiness, RestartPolicy, streams};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use zabsim_collections::Lookup;
+use zabsim_machine::internal::HostId;
+use zabsim_machine::internal::Stream;
 use zabsim_types::Time;
 
 /// The length of a start slot, in microseconds. Each copy gets its own slot and starts in the first

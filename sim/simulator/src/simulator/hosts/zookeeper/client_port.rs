@@ -4,7 +4,7 @@
 
 use crate::environment::external::{ConnectionId, ExternalInput, ExternalOutput};
 use crate::environment::server_status::ServerStatus;
-use crate::simulator::hosts::network::GatewayOutput;
+use zabsim_machine::internal::GatewayOutput;
 use zabsim_programs::WINDOW;
 use zabsim_security::Connection;
 use zabsim_types::{ClientFrame, ServerFrame, ServerId, Time};

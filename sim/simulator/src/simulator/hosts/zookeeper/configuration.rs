@@ -10,13 +10,13 @@ use crate::simulator::hosts::launch::{
     HOST_DIRECTORY, command, expand, files, image, new_host, relocate, select_version,
     set_cpu_limits, set_environment,
 };
-use crate::spec::random::Stream;
 use crate::spec::streams;
 use crate::spec::{Plan, ProcessSettings, RealServerSettings, Relocation};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 use std::{env, fs, io};
+use zabsim_machine::internal::Stream;
 use zabsim_types::internal::access::OPTIONAL_PROVIDERS;
 
 /// Creates the servers' hosts below `root`, each with its configuration and versions. `run`

@@ -18,29 +18,30 @@ const FIRST_INCOMING_SOCKET: u32 = 1 << 31;
 
 /// The number of low bits in a connection's ID that hold the initiator's host ID.
 const HOST_BITS: u32 = 10;
-const _: () = assert!(
-    crate::spec::limits::PROCESSES_MAX + crate::faults::SERVERS_MAX as usize <= 1 << HOST_BITS
-);
+
+/// The maximum number of hosts in a network.
+pub const HOSTS_MAX: usize = 1 << HOST_BITS;
 
 /// A receiver reopens the window in steps of at least this many bytes.
 const WINDOW_UPDATE_BYTES: u32 = WINDOW as u32 / 4;
 
 /// Whether the socket with this number belongs to an accepted connection, as opposed to one that
 /// the host initiated.
-pub(crate) fn is_incoming(number: u32) -> bool {
+#[inline]
+pub fn is_incoming(number: u32) -> bool {
     number >= FIRST_INCOMING_SOCKET
 }
 
 impl Network {
     /// Allocates the socket number for a connection that `host` accepts.
-    pub(crate) fn next_incoming(&mut self, host: HostId) -> u32 {
+    pub fn next_incoming(&mut self, host: HostId) -> u32 {
         let accepted = &mut self.interfaces[host].accepted;
         *accepted += 1;
         FIRST_INCOMING_SOCKET + (*accepted - 1)
     }
 
     /// Starts a connection attempt from the socket `number`, which is bound to `source_port`.
-    pub(crate) fn connect(
+    pub(super) fn connect(
         &mut self,
         now: Time,
         host: HostId,
@@ -81,14 +82,14 @@ impl Network {
 
     /// Sends data. Like the other socket operations, this does nothing if the network has already
     /// reset the socket.
-    pub(crate) fn send(&mut self, now: Time, host: HostId, number: u32, bytes: Vec<u8>) {
+    pub(super) fn send(&mut self, now: Time, host: HostId, number: u32, bytes: Vec<u8>) {
         if let Some(socket) = self.socket(host, number) {
             self.transmit_data(now, socket, bytes);
         }
     }
 
     /// Records that the application read `bytes` bytes.
-    pub(crate) fn consume(&mut self, now: Time, host: HostId, number: u32, bytes: u32) {
+    pub(super) fn consume(&mut self, now: Time, host: HostId, number: u32, bytes: u32) {
         if let Some(socket) = self.socket(host, number) {
             self.consume_at(now, socket, bytes);
         }
@@ -106,7 +107,7 @@ impl Network {
     }
 
     /// Closes the sending direction.
-    pub(crate) fn shut_down(&mut self, now: Time, host: HostId, number: u32) {
+    pub(super) fn shut_down(&mut self, now: Time, host: HostId, number: u32) {
         if let Some(socket) = self.socket(host, number) {
             self.send_fin(now, socket);
         }
@@ -121,7 +122,7 @@ impl Network {
     }
 
     /// Closes a socket. Data that it sent is still delivered.
-    pub(crate) fn close(&mut self, now: Time, host: HostId, number: u32) {
+    pub(super) fn close(&mut self, now: Time, host: HostId, number: u32) {
         if let Some(socket) = self.socket(host, number) {
             self.close_socket(now, socket);
         }
@@ -140,7 +141,7 @@ impl Network {
     }
 
     /// Closes a socket with a reset.
-    pub(crate) fn abort(&mut self, now: Time, host: HostId, number: u32) {
+    pub fn abort(&mut self, now: Time, host: HostId, number: u32) {
         if let Some(socket) = self.socket(host, number) {
             self.abort_socket(now, socket);
         }
@@ -162,13 +163,7 @@ impl Network {
 
     /// Resets the established connections between two hosts and returns how many were reset. If
     /// `half_open` is set, only `host` is notified.
-    pub(crate) fn reset(
-        &mut self,
-        now: Time,
-        host: HostId,
-        peer: HostId,
-        half_open: bool,
-    ) -> usize {
+    pub fn reset(&mut self, now: Time, host: HostId, peer: HostId, half_open: bool) -> usize {
         let mut sockets: Vec<Socket> = self.interfaces[host].sockets.values().copied().collect();
         sockets.retain(|socket| {
             let flow = self.direct_flow(*socket);
@@ -193,7 +188,7 @@ impl Network {
     /// Half-open connections respond with resets again. Otherwise an application without a timeout
     /// would never notice the break, because TCP's own timeout is longer than a run. Senders also
     /// retransmit immediately, instead of after a backoff of up to two minutes.
-    pub(crate) fn clear_blackholes(&mut self, now: Time) {
+    pub fn clear_blackholes(&mut self, now: Time) {
         for connection in self.connections.values_in_any_order() {
             connection
                 .ends

@@ -32,18 +32,18 @@ const ARP_CACHE_US: u64 = 30_000_000;
 
 /// A socket's timeout options, in microseconds. Zero means Linux's default.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Timeouts {
+pub(super) struct Timeouts {
     /// The time after which a connection attempt fails.
-    pub(crate) connect_us: u64,
+    pub connect_us: u64,
     /// The time for which data may stay unacknowledged, or unsent because the peer's window is
     /// closed (`TCP_USER_TIMEOUT`).
-    pub(crate) user_us: u64,
+    pub user_us: u64,
     /// The idle time before the first keepalive probe. By default, there are no probes.
-    pub(crate) idle_us: u64,
+    pub idle_us: u64,
     /// The time between two keepalive probes.
-    pub(crate) interval_us: u64,
+    pub interval_us: u64,
     /// The number of unanswered keepalive probes after which the connection fails.
-    pub(crate) probes: u64,
+    pub probes: u64,
 }
 
 /// The state of a sender that lacks an acknowledgment.
@@ -124,7 +124,7 @@ impl Timers {
 
 impl Network {
     /// Applies timeout options to the socket `number` of `host`, if that socket is open.
-    pub(crate) fn set_timeouts(&mut self, now: Time, host: HostId, number: u32, options: Timeouts) {
+    pub(super) fn set_timeouts(&mut self, now: Time, host: HostId, number: u32, options: Timeouts) {
         if let Some(socket) = self.socket(host, number) {
             let end = self.end(socket);
             // Silence before keepalive was enabled does not count as unanswered probes.

@@ -17,6 +17,10 @@ use rand::{Rng, SeedableRng};
 use std::cell::Cell;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
+/// The replacement of a stream after a branch point. The index is the old stream's next number.
+/// Changing this name changes runs.
+const BRANCH: &str = "branch";
+
 thread_local! {
     /// The number of times that this thread's run has changed its seed.
     static GENERATION: Cell<u32> = const { Cell::new(0) };
@@ -26,7 +30,7 @@ thread_local! {
 
 /// Makes the later numbers of every stream on this thread depend on `seed`. That includes streams
 /// that do not exist yet.
-pub(crate) fn reseed_streams(seed: u64) {
+pub fn reseed_streams(seed: u64) {
     GENERATION.set(GENERATION.get() + 1);
     BRANCH_SEED.set(seed);
 }
@@ -58,6 +62,7 @@ impl Stream {
     }
 
     /// Returns a stream with the same future numbers, for a checkpoint.
+    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     pub(crate) fn duplicate(&self) -> Stream {
         Stream {
             rng: ChaCha8Rng::deserialize_state(&self.rng.serialize_state()),
@@ -69,11 +74,12 @@ impl Stream {
     #[cold]
     fn follow_branch(&mut self) {
         let index = self.rng.next_u64();
-        *self = Stream::new(BRANCH_SEED.get(), super::streams::BRANCH, index);
+        *self = Stream::new(BRANCH_SEED.get(), BRANCH, index);
         self.generation = GENERATION.get();
     }
 
     /// Returns 64 random bits.
+    #[inline]
     pub fn next_u64(&mut self) -> u64 {
         if self.generation != GENERATION.get() {
             self.follow_branch();
@@ -85,6 +91,7 @@ impl Stream {
     ///
     /// # Panics
     /// Panics if `n` is zero.
+    #[inline]
     pub fn below(&mut self, n: u64) -> u64 {
         assert!(n > 0, "the upper bound must be positive");
         // Lemire, "Fast Random Integer Generation in an Interval" (2019). The result is the high
@@ -103,6 +110,7 @@ impl Stream {
     ///
     /// # Panics
     /// Panics if `min` is greater than `max`.
+    #[inline]
     pub fn range(&mut self, (min, max): (u64, u64)) -> u64 {
         assert!(min <= max, "the range {min} to {max} is empty");
         if min == max {
@@ -115,6 +123,7 @@ impl Stream {
     }
 
     /// Returns `true` with probability `p` / 1,000.
+    #[inline]
     pub fn per_mille(&mut self, p: u32) -> bool {
         self.below(1000) < u64::from(p)
     }

@@ -1,23 +1,23 @@
 //! Tests which file changes survive a crash, on real files.
 
 use super::*;
-use crate::simulator::hosts::directory::RunDirectory;
-use crate::spec::Unsynced;
+use crate::faults::Unsynced;
 use std::fs::{self, File};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::PathBuf;
+use tempfile::TempDir;
 
 /// A disk in a temporary directory. Its methods change real files and report the changes as the
 /// shim would. File names are relative to the disk's `data` directory.
 struct Fixture {
-    directory: RunDirectory,
+    directory: TempDir,
     disk: Disk,
 }
 
 impl Fixture {
     fn new(file_system: FileSystem, seed: u64) -> Fixture {
-        let directory = RunDirectory::take().unwrap();
+        let directory = TempDir::new_in(std::env::temp_dir().canonicalize().unwrap()).unwrap();
         let [data, preserved, scratch] = ["s1", "kept", "tmp"].map(|it| directory.path().join(it));
         for path in [&data.join("data"), &preserved, &scratch] {
             fs::create_dir_all(path).unwrap();

@@ -2,11 +2,14 @@
 //! use, so the cost does not grow with the square of the number of hosts.
 
 use super::HostId;
-use crate::environment::host_event::Impairment;
-use crate::spec::random::Stream;
-use crate::spec::streams;
+use crate::faults::Impairment;
+use crate::random::Stream;
 use zabsim_collections::Lookup;
 use zabsim_types::Time;
+
+/// Latency and loss on a path between hosts. The index identifies both ends.
+/// Changing this name changes runs.
+const HOST_PATH: &str = "host path";
 
 /// The bytes that headers add to a packet.
 const HEADER_BYTES: u64 = 40;
@@ -100,7 +103,7 @@ impl Paths {
     fn path(&mut self, ends: Ends) -> &mut Path {
         let index = (ends.0 as u64) << 32 | ends.1 as u64;
         self.used.entry(ends).or_insert_with(|| Path {
-            stream: Stream::new(self.seed, streams::HOST_PATH, index),
+            stream: Stream::new(self.seed, HOST_PATH, index),
             busy_until: Time::ZERO,
         })
     }

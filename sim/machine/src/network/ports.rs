@@ -61,20 +61,21 @@ impl Ports {
 }
 
 impl Network {
-    pub(crate) fn listen(&mut self, host: HostId, port: u16) {
+    pub(super) fn listen(&mut self, host: HostId, port: u16) {
         self.interfaces[host].ports.listening.insert(port);
     }
 
-    pub(crate) fn unlisten(&mut self, host: HostId, port: u16) {
+    pub(super) fn unlisten(&mut self, host: HostId, port: u16) {
         self.interfaces[host].ports.listening.remove(&port);
     }
 
-    pub(crate) fn is_listening(&self, host: HostId, port: u16) -> bool {
+    /// Whether a process on `host` listens on this TCP port.
+    pub fn is_listening(&self, host: HostId, port: u16) -> bool {
         self.interfaces[host].ports.listening.contains(&port)
     }
 
     /// Returns the neighbor of `host` that listens on `port`, if any.
-    pub(crate) fn neighbor_on(&self, host: HostId, port: u16) -> Option<HostId> {
+    pub fn neighbor_on(&self, host: HostId, port: u16) -> Option<HostId> {
         let mut hosts = self.hosts_at(self.address(host)).iter().copied();
         hosts.find(|it| *it != host && self.is_listening(*it, port))
     }
@@ -93,7 +94,7 @@ impl Network {
 
     /// Applies an event of the processes on `host` that concerns its ports or IPv6. Ignores other
     /// events.
-    pub(crate) fn apply_socket_event(&mut self, now: Time, host: HostId, event: &Event) {
+    pub fn apply_socket_event(&mut self, now: Time, host: HostId, event: &Event) {
         let ports = &mut self.interfaces[host].ports;
         match *event {
             Event::Backlog {
@@ -230,7 +231,7 @@ impl Network {
 
     /// Returns the messages that pass the host's sockets in `TIME_WAIT` to a process that starts at
     /// `now`.
-    pub(crate) fn time_wait_controls(&self, now: Time, host: HostId) -> Vec<Control> {
+    pub fn time_wait_controls(&self, now: Time, host: HostId) -> Vec<Control> {
         let mut seen = LookupSet::new();
         let newest_first = self.interfaces[host].ports.time_wait.iter().rev();
         newest_first

@@ -9,13 +9,13 @@ use zabsim_types::Time;
 impl Network {
     /// Starts a fault that drops and duplicates datagrams, until [`restore`](Self::restore) is
     /// called with the same `injection` ID. `lost` and `duplicated` are rates per 1,000 datagrams.
-    pub(crate) fn disturb_datagrams(&mut self, injection: u32, lost: u32, duplicated: u32) {
+    pub fn disturb_datagrams(&mut self, injection: u32, lost: u32, duplicated: u32) {
         self.datagram_faults.push((injection, lost, duplicated));
     }
 
     /// Sends a datagram from `host`. It is dropped if no host has the address or the path is
     /// blocked.
-    pub(crate) fn send_datagram(
+    pub(super) fn send_datagram(
         &mut self,
         now: Time,
         host: HostId,
@@ -44,7 +44,7 @@ impl Network {
     /// Returns a response to a datagram that `host` sends at `now` to a service that is not a host.
     /// The response takes a round trip and `delay_us`. Both directions use the host's path to
     /// itself, which no other traffic uses.
-    pub(crate) fn respond_to_datagram(
+    pub fn respond_to_datagram(
         &mut self,
         now: Time,
         delay_us: u64,
@@ -94,7 +94,7 @@ impl Network {
     }
 
     /// Sends an ICMP "port unreachable" error for a datagram that `host` could not deliver.
-    pub(crate) fn reject_datagram(
+    pub(super) fn reject_datagram(
         &mut self,
         now: Time,
         host: HostId,

@@ -17,11 +17,11 @@ mod files;
 mod journal;
 mod mappings;
 
-pub(crate) use crash::Loss;
-pub(crate) use files::Files;
+pub use crash::Loss;
+pub use files::{Files, create_for_host};
 
-use crate::spec::FileSystem;
-use crate::spec::random::Stream;
+use crate::file_system::FileSystem;
+use crate::random::Stream;
 use cache::CachedFile;
 use journal::{Entry, Journal};
 use mappings::{Mappings, Store};
@@ -48,7 +48,7 @@ const SWEEP_US: u64 = 5_000_000;
 
 /// A host's files and their unsynced changes.
 #[derive(Clone)]
-pub(crate) struct Disk {
+pub struct Disk {
     files: Files,
     file_system: FileSystem,
     /// The files that have dirty pages or holes, by inode.
@@ -95,11 +95,13 @@ struct Sync {
 }
 
 impl Disk {
-    pub(crate) fn empty_temporary_directories(&self) -> io::Result<()> {
+    /// Removes the host's temporary files.
+    pub fn empty_temporary_directories(&self) -> io::Result<()> {
         self.files.empty_temporary_directories()
     }
 
-    pub(crate) fn new(files: Files, file_system: FileSystem, stream: Stream) -> Disk {
+    /// Creates a disk whose files are all durable. `stream` decides what each crash loses.
+    pub fn new(files: Files, file_system: FileSystem, stream: Stream) -> Disk {
         Disk {
             files,
             file_system,
@@ -115,7 +117,7 @@ impl Disk {
     }
 
     /// Records a file operation that occurs at `now`.
-    pub(crate) fn record(&mut self, now: Time, event: FileEvent) {
+    pub fn record(&mut self, now: Time, event: FileEvent) {
         if now >= self.next_sweep {
             self.write_back(now);
         }
@@ -254,7 +256,7 @@ impl Disk {
 
     /// Prepares for a step of the host's processes, which starts at `now`. Stores through mappings
     /// are collected periodically, because their age decides whether a crash can lose them.
-    pub(crate) fn begin_step(&mut self, now: Time) {
+    pub fn begin_step(&mut self, now: Time) {
         if now >= self.mappings.collected_at().plus(SWEEP_US) {
             self.collect_stores(ALL_FILES, WHOLE_FILE);
             self.mappings.set_collected_at(now);
@@ -370,37 +372,37 @@ impl Disk {
 
     /// Returns the end offset of the last write that the thread's sync makes durable, or `None` if
     /// there is no such write.
-    pub(crate) fn end_of_sync(&self, thread: i32) -> Option<u64> {
+    pub fn end_of_sync(&self, thread: i32) -> Option<u64> {
         let scope = self.syncs.get(&thread)?.scope;
         self.cache.get(&scope.file)?.end_of_last_write(scope.before)
     }
 
     /// Treats all changes so far as durable.
-    pub(crate) fn flush(&mut self) {
+    pub fn flush(&mut self) {
         self.cache.clear();
         self.journal = Journal::default();
     }
 
     /// Rolls back the changes that the processes made after the simulator's current time. `ahead`
     /// lists them oldest first.
-    pub(crate) fn roll_back(&mut self, ahead: &[FileEvent]) -> io::Result<()> {
+    pub fn roll_back(&mut self, ahead: &[FileEvent]) -> io::Result<()> {
         self.files.undo_all(ahead.iter().rev())
     }
 
     /// Flips one bit in a file whose name starts with `prefix`. Returns the file's relative path
     /// and the offset, or `None` if no such file has data.
-    pub(crate) fn flip_bit(&mut self, prefix: &str) -> io::Result<Option<(String, u64)>> {
+    pub fn flip_bit(&mut self, prefix: &str) -> io::Result<Option<(String, u64)>> {
         self.files.flip_bit(prefix, &mut self.stream.0)
     }
 
     /// Samples how many reads succeed before a bad one. Most runs choose one of the first.
-    pub(crate) fn reads_before_bad(&mut self) -> u32 {
+    pub fn reads_before_bad(&mut self) -> u32 {
         self.stream.0.next_u64().trailing_zeros()
     }
 
     /// Makes all records refer to the file copies that restoring a checkpoint has created. `copies`
     /// maps each original inode number to that of its copy.
-    pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
+    pub fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
         renumber_keys(&mut self.cache, copies);
         self.journal.renumber_inodes(copies);
         self.mappings.renumber_inodes(copies);
@@ -428,7 +430,7 @@ fn renumber_keys<T>(map: &mut Lookup<u64, T>, copies: &Lookup<u64, u64>) {
 
 /// Makes an event refer to the copy of its file. `copies` maps each original inode number to that
 /// of its copy.
-pub(super) fn renumber(event: &mut FileEvent, copies: &Lookup<u64, u64>) {
+pub fn renumber(event: &mut FileEvent, copies: &Lookup<u64, u64>) {
     if let Some(file) = event.file_mut() {
         *file = copy_of(*file, copies);
     }

@@ -22,15 +22,6 @@ impl FileSystem {
         ("posix", FileSystem::Posix),
     ];
 
-    /// Returns the file system that a host's settings select. `directory_sync` is the older way to
-    /// select [`FileSystem::Posix`].
-    pub(crate) fn selected(named: Option<FileSystem>, directory_sync: bool) -> FileSystem {
-        named.unwrap_or(match directory_sync {
-            true => FileSystem::Posix,
-            false => FileSystem::Ext4,
-        })
-    }
-
     /// Returns the name that a scenario uses.
     pub fn name(self) -> &'static str {
         let named = FileSystem::NAMES.iter().find(|(_, it)| *it == self);

@@ -18,10 +18,11 @@ use zabsim_programs::Input;
 use zabsim_types::Time;
 
 /// An input from a program to the gateway of its connection.
-pub(crate) enum GatewayInput {
+pub enum GatewayInput {
     /// A connection request for this server. Respond with [`GatewayOutput::Accept`],
     /// [`GatewayOutput::Refuse`] or [`GatewayOutput::Ignore`].
     Syn(HostId),
+    /// The program has sent these bytes.
     Data(Vec<u8>),
     /// The program has read this many more bytes.
     Read(u32),
@@ -32,22 +33,26 @@ pub(crate) enum GatewayInput {
 }
 
 /// An action of the gateway of a connection.
-pub(crate) enum GatewayOutput {
+pub enum GatewayOutput {
+    /// Accepts the connection request.
     Accept,
     /// Refuses the connection request, or ignores it if the server cannot respond.
     Refuse,
     /// Drops the connection request, so that the program sends it again.
     Ignore,
+    /// Sends these bytes.
     Data(Vec<u8>),
     /// Reads this many more bytes.
     Read(u32),
+    /// Closes the connection with a FIN.
     Close,
+    /// Resets the connection.
     Reset,
 }
 
 impl Network {
     /// Makes the programs reach the servers through gateways. `ports` has each server's port.
-    pub(crate) fn use_gateways(&mut self, ports: Vec<u16>) {
+    pub fn use_gateways(&mut self, ports: Vec<u16>) {
         self.gateways = ports;
     }
 
@@ -61,12 +66,13 @@ impl Network {
     }
 
     /// Takes the oldest input for the gateways of `host`, with the number of the program's socket.
-    pub(crate) fn take_gateway_input(&mut self, host: HostId) -> Option<(u32, GatewayInput)> {
+    #[inline]
+    pub fn take_gateway_input(&mut self, host: HostId) -> Option<(u32, GatewayInput)> {
         self.interfaces[host].gateway_inputs.pop_front()
     }
 
     /// Performs an action of a gateway. Does nothing if the program's socket no longer exists.
-    pub(crate) fn gateway_output(
+    pub fn gateway_output(
         &mut self,
         now: Time,
         (host, number): (HostId, u32),
@@ -96,7 +102,7 @@ impl Network {
     }
 
     /// Switches the machine of a built-in server on or off. The network models no process for it.
-    pub(crate) fn set_power(&mut self, now: Time, server: HostId, has_power: bool) {
+    pub fn set_power(&mut self, now: Time, server: HostId, has_power: bool) {
         if !has_power {
             self.stop(now, server, true);
         } else if self.interfaces[server].state == State::PoweredOff {

@@ -9,12 +9,13 @@ use zabsim_types::Time;
 
 /// A connection as seen from one of its ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Flow {
+pub struct Flow {
     /// The connection's ID, which is the same at both ends.
-    pub(crate) id: u64,
-    pub(crate) peer: HostId,
+    pub id: u64,
+    /// The host at the other end.
+    pub peer: HostId,
     /// The port of the accepting end.
-    pub(crate) port: u16,
+    pub port: u16,
 }
 
 /// The state of a connection.
@@ -77,7 +78,7 @@ pub(super) struct End {
 
 impl Network {
     /// Returns the connection of the socket `number`, or `None` if the socket is not open.
-    pub(crate) fn flow(&self, host: HostId, number: u32) -> Option<Flow> {
+    pub fn flow(&self, host: HostId, number: u32) -> Option<Flow> {
         self.socket(host, number).map(|socket| self.flow_of(socket))
     }
 

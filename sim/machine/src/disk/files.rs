@@ -1,8 +1,7 @@
 //! Changes the real files of a host's disk: undoes operations, and flips bits. It never changes a
 //! file that is outside the disk or has a hard link outside it, because that file is the user's.
 
-use crate::simulator::hosts::directory::create_for_host;
-use crate::spec::random::Stream;
+use crate::random::Stream;
 use std::ffi::OsStr;
 use std::fs::{self, File, FileTimes, OpenOptions, Permissions};
 use std::io;
@@ -14,17 +13,17 @@ use zabsim_programs::files::FileEvent;
 
 /// The real directories of a disk.
 #[derive(Clone)]
-pub(crate) struct Files {
+pub struct Files {
     /// The directory that holds the disk's files.
-    pub(crate) directory: PathBuf,
+    pub directory: PathBuf,
     /// The directory that holds the host's copies of the machine's files, which are on the same
     /// disk. It does not exist until the host has any.
-    pub(crate) changes: PathBuf,
+    pub changes: PathBuf,
     /// The directory that preserves removed and replaced files, so that they can be restored.
-    pub(crate) preserved: PathBuf,
+    pub preserved: PathBuf,
     /// The parent of the host's temporary directories, from which files can be renamed or linked
     /// onto the disk.
-    pub(crate) scratch: PathBuf,
+    pub scratch: PathBuf,
 }
 
 /// Converts a path that the shim has reported.
@@ -335,4 +334,14 @@ fn visit_files(directory: &Path, visit: &mut dyn FnMut(PathBuf, fs::Metadata)) -
         }
     }
     Ok(())
+}
+
+/// Creates a directory and its missing parents, with a mode that does not depend on the umask.
+pub fn create_for_host(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    path.parent().map_or(Ok(()), create_for_host)?;
+    fs::create_dir(path)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755))
 }

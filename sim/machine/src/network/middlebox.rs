@@ -37,7 +37,7 @@ impl Network {
     /// Starts a fault that drops each connection of `host` that carries no packet for `idle_us`,
     /// until [`restore`](Self::restore) is called with the same `injection` ID. A dropped connection
     /// never recovers. If `resets` is set, its packets cause a reset instead of being lost.
-    pub(crate) fn drop_idle_connections(
+    pub fn drop_idle_connections(
         &mut self,
         now: Time,
         injection: u32,

@@ -11,6 +11,7 @@ mod connection;
 mod gateway;
 mod ipv6;
 mod middlebox;
+mod operations;
 mod paths;
 mod ports;
 mod segment;
@@ -21,25 +22,25 @@ mod timeouts;
 mod transmission;
 mod udp;
 
-pub(crate) use connection::Flow;
-pub(crate) use gateway::{GatewayInput, GatewayOutput};
-pub(crate) use tcp::is_incoming;
-pub(crate) use timeouts::Timeouts;
+pub use connection::Flow;
+pub use gateway::{GatewayInput, GatewayOutput};
+pub use tcp::{HOSTS_MAX, is_incoming};
 
-use crate::environment::host_event::Impairment;
+use crate::faults::Impairment;
 use paths::Paths;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
+use timeouts::Timeouts;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_programs::{Control, Input};
 use zabsim_types::Time;
 
 /// The index of a host. Servers come first, then the copies of programs.
-pub(crate) type HostId = usize;
+pub type HostId = usize;
 
 /// Something that the network passes to a host's processes.
 #[derive(Debug, PartialEq)]
-pub(crate) enum Delivery {
+pub enum Delivery {
     /// An event on a TCP connection. The flow is `None` for a connection to a server's client port.
     Input(Input, Option<Flow>),
     /// A datagram, an ICMP error or a timeout.
@@ -117,7 +118,7 @@ enum State {
 }
 
 /// The network stacks of all hosts, and the paths and connections between them.
-pub(crate) struct Network {
+pub struct Network {
     interfaces: Vec<Interface>,
     /// The hosts with each address. Programs that share a machine are *neighbors*.
     by_address: Lookup<Ipv4Addr, Vec<HostId>>,
@@ -128,6 +129,11 @@ pub(crate) struct Network {
     retransmitting: BTreeSet<Socket>,
     /// The sockets whose last window update was lost.
     lost_windows: BTreeSet<Socket>,
+    /// Timeout options that a process set on a socket before connecting, by (host, socket number).
+    /// They are applied when the socket connects.
+    early_timeouts: Lookup<(HostId, u32), Timeouts>,
+    /// The sockets whose next close sends a reset instead of a FIN, as (host, socket number).
+    aborting: LookupSet<(HostId, u32)>,
     middleboxes: Vec<middlebox::Middlebox>,
     /// The client port of each server that programs reach through gateways.
     gateways: Vec<u16>,
@@ -143,7 +149,7 @@ pub(crate) struct Network {
 
 impl Network {
     /// Creates a network without hosts. `latency_us` is the range of one-way latencies.
-    pub(crate) fn new(seed: u64, latency_us: (u64, u64)) -> Network {
+    pub fn new(seed: u64, latency_us: (u64, u64)) -> Network {
         Network {
             interfaces: Vec::new(),
             by_address: Lookup::new(),
@@ -151,6 +157,8 @@ impl Network {
             connections: Lookup::new(),
             retransmitting: BTreeSet::new(),
             lost_windows: BTreeSet::new(),
+            early_timeouts: Lookup::new(),
+            aborting: LookupSet::new(),
             middleboxes: Vec::new(),
             gateways: Vec::new(),
             datagram_faults: Vec::new(),
@@ -161,7 +169,7 @@ impl Network {
     }
 
     /// Adds a host, which gets the next ID.
-    pub(crate) fn add_host(&mut self, address: Ipv4Addr) {
+    pub fn add_host(&mut self, address: Ipv4Addr) {
         self.by_address
             .entry(address)
             .or_default()
@@ -182,11 +190,14 @@ impl Network {
         });
     }
 
-    pub(crate) fn address(&self, host: HostId) -> Ipv4Addr {
+    /// Returns the host's current address.
+    #[inline]
+    pub fn address(&self, host: HostId) -> Ipv4Addr {
         self.interfaces[host].address
     }
 
-    pub(crate) fn host_at(&self, address: Ipv4Addr) -> Option<HostId> {
+    /// Returns the first host that has `address`, if any.
+    pub fn host_at(&self, address: Ipv4Addr) -> Option<HostId> {
         self.hosts_at(address).first().copied()
     }
 
@@ -199,7 +210,7 @@ impl Network {
     }
 
     /// Returns the host that had `address` before it moved, if there is one.
-    pub(crate) fn former_host_at(&self, address: Ipv4Addr) -> Option<HostId> {
+    pub fn former_host_at(&self, address: Ipv4Addr) -> Option<HostId> {
         let [net, moves, group, id] = address.octets();
         self.interfaces.iter().position(|interface| {
             let current = interface.address.octets();
@@ -209,7 +220,7 @@ impl Network {
 
     /// Moves a host and its neighbors to their next address, and returns them. For example,
     /// 10.1.0.3 follows 10.0.0.3.
-    pub(crate) fn move_host(&mut self, host: HostId) -> Vec<HostId> {
+    pub fn move_host(&mut self, host: HostId) -> Vec<HostId> {
         let [net, moves, group, id] = self.address(host).octets();
         let address = Ipv4Addr::new(net, moves % u8::MAX + 1, group, id);
         let moved = self
@@ -227,7 +238,7 @@ impl Network {
 
     /// Records that a process starts on `host`. If the host had lost power, the next
     /// retransmissions of its peers cause resets.
-    pub(crate) fn start(&mut self, now: Time, host: HostId) {
+    pub fn start(&mut self, now: Time, host: HostId) {
         if std::mem::replace(&mut self.interfaces[host].state, State::Running) == State::PoweredOff
         {
             self.resend_windows(now);
@@ -236,7 +247,7 @@ impl Network {
 
     /// Closes the sockets of a host whose processes have ended. If `loses_power` is set, its peers
     /// are not notified, and its most recently sent data may be lost.
-    pub(crate) fn stop(&mut self, now: Time, host: HostId, loses_power: bool) {
+    pub fn stop(&mut self, now: Time, host: HostId, loses_power: bool) {
         for (number, socket) in self.interfaces[host].sockets.clone() {
             match loses_power {
                 true => self.close_silently(now, socket),
@@ -254,6 +265,8 @@ impl Network {
             self.interfaces[host].ports.clear_time_wait();
             self.interfaces[host].powered_off_at = now;
         }
+        self.early_timeouts.retain(|(owner, _), _| *owner != host);
+        self.aborting.retain(|(owner, _)| *owner != host);
         let interface = &mut self.interfaces[host];
         interface.ports.close_listeners();
         interface.connecting_by_ipv6.clear();
@@ -266,17 +279,12 @@ impl Network {
 
     /// Applies a fault to the path from one host to another. The fault lasts until
     /// [`restore`](Self::restore) is called with the same `injection` ID.
-    pub(crate) fn impair(
-        &mut self,
-        injection: u32,
-        path: (HostId, HostId),
-        impairment: Impairment,
-    ) {
+    pub fn impair(&mut self, injection: u32, path: (HostId, HostId), impairment: Impairment) {
         self.paths.impair(injection, path, impairment);
     }
 
     /// Ends all effects of the fault with this injection ID.
-    pub(crate) fn restore(&mut self, now: Time, injection: u32) {
+    pub fn restore(&mut self, now: Time, injection: u32) {
         for sender in self.retransmitting.clone() {
             if self.paths.is_stalled_by(injection, self.path_of(sender)) {
                 self.restart_backoff(now, sender);
@@ -289,7 +297,8 @@ impl Network {
     }
 
     /// Returns the time of the host's next arrival or timer, if there is one.
-    pub(crate) fn next_at(&self, host: HostId) -> Option<Time> {
+    #[inline]
+    pub fn next_at(&self, host: HostId) -> Option<Time> {
         self.interfaces[host]
             .event_queue
             .first_key_value()
@@ -297,12 +306,13 @@ impl Network {
     }
 
     /// Takes the hosts for which [`next_at`](Self::next_at) may have become earlier.
-    pub(crate) fn take_changed(&mut self) -> Vec<HostId> {
+    #[inline]
+    pub fn take_changed(&mut self) -> Vec<HostId> {
         std::mem::take(&mut self.changed)
     }
 
     /// Returns the next delivery for `host` that is due at `now`, if any.
-    pub(crate) fn receive(&mut self, now: Time, host: HostId) -> Option<Delivery> {
+    pub fn receive(&mut self, now: Time, host: HostId) -> Option<Delivery> {
         loop {
             let first = self.interfaces[host].event_queue.first_entry();
             let delivery = match first.filter(|entry| entry.key().0 <= now)?.remove() {
@@ -338,7 +348,7 @@ impl Network {
     }
 
     /// Whether the path is open and the receiving host has power.
-    pub(crate) fn is_reachable(&self, (from, to): (HostId, HostId)) -> bool {
+    pub fn is_reachable(&self, (from, to): (HostId, HostId)) -> bool {
         self.interfaces[to].state != State::PoweredOff && self.paths.is_open((from, to))
     }
 }

@@ -17,8 +17,9 @@ use super::files::{open_for_writing, restore_bytes, undo_contents};
 use super::journal::{Entry, Journal};
 use super::mappings::Mappings;
 use super::{Disk, EXT4_COMMIT_US, Sync};
-use crate::spec::random::Stream;
-use crate::spec::{FileSystem, Unsynced};
+use crate::faults::Unsynced;
+use crate::file_system::FileSystem;
+use crate::random::Stream;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::FileExt;
@@ -32,10 +33,13 @@ const SECTORS: usize = (PAGE_BYTES / SECTOR_BYTES) as usize;
 
 /// The numbers of unsynced writes and changes to metadata that a crash lost, tore and kept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Loss {
-    pub(crate) lost: usize,
-    pub(crate) torn: usize,
-    pub(crate) kept: usize,
+pub struct Loss {
+    /// The changes that were undone completely.
+    pub lost: usize,
+    /// The writes that survived in part.
+    pub torn: usize,
+    /// The changes that survived completely.
+    pub kept: usize,
 }
 
 impl fmt::Display for Loss {
@@ -99,7 +103,7 @@ enum Undo<'a> {
 impl Disk {
     /// Handles the end of the host's processes at `now`. Unless `unsynced` is `Kept`, the machine
     /// also loses power, which undoes some unsynced changes and removes all temporary files.
-    pub(crate) fn crash(&mut self, now: Time, unsynced: Unsynced) -> io::Result<Loss> {
+    pub fn crash(&mut self, now: Time, unsynced: Unsynced) -> io::Result<Loss> {
         self.collect_stores(ALL_FILES, WHOLE_FILE);
         self.mappings = Mappings::default();
         let syncs = std::mem::take(&mut self.syncs);

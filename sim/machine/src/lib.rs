@@ -1,0 +1,34 @@
+//! Models of a *host*, the simulated Linux machine of a program or real server.
+//!
+//! Each model is a state machine. Its caller passes the virtual time with each input, and asks for
+//! the results. No model reads a clock, runs a process or depends on the simulator.
+//!
+//! | module | inputs | results |
+//! | --- | --- | --- |
+//! | `network` | socket operations and faults | TCP and UDP deliveries |
+//! | `disk` | file operations and crashes | the files that a crash leaves |
+//!
+//! Only the disk performs I/O, because a host's real files are its page cache.
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod disk;
+mod faults;
+mod file_system;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod network;
+mod random;
+
+/// The interface for zabsim's other crates. Any release can change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::faults::{Impairment, Unsynced};
+    pub use crate::file_system::FileSystem;
+    pub use crate::random::{Stream, reseed_streams};
+    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+    pub use crate::{
+        disk::{Disk, Files, Loss, create_for_host, renumber},
+        network::{
+            Delivery, Flow, GatewayInput, GatewayOutput, HOSTS_MAX, HostId, Network, is_incoming,
+        },
+    };
+}
