@@ -36,7 +36,7 @@ pub fn field(field: &Field<'_>) -> Option<String> {
         Field::Number(number, _) => number.get().to_string(),
         Field::Flag(flag) => flag.to_string(),
         Field::Unsynced(unsynced) => quoted(UNSYNCED.iter().find(|(_, one)| one == *unsynced)?.0),
-        Field::Word(word, _) => quoted(word),
+        Field::Word(value, _) => quoted(value.word()),
         Field::File(text) => quoted(text.as_deref()?),
         Field::Date(date) => quoted(&date.as_ref()?.to_string()),
         Field::Text(text) => quoted(text.as_deref()?),

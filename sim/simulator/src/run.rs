@@ -28,6 +28,7 @@ pub(crate) mod programs;
 pub(crate) mod properties;
 mod report;
 mod start_date_hint;
+mod verdict;
 
 #[cfg(feature = "madsim")]
 use crate::environment::executor::Madsim;

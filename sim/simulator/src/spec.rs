@@ -36,7 +36,7 @@ pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_U
 pub use client_options::ClientOptions;
 pub use date::Date;
 pub(crate) use deployment::CLIENT_PORT;
-pub use deployment::Deployment;
+pub use deployment::{Deployment, IpVersions, Platform};
 pub use hints::{Hint, HintLevel, hint_warnings};
 pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;

@@ -125,12 +125,8 @@ pub(super) fn field(field: Field<'_>, value: &Value) -> Read<()> {
             *to = expect(known, "random, lost, kept or torn", value)?.1;
         }
         Field::Word(to, words) => {
-            *to = expect(
-                words.iter().find(|it| value == **it),
-                &words.join(" or "),
-                value,
-            )?
-            .to_string()
+            let known = words.iter().find(|it| value == **it);
+            to.set(expect(known, &words.join(" or "), value)?);
         }
         Field::File(to) => *to = Some(text(value)?),
         Field::Text(to) => *to = Some(text(value)?.into()),

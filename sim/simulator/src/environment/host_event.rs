@@ -136,9 +136,6 @@ pub enum HostEvent {
     MasksSecrets,
 }
 
-/// The end of the reason why the watchdog ended a program.
-pub(crate) const WATCHDOG_HINT: &str = "; if it needs more time, raise `watchdog`";
-
 /// The details of a claim that are not in the run's history of client operations.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ClaimChange {

@@ -4,6 +4,7 @@
 pub(crate) mod client_process;
 pub(crate) mod clock;
 pub(crate) mod disk;
+pub(crate) mod end_reason;
 pub(crate) mod event_queue;
 pub(crate) mod executor;
 pub(crate) mod external;

@@ -550,7 +550,7 @@ impl Scope<'_> {
                     let (found, min, max) = (number.get(), bounds.start(), bounds.end());
                     format!("`{key}` is {found}; expected {min} to {max}")
                 })?,
-                Field::Word(word, allowed) => check_one_of(key, word, allowed)?,
+                Field::Word(value, allowed) => check_one_of(key, value.word(), allowed)?,
                 // A program's files can have any name.
                 Field::File(_)
                     if self.plan.ensemble.servers() == 0

@@ -5,7 +5,7 @@
 //! the run unchanged.
 
 use super::Simulator;
-use super::checkpoints::Execution;
+use super::checkpoints::{Execution, Position};
 use super::hosts::CheckpointUse;
 use crate::environment::event_queue::Event;
 use crate::environment::program::Program;
@@ -69,7 +69,7 @@ impl Branches {
 
     /// Returns the time of the next possible checkpoint, in microseconds since the faults began.
     fn next_checkpoint_us(&self) -> Option<u64> {
-        self.checkpoints.as_ref()?.next_position()
+        self.checkpoints.as_ref()?.next_us()
     }
 
     /// Returns the earlier of that time and the next branch point's.
@@ -148,7 +148,7 @@ impl Simulator {
         self.branches.warm_up_us = None;
         self.log_text(Topic::Phase, "", "the warm-up ends".to_string());
         self.use_restart_images();
-        self.visit_checkpoint(None);
+        self.visit_checkpoint(Position::WarmUpEnd);
         self.branch();
         self.begin_faults();
         if self.branches.has_programs {
@@ -178,8 +178,10 @@ impl Simulator {
     /// and changes the seed there.
     #[cold]
     fn pass_branch_point(&mut self) {
-        if self.branches.next_checkpoint_us() == self.branches.next_us() {
-            self.visit_checkpoint(self.branches.next_us());
+        if let Some(us) = self.branches.next_checkpoint_us()
+            && self.branches.next_us() == Some(us)
+        {
+            self.visit_checkpoint(Position::At(us));
             return self.schedule_branch_point();
         }
         self.now = self.now.max(self.branches.next_at);
@@ -195,7 +197,7 @@ impl Simulator {
 
     /// Takes or restores a checkpoint if that is useful at `position`. A failure halts this
     /// execution, and the cache then executes the run again.
-    fn visit_checkpoint(&mut self, position: Option<u64>) {
+    fn visit_checkpoint(&mut self, position: Position) {
         let execution = self
             .branches
             .checkpoints

@@ -1,15 +1,66 @@
 //! The network in which programs and real servers are deployed: its platform, its IP versions and
 //! the additional names of its hosts.
 
+use super::fields::Keyword;
 use super::programs::ProgramSpec;
 use super::{HostTarget, Target};
 use std::collections::BTreeMap;
 
-/// The values of `platform`, starting with the default.
-pub(super) const PLATFORMS: [&str; 3] = ["bare-metal", "cloud", "kubernetes"];
+/// Defines an enum whose variants a scenario selects by name.
+macro_rules! keywords {
+    ($(#[$doc:meta])+ $name:ident { $($(#[$meta:meta])+ $variant:ident = $word:literal,)+ }) => {
+        $(#[$doc])+
+        #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+        pub enum $name {
+            $($(#[$meta])+ $variant,)+
+        }
 
-/// The values of `ip_family`, starting with the default.
-pub(super) const IP_FAMILIES: [&str; 3] = ["ipv4", "ipv6", "dual"];
+        impl $name {
+            pub(super) const WORDS: &[&str] = &[$($word),+];
+        }
+
+        impl Keyword for $name {
+            fn word(&self) -> &str {
+                match self {
+                    $($name::$variant => $word,)+
+                }
+            }
+
+            fn set(&mut self, word: &str) {
+                *self = match word {
+                    $($word => $name::$variant,)+
+                    _ => panic!("expected one of {:?}, got {word:?}", $name::WORDS),
+                };
+            }
+        }
+    };
+}
+
+keywords! {
+    /// The infrastructure on which the hosts run.
+    Platform {
+        /// All names are in `/etc/hosts`.
+        #[default]
+        BareMetal = "bare-metal",
+        /// Hosts resolve names through DNS.
+        Cloud = "cloud",
+        /// Hosts are pods, and resolve names through DNS.
+        Kubernetes = "kubernetes",
+    }
+}
+
+keywords! {
+    /// The IP versions between hosts.
+    IpVersions {
+        /// Only IPv4.
+        #[default]
+        V4 = "ipv4",
+        /// Only IPv6.
+        V6 = "ipv6",
+        /// IPv4 and IPv6.
+        Dual = "dual",
+    }
+}
 
 /// ZooKeeper's default client port.
 pub(crate) const CLIENT_PORT: u16 = 2181;
@@ -18,28 +69,17 @@ pub(crate) const CLIENT_PORT: u16 = 2181;
 const HOST_PLACEHOLDER: &str = "%n";
 
 /// How hosts find and reach each other.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Deployment {
-    /// `bare-metal`, `cloud` or `kubernetes`.
-    pub platform: String,
-    /// `ipv4`, `ipv6` or `dual`.
-    pub ip_family: String,
+    /// The infrastructure on which the hosts run.
+    pub platform: Platform,
+    /// The IP versions between hosts.
+    pub ip_family: IpVersions,
     /// Additional names, each with the hosts that it resolves to. In a name, `%n` stands for
     /// the name of each host.
     pub names: BTreeMap<String, Target>,
     /// The client port of each server. A server without an entry has the default port.
     pub client_ports: Vec<u16>,
-}
-
-impl Default for Deployment {
-    fn default() -> Deployment {
-        Deployment {
-            platform: PLATFORMS[0].to_string(),
-            ip_family: IP_FAMILIES[0].to_string(),
-            names: BTreeMap::new(),
-            client_ports: Vec::new(),
-        }
-    }
 }
 
 impl Deployment {
@@ -54,13 +94,13 @@ impl Deployment {
     /// Whether hosts resolve each other through a DNS server, which can fail. Otherwise all names
     /// are in `/etc/hosts`.
     pub(crate) fn has_dns(&self) -> bool {
-        self.platform != PLATFORMS[0]
+        self.platform != Platform::BareMetal
     }
 
     /// Whether hosts are like pods: a restarted host gets a new address, and a host has names only
     /// while its process runs.
     pub(crate) fn has_pods(&self) -> bool {
-        self.platform == PLATFORMS[2]
+        self.platform == Platform::Kubernetes
     }
 
     /// Returns each additional name with the index of each of its hosts. `hosts` has the names of

@@ -32,7 +32,7 @@ pub enum Field<'a> {
     /// The effect of a crash on unsynced writes.
     Unsynced(&'a mut Unsynced),
     /// A keyword and its allowed values.
-    Word(&'a mut String, &'static [&'static str]),
+    Word(&'a mut dyn Keyword, &'static [&'static str]),
     /// A file name prefix, or `None` for any file.
     File(&'a mut Option<String>),
     /// Optional free text.
@@ -71,7 +71,11 @@ impl Field<'_> {
             (Field::Range(to), Field::Range(from)) => set(*to, from),
             (Field::Flag(to), Field::Flag(from)) => set(*to, from),
             (Field::Unsynced(to), Field::Unsynced(from)) => set(*to, from),
-            (Field::Word(to, _), Field::Word(from, _)) => set(*to, from),
+            (Field::Word(to, _), Field::Word(from, _)) => {
+                let differs = to.word() != from.word();
+                to.set(from.word());
+                differs
+            }
             (Field::File(to), Field::File(from)) => set(*to, from),
             (Field::Text(to), Field::Text(from)) => set(*to, from),
             (Field::Date(to), Field::Date(from)) => set(*to, from),
@@ -82,6 +86,28 @@ impl Field<'_> {
             }
             _ => panic!("the fields have different types"),
         }
+    }
+}
+
+/// A field whose value is one of a list of words.
+pub trait Keyword {
+    /// Returns the word that a scenario uses for the value.
+    fn word(&self) -> &str;
+
+    /// Sets the value.
+    ///
+    /// # Panics
+    /// May panic if `word` is not among the field's allowed values.
+    fn set(&mut self, word: &str);
+}
+
+impl Keyword for String {
+    fn word(&self) -> &str {
+        self
+    }
+
+    fn set(&mut self, word: &str) {
+        word.clone_into(self);
     }
 }
 

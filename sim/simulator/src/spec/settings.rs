@@ -4,7 +4,7 @@
 //! `format.toml`. Do not reorder the rows. Scenarios are written in row order, and the names of the
 //! scenario files in a campaign's corpus depend on that text.
 
-use super::deployment::{IP_FAMILIES, PLATFORMS};
+use super::deployment::{IpVersions, Platform};
 use super::fields::Field;
 use super::{Plan, RealServerSettings};
 use std::collections::BTreeMap;
@@ -112,9 +112,9 @@ pub const SETTINGS: &[Setting] = settings! {
         "whether every permission check passes (skipACL); ACLs are still validated";
     "auth_providers" |plan| Word(&mut plan.ensemble.auth_providers, &AUTH_PROVIDERS),
         "optional ACL schemes: none, sasl, x509 or sasl,x509; auto gives built-in servers both";
-    "platform" |plan| Word(&mut plan.deployment.platform, &PLATFORMS),
+    "platform" |plan| Word(&mut plan.deployment.platform, Platform::WORDS),
         "bare-metal (names in /etc/hosts), cloud (DNS) or kubernetes (DNS, and hosts are pods)";
-    "ip_family" |plan| Word(&mut plan.deployment.ip_family, &IP_FAMILIES),
+    "ip_family" |plan| Word(&mut plan.deployment.ip_family, IpVersions::WORDS),
         "IP versions between programs and real servers: ipv4, ipv6 or dual";
     "preemptions" |plan| Flag(&mut plan.has_random_preemptions),
         "whether seeds preempt the threads of programs and real servers";

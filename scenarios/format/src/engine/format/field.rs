@@ -23,7 +23,7 @@ pub(super) fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatErro
         Field::Unsynced(to) => *to = value.word(&UNSYNCED)?,
         Field::Word(to, words) => {
             let words: Vec<(&str, &str)> = words.iter().map(|word| (*word, *word)).collect();
-            *to = value.word(&words)?.into();
+            to.set(value.word(&words)?);
         }
         Field::File(to) => *to = Some(value.str()?.into()),
         Field::Date(to) => *to = Some(value.date()?),

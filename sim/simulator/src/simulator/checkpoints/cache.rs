@@ -40,17 +40,37 @@ pub(super) struct Cache {
 /// The state that the executions of the current run share.
 #[derive(Default)]
 pub(super) struct Progress {
-    /// The latest checkpoint that has matched the run. The outer `None` means that no execution has
-    /// compared them yet.
-    pub(super) matched: Option<Option<Arc<Entry>>>,
+    pub(super) matched: Matched,
     /// Whether an earlier run had the same seeds.
     pub(super) is_repeated: bool,
-    /// Whether the current execution must be discarded.
-    pub(super) must_discard: bool,
-    /// The position of the existing checkpoint from which the current execution continues.
-    pub(super) resumed_at: Option<Position>,
-    /// Whether the current execution has continued from a checkpoint, which may be its own.
-    pub(super) was_used: bool,
+    /// The state of the current execution.
+    pub(super) state: State,
+}
+
+/// The result of comparing a run with the checkpoints.
+#[derive(Default)]
+pub(super) enum Matched {
+    /// No execution has compared them yet.
+    #[default]
+    Unknown,
+    Nothing,
+    /// This is the latest checkpoint that has matched.
+    UpTo(Arc<Entry>),
+}
+
+/// Where the processes of an execution come from.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum State {
+    /// They have run from the start.
+    #[default]
+    Cold,
+    /// There are none, because the hosts play tapes or could not be frozen. An execution that ends
+    /// in this state is discarded.
+    WithoutProcesses,
+    /// They have run from the start, and continue from a checkpoint that the execution took.
+    Checkpointed,
+    /// They continue from the existing checkpoint at this position.
+    Resumed(Position),
 }
 
 impl Cache {
@@ -70,18 +90,18 @@ impl Cache {
         let warm_ups = self
             .entries
             .iter()
-            .filter(|it| it.position.is_none())
+            .filter(|it| it.position == Position::WarmUpEnd)
             .count();
         let (mut free, mut bytes, mut optional) =
             ([capacity, capacity.saturating_sub(warm_ups)], 0, 0);
         self.entries.retain(|entry| {
-            let free = &mut free[usize::from(entry.position.is_some())];
+            let free = &mut free[usize::from(entry.position != Position::WarmUpEnd)];
             if *free > 0 {
                 *free -= 1;
                 return true;
             }
             // Seeds move on to other warm-ups, and do not return.
-            entry.position.is_some() && {
+            entry.position != Position::WarmUpEnd && {
                 (bytes, optional) = (bytes + entry.hosts.memory_bytes(), optional + 1);
                 bytes < self.budget_bytes && optional <= OPTIONAL_MAX
             }

@@ -1,6 +1,6 @@
 //! Decides where one execution of a run restores and takes checkpoints.
 
-use super::cache::{Cache, Entry};
+use super::cache::{Cache, Entry, Matched, State};
 use super::key::{Key, Position};
 use crate::environment::real_time;
 use crate::simulator::hosts::{CheckpointUse, Hosts};
@@ -48,9 +48,10 @@ impl Execution {
         seed: u64,
     ) -> (Execution, CheckpointUse) {
         let (cache, key) = (&mut *lock(shared), Key::new(&plan.name, branching, seed));
-        let candidates = match cache.run.matched.replace(None) {
-            Some(matched) => Vec::from_iter(matched),
-            None => {
+        let candidates = match std::mem::replace(&mut cache.run.matched, Matched::Nothing) {
+            Matched::UpTo(entry) => vec![entry],
+            Matched::Nothing => Vec::new(),
+            Matched::Unknown => {
                 cache.run.is_repeated = cache.recent.contains(&key);
                 cache.recent.truncate(RECENT_RUNS - 1);
                 cache.recent.push_front(key.clone());
@@ -61,27 +62,32 @@ impl Execution {
                 entries.cloned().collect()
             }
         };
-        let run = &mut cache.run;
-        // Discard the execution unless it restores a candidate.
-        (run.must_discard, run.was_used, run.resumed_at) = (!candidates.is_empty(), false, None);
-        let last_branch = branching.points.last().map(|it| it.at_us);
+        cache.run.state = match candidates.is_empty() {
+            true => State::Cold,
+            false => State::WithoutProcesses,
+        };
+        let last_branch =
+            (branching.points.last()).map_or(Position::WarmUpEnd, |it| Position::At(it.at_us));
         let has_budget = cache.budget_bytes > 0;
-        let first = last_branch.filter(|_| branching.warm_up.is_none() || !has_budget);
+        let first = match branching.warm_up {
+            Some(_) if has_budget => Position::WarmUpEnd,
+            _ => last_branch,
+        };
         let is_refused = cache.refused.contains(&key.up_to(first));
         let required =
             Some(first).filter(|_| !branching.is_empty() && !is_refused && candidates.is_empty());
         let shared_until = match cache.run.is_repeated {
-            _ if is_refused || !has_budget || cache.refused.contains(&key) => None,
-            true => last_branch.max(Some(plan.safety_us)),
+            _ if is_refused || !has_budget || cache.refused.contains(&key) => Position::WarmUpEnd,
+            true => last_branch.max(Position::At(plan.safety_us)),
             false => last_branch,
         };
-        if required.is_some_and(|it| it.is_none() || !has_budget) {
+        if required.is_some_and(|it| it == Position::WarmUpEnd || !has_budget) {
             // Make room now, so that this run's processes do not add to a full cache.
             cache.evict(cache.capacity - 1);
         }
         let hosts = |entry: &Arc<Entry>| Arc::clone(&entry.hosts);
         let checkpoint_use = match (&candidates[..], required, shared_until) {
-            ([], None, None) => CheckpointUse::None,
+            ([], None, Position::WarmUpEnd) => CheckpointUse::None,
             ([], ..) => CheckpointUse::Take(cache.entries.front().map(hosts)),
             _ => CheckpointUse::Restore(candidates.iter().map(hosts).collect()),
         };
@@ -92,23 +98,20 @@ impl Execution {
             path: Vec::new(),
             required,
             shared_until,
-            visited: None,
+            visited: Position::WarmUpEnd,
             running_since: real_time::now(),
         };
         (execution, checkpoint_use)
     }
 
-    /// Returns the next position to visit after the warm-up, or `None` if there is none.
-    pub(crate) fn next_position(&self) -> Position {
-        let regular = self
-            .visited
-            .map_or(0, |us| (us / INTERVAL_US + 1) * INTERVAL_US);
-        let own = [
-            Some(regular).min(self.shared_until),
-            self.required.flatten(),
-        ];
-        let positions = self.candidates.iter().map(|it| it.position).chain(own);
-        positions.filter(|it| *it > self.visited).min().flatten()
+    /// Returns the time of the next position to visit after the warm-up, or `None` if there is none.
+    pub(crate) fn next_us(&self) -> Option<u64> {
+        let regular_us =
+            (self.visited.at_us()).map_or(0, |us| (us / INTERVAL_US + 1) * INTERVAL_US);
+        let optional = Position::At(regular_us).min(self.shared_until);
+        let candidates = self.candidates.iter().map(|it| it.position);
+        let positions = candidates.chain([optional]).chain(self.required);
+        positions.filter(|it| *it > self.visited).min()?.at_us()
     }
 
     /// Restores or takes a checkpoint at `position`, if that is useful. Returns `false` if the
@@ -122,7 +125,7 @@ impl Execution {
         } else {
             true
         };
-        if can_continue && self.next_position().is_none() {
+        if can_continue && self.next_us().is_none() {
             hosts.discard_tapes();
         }
         can_continue
@@ -146,10 +149,10 @@ impl Execution {
                 cache.entries.retain(|it| !Arc::ptr_eq(it, &reached));
                 return false;
             }
-            (cache.run.must_discard, cache.run.was_used) = (false, true);
-            (cache.run.resumed_at, self.running_since) = (Some(self.visited), real_time::now());
+            cache.run.state = State::Resumed(self.visited);
+            self.running_since = real_time::now();
         }
-        cache.run.matched = Some(Some(Arc::clone(&reached)));
+        cache.run.matched = Matched::UpTo(Arc::clone(&reached));
         self.path.push(reached);
         cache.refresh(&self.path);
         true
@@ -160,7 +163,7 @@ impl Execution {
         // If the budget had no room for the latest checkpoint, it has none for the next.
         let has_room =
             latest.is_none_or(|latest| cache.entries.iter().any(|it| Arc::ptr_eq(it, latest)));
-        (Some(0)..=self.shared_until).contains(&self.visited)
+        (Position::At(0)..=self.shared_until).contains(&self.visited)
             && has_room
             && self.running_since.elapsed()
                 >= latest.map_or(FIRST_COST, |it| it.cost) * cache.gain_min
@@ -173,17 +176,21 @@ impl Execution {
             .freeze()
             .and_then(|it| hosts.restore(&it).map(|()| it));
         let cache = &mut *lock(&self.cache);
-        (cache.run.was_used, cache.run.must_discard) = (taken.is_ok(), taken.is_err());
+        cache.run.state = match (&taken, cache.run.state) {
+            (Err(_), _) => State::WithoutProcesses,
+            (Ok(_), resumed @ State::Resumed(_)) => resumed,
+            (Ok(_), _) => State::Checkpointed,
+        };
         match taken {
             Ok(taken) => {
-                let entry = Entry {
+                let entry = Arc::new(Entry {
                     key,
                     position: self.visited,
                     hosts: Arc::new(taken),
                     cost: started.elapsed(),
-                };
-                self.path.push(Arc::new(entry));
-                cache.run.matched = Some(self.path.last().cloned());
+                });
+                cache.run.matched = Matched::UpTo(Arc::clone(&entry));
+                self.path.push(entry);
                 cache.refresh(&self.path);
                 self.running_since = real_time::now();
             }
@@ -193,6 +200,6 @@ impl Execution {
             }
             Err(_) => cache.refused.push(self.key.clone()),
         }
-        cache.run.was_used
+        cache.run.state != State::WithoutProcesses
     }
 }

@@ -2,9 +2,24 @@
 
 use crate::spec::{Branching, WarmUp};
 
-/// A place in a run: after the events at this time, in microseconds since the faults began, and
-/// before a branch point there. `None` is the end of the warm-up.
-pub(crate) type Position = Option<u64>;
+/// A place in a run. Earlier places compare as less.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Position {
+    WarmUpEnd,
+    /// After the events at this time, in microseconds since the faults began, and before a branch
+    /// point there.
+    At(u64),
+}
+
+impl Position {
+    /// Returns the time since the faults began, or `None` for the end of the warm-up.
+    pub(super) fn at_us(self) -> Option<u64> {
+        match self {
+            Position::WarmUpEnd => None,
+            Position::At(us) => Some(us),
+        }
+    }
+}
 
 /// The name of a plan and the seeds of a run, or of its beginning.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -18,9 +33,9 @@ pub(super) struct Key {
 impl Key {
     pub(super) fn new(name: &str, branching: &Branching, run_seed: u64) -> Key {
         let points = &branching.points;
-        let starts = [None]
+        let starts = [Position::WarmUpEnd]
             .into_iter()
-            .chain(points.iter().map(|it| Some(it.at_us)));
+            .chain(points.iter().map(|it| Position::At(it.at_us)));
         let mut seeds =
             Vec::from_iter(starts.zip(points.iter().map(|it| it.parent_seed).chain([run_seed])));
         seeds.dedup_by_key(|(_, seed)| *seed);

@@ -16,10 +16,11 @@ mod execution;
 mod key;
 
 pub(crate) use execution::Execution;
+pub(crate) use key::Position;
 
 use super::hosts::{CheckpointUse, checkpoint_budget_bytes};
 use crate::spec::{Branching, Plan};
-use cache::{Cache, Progress};
+use cache::{Cache, Matched, Progress, State};
 use execution::lock;
 use std::sync::{Arc, Mutex};
 
@@ -78,11 +79,12 @@ impl Checkpoints {
         loop {
             let result = run();
             let cache = &mut *lock(&self.0);
-            if !std::mem::take(&mut cache.run.must_discard) {
-                cache.hits += u64::from(cache.run.resumed_at.is_some());
-                cache.run.matched = None;
+            if cache.run.state != State::WithoutProcesses {
+                cache.hits += u64::from(matches!(cache.run.state, State::Resumed(_)));
+                cache.run.matched = Matched::Unknown;
                 return result;
             }
+            cache.run.state = State::Cold;
         }
     }
 
@@ -90,7 +92,7 @@ impl Checkpoints {
     pub(crate) fn clear(&self) {
         let cache = &mut *lock(&self.0);
         cache.entries.clear();
-        cache.run.matched = Some(None);
+        cache.run.matched = Matched::Nothing;
     }
 
     /// Returns the number of runs that have continued from an earlier run's checkpoint.
@@ -100,14 +102,20 @@ impl Checkpoints {
 
     /// Whether the latest run has continued from a checkpoint, which may have been its own.
     pub fn was_used(&self) -> bool {
-        lock(&self.0).run.was_used
+        matches!(
+            lock(&self.0).run.state,
+            State::Checkpointed | State::Resumed(_)
+        )
     }
 
     /// Returns the time from which the latest run executed real processes, in microseconds since
     /// its faults began.
     #[doc(hidden)]
     pub fn resumed_at_us(&self) -> u64 {
-        lock(&self.0).run.resumed_at.flatten().unwrap_or(0)
+        match lock(&self.0).run.state {
+            State::Resumed(Position::At(us)) => us,
+            _ => 0,
+        }
     }
 
     /// Returns why a checkpoint could not be taken, if that has happened since the last call. Runs

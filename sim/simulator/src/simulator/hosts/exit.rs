@@ -2,8 +2,8 @@
 //! failures from limitations of zabsim.
 
 use super::text_volume::FLOOD_MESSAGE;
+use crate::environment::end_reason::Hang;
 use crate::environment::external::ProgramEnd;
-use crate::environment::host_event::WATCHDOG_HINT;
 use zabsim_programs::{End, Event, MEMORY_LIMIT};
 
 /// A failure within this many nanoseconds of a refused allocation is attributed to it. Many
@@ -50,9 +50,6 @@ impl Limitations {
 
 /// Converts the end of a process at `at_ns` to a [`ProgramEnd`]. Returns an error with the reason
 /// if a limitation of zabsim may have ended the process.
-///
-/// These messages are part of the fingerprints that identify failures. If you reword one, also
-/// update `FINGERPRINT_TEXTS` in `simulator/clients/program_events/failures.rs`.
 pub(super) fn program_end(
     end: End,
     at_ns: u64,
@@ -85,14 +82,12 @@ pub(super) fn program_end(
         End::Blocked(call) => {
             return Err(format!("{call} blocked outside the simulation"));
         }
-        End::Hung { thread, stack } => ProgramEnd::Hung(format!(
-            "exceeded the CPU watchdog: its thread {thread} makes no system calls{}{WATCHDOG_HINT}",
-            format_stack(&stack)
-        )),
-        End::Busy { thread, stack } => ProgramEnd::Hung(format!(
-            "never blocks: its thread {thread} is in a busy loop{}{WATCHDOG_HINT}",
-            format_stack(&stack)
-        )),
+        End::Hung { thread, stack } => {
+            ProgramEnd::Hung(Hang::Computing.encode(&thread, &format_stack(&stack)))
+        }
+        End::Busy { thread, stack } => {
+            ProgramEnd::Hung(Hang::BusyLoop.encode(&thread, &format_stack(&stack)))
+        }
     })
 }
 

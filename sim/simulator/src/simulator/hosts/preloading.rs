@@ -6,6 +6,26 @@ use crate::spec::ProgramKind;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+/// An agent that a `java` command loads.
+#[derive(PartialEq, Eq, Debug)]
+enum JavaAgent {
+    /// The agent of zabsim's JUnit extension, which declares itself with the option `zabsim`.
+    JunitExtension,
+    Other,
+}
+
+impl JavaAgent {
+    /// Parses `-javaagent:JAR[=OPTIONS]`. Returns `None` for any other argument.
+    fn parse(argument: &str) -> Option<JavaAgent> {
+        Some(
+            match argument.strip_prefix("-javaagent:")?.split_once('=') {
+                Some((_, "zabsim")) => JavaAgent::JunitExtension,
+                _ => JavaAgent::Other,
+            },
+        )
+    }
+}
+
 /// Whether an agent may transform the host's classes as they load. It can come from a manifest, or
 /// attach itself. The agent of zabsim's JUnit extension transforms none.
 fn has_java_agent(host: &Host) -> bool {
@@ -16,7 +36,7 @@ fn has_java_agent(host: &Host) -> bool {
             .launch
             .command
             .iter()
-            .any(|it| it.ends_with(".jar=zabsim"))
+            .any(|it| JavaAgent::parse(it) == Some(JavaAgent::JunitExtension))
 }
 
 impl Hosts {
@@ -50,6 +70,26 @@ impl Hosts {
                 .filter(|(it, _)| **it == own || is_java_check && it.is_some());
             let classes = BTreeMap::from_iter(sources.flat_map(|(_, classes)| classes.clone()));
             machine.options.preloaded_classes = classes.into_iter().collect();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::JavaAgent;
+
+    #[test]
+    fn only_its_own_option_identifies_the_junit_agent() {
+        for (argument, expected) in [
+            (
+                "-javaagent:/a/b.jar=zabsim",
+                Some(JavaAgent::JunitExtension),
+            ),
+            ("-javaagent:b.jar=skip=c.jar=zabsim", Some(JavaAgent::Other)),
+            ("-javaagent:b.jar", Some(JavaAgent::Other)),
+            ("-Downer.of.jar=zabsim", None),
+        ] {
+            assert_eq!(JavaAgent::parse(argument), expected, "{argument}");
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Decides which failure of a program a run reports, and describes it with the program's own reason.
 
 use super::ProgramProcess;
+use crate::environment::end_reason::EndReason;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
-use crate::environment::host_event::{HostEvent, WATCHDOG_HINT};
+use crate::environment::host_event::HostEvent;
 use crate::record::trace::describe_program_event;
 use crate::simulator::{Finding, Simulator};
 use zabsim_types::Time;
@@ -213,12 +214,12 @@ fn failure_cause(name: &str, exit: &Exit) -> Cause {
             .with("error", error),
         ProgramEnd::Failed(reason) => {
             Diagnosis::new("not-runnable", String::new())
-                .with_error(fingerprint_text(reason))
+                .with_error(EndReason::decode(reason).fingerprint_text())
                 .cause
         }
         ProgramEnd::Hung(reason) => {
             Diagnosis::new("hung", String::new())
-                .with_error(fingerprint_text(reason))
+                .with_error(EndReason::decode(reason).fingerprint_text())
                 .cause
         }
     };
@@ -227,31 +228,3 @@ fn failure_cause(name: &str, exit: &Exit) -> Cause {
 
 /// The check name for the failure of an unmodified program.
 const PROGRAM_CHECK: &str = "program";
-
-/// Phrases in the reasons for a program's end, as (current wording, original wording). A failure's
-/// fingerprint uses the original wording, so that rewording a message does not change the identity
-/// of stored failures.
-const FINGERPRINT_TEXTS: [(&str, &str); 8] = [
-    (WATCHDOG_HINT, ""),
-    ("cannot continue", "cannot go on"),
-    (
-        "was killed: it exceeded the output limit",
-        "was ended: it prints without end",
-    ),
-    (
-        "is blocked outside the simulation",
-        "waits for what no simulated time can bring",
-    ),
-    ("exceeded the CPU watchdog", "computes without end"),
-    ("makes no system calls", "asks for nothing any more"),
-    ("never blocks", "never waits"),
-    ("is in a busy loop", "goes on without end"),
-];
-
-/// Returns `reason` in the original wording that fingerprints use.
-fn fingerprint_text(reason: &str) -> String {
-    let phrases = FINGERPRINT_TEXTS.iter();
-    phrases.fold(reason.to_string(), |text, (current, original)| {
-        text.replace(current, original)
-    })
-}

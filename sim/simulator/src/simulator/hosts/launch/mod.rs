@@ -16,7 +16,7 @@ use super::identity::Identity;
 use super::name_server;
 use crate::environment::setup_error::SetupError;
 use crate::spec::process::signal_number;
-use crate::spec::{Action, FileSystem, Plan, ProcessSettings};
+use crate::spec::{Action, FileSystem, IpVersions, Plan, ProcessSettings};
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
@@ -72,10 +72,10 @@ pub(super) fn new_host(
     options.machine_id = identity.machine_id;
     options.name_server = (plan.deployment.has_dns()).then_some(*name_server::ADDRESS.ip());
     options.initial_time_s = plan.start_date.map(|date| date.0 / 1_000_000);
-    options.ip_family = match plan.deployment.ip_family.as_str() {
-        "ipv6" => IpFamily::Ipv6,
-        "dual" => IpFamily::Dual,
-        _ => IpFamily::Ipv4,
+    options.ip_family = match plan.deployment.ip_family {
+        IpVersions::V4 => IpFamily::Ipv4,
+        IpVersions::V6 => IpFamily::Ipv6,
+        IpVersions::Dual => IpFamily::Dual,
     };
     options.visible_directory = Some(HOST_DIRECTORY.into());
     options.scratch_directory = Some(scratch.clone());

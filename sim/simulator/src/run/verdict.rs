@@ -1,0 +1,166 @@
+//! Performs the checks at the end of a run, and decides its verdict.
+
+use super::history_checks::check_history;
+use super::log_search::{self, SearchOutcome};
+use super::{lost_ensembles, machine, violation_of};
+use crate::environment::{panics, real_time};
+use crate::simulator::{Ending, Finding, Simulator};
+use std::panic::AssertUnwindSafe;
+use std::time::Duration;
+use zabsim_invariants::internal::check_reports;
+use zabsim_model::{CommittedLog, Options};
+use zabsim_types::cause::Cause;
+use zabsim_types::diagnosis;
+use zabsim_types::internal::run::{CheckReport, Verdict};
+
+/// The results of the checks at the end of a run.
+#[derive(Default)]
+pub(super) struct FinalChecks {
+    pub(super) reports: Vec<CheckReport>,
+    /// The log that explains the history, or `None` if the history was not checked against one.
+    pub(super) log: Option<CommittedLog>,
+    /// The events of the history that the violation cites.
+    pub(super) cited_events: Vec<u32>,
+    /// The real time that checking the history took.
+    pub(super) history_time: Duration,
+    violation: Option<Finding>,
+    /// The reason why the history could not be checked completely, if any.
+    undecided: Option<Finding>,
+}
+
+impl FinalChecks {
+    /// Performs the checks. Changes `ending` if one of them panics.
+    pub(super) fn run(
+        simulator: &mut Simulator,
+        options: &Options,
+        ending: &mut Ending,
+    ) -> FinalChecks {
+        let limit = simulator.history_limit_violation();
+        let mut checks = FinalChecks {
+            undecided: limit.map(|limit| (limit, Cause::new("history-limit"))),
+            ..FinalChecks::default()
+        };
+        // Skip the final checks after a panic, because the servers' state is unreliable, and after
+        // recording has stopped, because the history is incomplete. The checks' earlier results remain
+        // valid.
+        if matches!(ending, Ending::Panicked(_)) || !simulator.recorder.is_recording() {
+            checks.reports = check_reports(simulator.checks.invariants());
+        } else if let Err(message) =
+            panics::caught(AssertUnwindSafe(|| checks.check_all(simulator, options)))
+        {
+            let failure = diagnosis!("check-panicked", "a check panicked: {message}");
+            *ending = Ending::Panicked(failure.with_error(&message));
+        }
+        checks.reports.push(liveness_report(simulator, ending));
+        checks
+    }
+
+    fn check_all(&mut self, simulator: &mut Simulator, options: &Options) {
+        let backend = simulator.servers.backend();
+        backend.check_final_state(simulator);
+        let invariants = simulator.checks.invariants();
+        self.violation = invariants.violation().zip(invariants.cause());
+        self.reports = check_reports(invariants);
+        lost_ensembles::add_invariant_counts(&simulator.servers.log().lost, &mut self.reports);
+        // Make room for the history checks.
+        simulator.servers.release();
+        simulator.checks.reset(&simulator.plan);
+        let started = real_time::now();
+        let in_history = self.check_clients(simulator, options);
+        self.history_time = started.elapsed();
+        let in_backend = backend.report_checks(simulator, &mut self.reports);
+        // A violation in the clients' history takes precedence over one that the backend found.
+        self.violation = self.violation.take().or(in_history).or(in_backend);
+    }
+
+    /// Checks the clients' history, and returns its first violation.
+    fn check_clients(&mut self, simulator: &mut Simulator, options: &Options) -> Option<Finding> {
+        // The requests on a test's raw connections are not in the history, so the committed log
+        // would contain unexplained transactions.
+        if simulator.clients.have_raw_connections() {
+            return None;
+        }
+        if !simulator.plan.ensemble.is_opaque() {
+            let (log, cited) = (&mut self.log, &mut self.cited_events);
+            return check_history(simulator, options, &mut self.reports, log, cited);
+        }
+        match log_search::search(simulator, options, &mut self.reports) {
+            SearchOutcome::Explained(witness) => self.log = Some(witness),
+            SearchOutcome::Violated(proven) => return Some(proven),
+            SearchOutcome::Undecided(candidate) => self.undecided = Some(candidate),
+        }
+        None
+    }
+
+    /// Returns the verdict, and its reason unless the run has passed.
+    pub(super) fn verdict(
+        &self,
+        simulator: &Simulator,
+        ending: Ending,
+    ) -> (Verdict, Option<Finding>) {
+        let at_ms = simulator.now.as_ms();
+        let problem = machine::diagnose();
+        let is_disturbed = problem.is_some();
+        let limitation = problem.or_else(|| simulator.control.limitation().cloned());
+        let limitation = limitation.map(|diagnosis| {
+            violation_of(zabsim_types::internal::run::LIMITATION, at_ms, diagnosis)
+        });
+        match (self.violation.clone(), ending) {
+            _ if is_disturbed => (Verdict::Undecided, limitation),
+            (_, Ending::Panicked(diagnosis)) => (
+                Verdict::Crashed,
+                Some(violation_of("panic", at_ms, diagnosis)),
+            ),
+            (Some(violation), _) => (Verdict::Fail, Some(violation)),
+            (None, _) if limitation.is_some() => (Verdict::Undecided, limitation),
+            (None, Ending::Stuck(diagnosis)) => (
+                Verdict::Stuck,
+                Some(violation_of("liveness", at_ms, diagnosis)),
+            ),
+            (None, Ending::Finished { .. } | Ending::LivenessWaived(_)) => {
+                match simulator.first_program_failure() {
+                    Some((verdict, violation)) => (verdict, Some(violation)),
+                    None if self.undecided.is_some() => {
+                        (Verdict::Undecided, self.undecided.clone())
+                    }
+                    None => (Verdict::Pass, None),
+                }
+            }
+            (None, Ending::Violated) => unreachable!("the run was stopped by a violation"),
+        }
+    }
+}
+
+/// Reports the liveness phase as a check. The examined items are the leader and every surviving
+/// client.
+fn liveness_report(simulator: &Simulator, ending: &Ending) -> CheckReport {
+    let clients = simulator
+        .clients
+        .iter()
+        .filter(|client| client.alive)
+        .count() as u64;
+    let (ok, examined, detail) = match ending {
+        Ending::Finished { all_returned: true } => {
+            (true, clients + 1, "all clients finished".to_string())
+        }
+        Ending::Finished {
+            all_returned: false,
+        } => {
+            let detail =
+                "every client received a response; some programs are still running".to_string();
+            (true, clients + 1, detail)
+        }
+        Ending::Stuck(diagnosis) => (false, clients + 1, diagnosis.message.clone()),
+        Ending::LivenessWaived(reason) => (true, 0, format!("not checked: {reason}")),
+        Ending::Violated | Ending::Panicked(_) => {
+            (true, 0, "not checked: the run ended early".to_string())
+        }
+    };
+    CheckReport {
+        name: "liveness".to_string(),
+        ok,
+        examined,
+        detail,
+        cause: None,
+    }
+}
