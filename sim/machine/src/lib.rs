@@ -5,6 +5,7 @@
 //!
 //! | module | inputs | results |
 //! | --- | --- | --- |
+//! | `supervisor` | exits, readiness, timers and faults | starts, signals and kills |
 //! | `network` | socket operations and faults | TCP and UDP deliveries |
 //! | `disk` | file operations and crashes | the files that a crash leaves |
 //!
@@ -12,15 +13,23 @@
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod disk;
+mod exit;
 mod faults;
 mod file_system;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod network;
 mod random;
+mod supervisor;
 
 /// The interface for zabsim's other crates. Any release can change it.
 #[doc(hidden)]
 pub mod internal {
+    /// The supervisor of programs.
+    pub mod supervisor {
+        pub use crate::supervisor::*;
+    }
+
+    pub use crate::exit::ProgramEnd;
     pub use crate::faults::{Impairment, Unsynced};
     pub use crate::file_system::FileSystem;
     pub use crate::random::{Stream, reseed_streams};

@@ -20,6 +20,7 @@ use crate::spec::programs::Lapse;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
+pub use zabsim_machine::internal::ProgramEnd;
 use zabsim_server::{ConnId, Monitor};
 use zabsim_types::authentication::VERIFIED_DIGEST;
 use zabsim_types::{
@@ -165,20 +166,6 @@ impl HostOrder {
             _ => return None,
         })
     }
-}
-
-/// How an unmodified program ended.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ProgramEnd {
-    /// The program exited with this code.
-    Exited(i32),
-    /// The program was killed by this signal.
-    Killed(i32),
-    /// The program could not start or continue, for this reason.
-    Failed(String),
-    /// The program stopped making progress. The text describes where it is stuck.
-    Hung(String),
 }
 
 /// An output of a run for the client end of an external connection.

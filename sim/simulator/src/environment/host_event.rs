@@ -261,3 +261,39 @@ pub(crate) enum CloudFault {
     /// later packets with a reset if `resets` is set, and otherwise drops them.
     DropIdle { idle_us: u64, resets: bool },
 }
+
+/// An instruction to start or end a fault of the hosts' network. Hosts are given by index. An
+/// `injection` ID identifies one firing of a fault.
+pub(crate) enum NetworkOrder<'a> {
+    /// Impairs the path from one host to another.
+    Impair {
+        injection: u32,
+        path: (usize, usize),
+        impairment: Impairment,
+    },
+    /// Drops and duplicates datagrams. Both rates are per 1,000.
+    DisturbDatagrams {
+        injection: u32,
+        lost: u32,
+        duplicated: u32,
+    },
+    Cloud {
+        injection: u32,
+        hosts: &'a [usize],
+        fault: CloudFault,
+    },
+    /// Ends the effects of the orders above.
+    Restore { injection: u32 },
+    /// Resets the TCP connections between two hosts.
+    Reset {
+        host: usize,
+        peer: usize,
+        half_open: bool,
+    },
+    /// Gives a host a new address.
+    Move(usize),
+    /// Sets whether a built-in server's machine has power, and so responds to programs.
+    Power(usize, bool),
+    /// Makes half-open connections respond with resets.
+    ClearBlackholes,
+}

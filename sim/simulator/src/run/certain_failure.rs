@@ -101,7 +101,7 @@ impl FailureWatch {
         let is_claim = |it: &&HistoryEvent| matches!(it.kind, HistoryKind::Claim(_));
         self.claims
             .extend(history.iter().skip(examined.1).filter(is_claim).cloned());
-        if simulator.has_crash_loop() {
+        if simulator.supervisor().has_crash_loop() {
             self.program_failed_at.get_or_insert(simulator.now);
         }
         // After the heal, the other properties would blame the programs for a short recovery.
@@ -111,7 +111,10 @@ impl FailureWatch {
         let mut failures = self.program_failed_at.into_iter().chain(property_failed_at);
         // A service that keeps failing may be the cause, so wait for the end of its probation.
         failures.any(|at| simulator.now >= at.plus(AFTERMATH_US))
-            && simulator.probation_end().is_none()
+            && simulator
+                .supervisor()
+                .probation_end(simulator.now)
+                .is_none()
             || self.has_complete_overlap(simulator)
     }
 

@@ -11,6 +11,7 @@ use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
 use crate::spec::programs::{ProgramSpec, RequiredHolder, validate_programs};
 use crate::spec::{Expectation, FaultSelection, Plan, ProgramKind, TIMEOUT_US_MAX};
+use zabsim_machine::internal::supervisor::{Input, Supervisor};
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::Verdict;
@@ -127,8 +128,10 @@ fn run_phases(
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;
     }
-    if let Some(selection) = aimed {
-        live.simulator.start_aiming(selection);
+    if let Some(selection) = aimed
+        && let Some(hosts) = &mut live.simulator.hosts
+    {
+        hosts.start_aiming(&live.simulator.plan, live.simulator.seed, selection);
     }
     let duration_us = live.simulator.plan.safety_us;
     if live.ensemble().servers() > 0 {
@@ -136,7 +139,7 @@ fn run_phases(
             !live.all_serve()
         });
     }
-    live.simulator.start_unblocked_programs();
+    live.simulator.supervise(Input::Begin);
     // A warm-up waits until the programs are ready, but programs of the kind `check` start only at
     // the end of the run. If there are no other programs, report readiness now.
     if has_only_checks && live.simulator.faults.origin().is_none() {
@@ -145,7 +148,7 @@ fn run_phases(
     }
     // This wait needs no deadline, because each program has a start timeout.
     advance_while(live, Time(u64::MAX), |live| {
-        live.simulator.faults.origin().is_none() && live.simulator.has_live_programs()
+        live.simulator.faults.origin().is_none() && live.simulator.supervisor().has_live_units()
     });
     let mut is_cut_short = false;
     let mut may_continue = |live: &Live<'_>| {
@@ -198,33 +201,36 @@ fn run_recovery(
     live.heal();
     let session_us = longest_session_us(live.simulator);
     if session_us > 0 {
-        live.simulator.excuse_failures_for(session_us + TAKEOVER_US);
+        let end = live.now().plus(session_us + TAKEOVER_US);
+        live.simulator.supervise(Input::ExcuseFailuresUntil(end));
     }
     let recovery_us = recovery_us.max(session_us + TAKEOVER_US);
     let mut recorded = None;
-    let mut continue_while = |live: &mut Live<'_>, end, condition: fn(&Simulator) -> bool| {
+    let mut continue_while = |live: &mut Live<'_>, end, condition: fn(&Supervisor) -> bool| {
         advance_while(live, end, |live| {
             if examines_tree {
                 record_commit(live, &mut recorded);
             }
-            condition(live.simulator) && may_continue(live)
+            condition(live.simulator.supervisor()) && may_continue(live)
         });
         may_continue(live).then_some(())
     };
     continue_while(
         live,
         live.now().plus(recovery_us),
-        Simulator::has_live_programs,
+        Supervisor::has_live_units,
     )?;
     // Keep running until each service that failed recently has either stayed up for long enough
     // (its probation) or turned out to be in a crash loop.
-    while let Some(end) = live.simulator.probation_end() {
-        continue_while(live, end, Simulator::has_live_programs)?;
+    while let Some(end) = live.simulator.supervisor().probation_end(live.now()) {
+        continue_while(live, end, Supervisor::has_live_units)?;
     }
-    let deadline = live.simulator.mark_overdue_services();
-    continue_while(live, deadline, Simulator::has_restarting_services)?;
-    let deadline = live.simulator.start_checks();
-    continue_while(live, deadline, Simulator::has_running_checks)
+    live.simulator.supervise(Input::EndRecovery);
+    let deadline = live.simulator.supervisor().overdue_deadline(live.now());
+    continue_while(live, deadline, Supervisor::has_restarting_services)?;
+    live.simulator.supervise(Input::StartChecks);
+    let deadline = live.simulator.supervisor().check_deadline(live.now());
+    continue_while(live, deadline, Supervisor::has_running_checks)
 }
 
 /// Returns the longest session timeout that a server has granted, in microseconds.

@@ -11,6 +11,7 @@ use crate::record::hints;
 use crate::record::violation_writes;
 use crate::simulator::{Ending, Simulator};
 use crate::spec::Date;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use zabsim_model::Options;
 use zabsim_model::internal::all_overlaps;
@@ -31,10 +32,17 @@ pub(super) fn conclude(
     started: Instant,
 ) -> RunOutcome {
     let starting_tree = simulator.initial_tree().cloned();
-    let server_logs = simulator.take_server_logs();
-    simulator.finish_hosts();
+    let mut server_logs = BTreeMap::new();
+    if let Some(hosts) = &mut simulator.hosts {
+        let capture = &simulator.recorder.trace().capture;
+        server_logs = hosts.take_server_logs();
+        hosts.capture_fault_coverage(simulator.branches.run_seed, capture);
+        for summary in hosts.finish(simulator.now, capture) {
+            let warning = TimelineEvent::Warning { summary };
+            simulator.log_event(Topic::Process, "zabsim", &warning);
+        }
+    }
     simulator.capture_landmarks();
-    simulator.capture_fault_coverage();
     let checks_started = real_time::now();
     let options = check_options(&simulator, &ending);
     let checks = FinalChecks::run(&mut simulator, &options, &mut ending);

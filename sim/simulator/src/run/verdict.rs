@@ -41,8 +41,8 @@ impl FinalChecks {
             ..FinalChecks::default()
         };
         // Skip the final checks after a panic, because the servers' state is unreliable, and after
-        // recording has stopped, because the history is incomplete. The checks' earlier results remain
-        // valid.
+        // recording has stopped, because the history is incomplete. The checks' earlier results
+        // remain valid.
         if matches!(ending, Ending::Panicked(_)) || !simulator.recorder.is_recording() {
             checks.reports = check_reports(simulator.checks.invariants());
         } else if let Err(message) =

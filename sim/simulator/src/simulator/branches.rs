@@ -147,7 +147,9 @@ impl Simulator {
     pub(super) fn end_warm_up(&mut self) {
         self.branches.warm_up_us = None;
         self.log_text(Topic::Phase, "", "the warm-up ends".to_string());
-        self.use_restart_images();
+        if let Some(hosts) = &mut self.hosts {
+            hosts.use_restart_images(&self.plan);
+        }
         self.visit_checkpoint(Position::WarmUpEnd);
         self.branch();
         self.begin_faults();
@@ -227,7 +229,10 @@ impl Simulator {
             (self.branches.points.front()).map_or(self.branches.run_seed, |it| it.parent_seed);
         if seed != std::mem::replace(&mut self.branches.seed, seed) {
             reseed_streams(seed);
-            self.reseed_hosts(seed);
+            if let Some(hosts) = &mut self.hosts {
+                hosts.reseed(seed);
+            }
+            self.update_random_preemptions();
         }
     }
 }

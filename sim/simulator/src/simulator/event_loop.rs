@@ -1,6 +1,6 @@
 //! The event loop. It advances virtual time, and passes each event to its subsystem.
 
-use super::{Simulator, hosts};
+use super::Simulator;
 use crate::environment::event_queue::Event;
 use crate::environment::network::{Arrival, Node};
 use crate::faults::Ends;
@@ -127,7 +127,9 @@ impl Simulator {
     fn link_due(&mut self, link: u32, direction: u8) {
         let (servers, clients, hosts) = (&self.servers, &self.clients, self.hosts.as_deref());
         let alive = |node: Node| match servers.get(node as usize) {
-            Some(server) => server.is_up() && hosts::accepts_client(hosts, node, link),
+            Some(server) => {
+                server.is_up() && hosts.is_none_or(|it| it.accepts_client(node as usize, link))
+            }
             None => clients[node as usize - servers.len()].alive,
         };
         let arrival = self

@@ -23,6 +23,7 @@ mod clients;
 mod control;
 mod event_loop;
 mod faults;
+mod host_orders;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub(crate) mod hosts;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
@@ -72,7 +73,7 @@ pub(crate) struct Simulator {
     pub(crate) clients: Clients,
     /// The simulated machines of programs and real servers, or `None` if the run has no real
     /// processes.
-    hosts: Option<Box<hosts::Hosts>>,
+    pub(crate) hosts: Option<Box<hosts::Hosts>>,
     pub(crate) faults: Faults,
     pub(crate) checks: StepChecks,
     pub(crate) recorder: Recorder,

@@ -104,7 +104,7 @@ impl Execution {
         (execution, checkpoint_use)
     }
 
-    /// Returns the time of the next position to visit after the warm-up, or `None` if there is none.
+    /// Returns the time of the next position to visit after the warm-up, if there is one.
     pub(crate) fn next_us(&self) -> Option<u64> {
         let regular_us =
             (self.visited.at_us()).map_or(0, |us| (us / INTERVAL_US + 1) * INTERVAL_US);

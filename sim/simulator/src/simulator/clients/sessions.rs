@@ -626,8 +626,16 @@ impl Simulator {
     /// the server has accepted the connection, the simulator resumes the session on it. Later
     /// arrivals are ignored, unless the connection's purpose is to close the session.
     fn arrive_at_duplicate(&mut self, client: usize, arrival: Arrival) {
-        if self.is_session_closer(arrival.link) {
-            self.arrive_at_session_closer(arrival);
+        if let Some(hosts) = &mut self.hosts
+            && hosts.is_session_closer(arrival.link)
+        {
+            match hosts.step_session_closer(arrival.link, arrival.item) {
+                Some(item) => {
+                    self.net
+                        .send(&mut self.queue, self.now, arrival.link, arrival.to, item)
+                }
+                None => self.close_duplicate(arrival.link),
+            }
         } else if let (Item::Accepted, true) = (arrival.item, self.clients[client].alive) {
             self.attach_duplicate(client, arrival.link);
         }

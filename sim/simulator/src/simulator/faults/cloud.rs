@@ -3,7 +3,7 @@
 
 use super::targets::format_range;
 use super::{FaultContext, FaultOutcome, Undo};
-use crate::environment::host_event::CloudFault;
+use crate::environment::host_event::{CloudFault, NetworkOrder};
 use crate::simulator::Simulator;
 use crate::spec::Target;
 use std::collections::BTreeSet;
@@ -75,7 +75,11 @@ impl Simulator {
         hosts: &[usize],
         fault: CloudFault,
     ) {
-        self.start_cloud_fault(context.injection as u32, hosts, fault);
+        self.order_network(NetworkOrder::Cloud {
+            injection: context.injection as u32,
+            hosts,
+            fault,
+        });
         self.undo_later(context, Undo::RestoreHostPaths);
     }
 
@@ -92,7 +96,7 @@ impl Simulator {
         let host = self.machine_of(host);
         let is_replaced = self.faults.replaced_pods.remove(&host);
         if is_replaced {
-            self.move_host(host);
+            self.order_network(NetworkOrder::Move(host));
             if let Some(server) = self.servers.get(host) {
                 self.log_text(Topic::Process, server.id, "gets a new address".to_string());
             }

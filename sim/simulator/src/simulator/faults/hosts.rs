@@ -7,7 +7,7 @@
 use super::programs::ProgramUndo;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
-use crate::environment::host_event::{HostOrder, Impairment};
+use crate::environment::host_event::{HostOrder, Impairment, NetworkOrder};
 use crate::environment::network::Node;
 use crate::simulator::Simulator;
 use crate::simulator::clients::PathFault;
@@ -253,7 +253,11 @@ impl Simulator {
             if from != to && self.machine_of(from as usize) == self.machine_of(to as usize) {
                 continue;
             }
-            self.impair_host_path(injection, (from as usize, to as usize), impairment);
+            self.order_network(NetworkOrder::Impair {
+                injection,
+                path: (from as usize, to as usize),
+                impairment,
+            });
             let (server, other) = (from.min(to), from.max(to));
             if server < servers && other >= servers {
                 let (program, is_outbound) = ((other - servers) as usize, to == server);
@@ -293,7 +297,7 @@ impl Simulator {
     /// Ends the effects of `impair_hosts`. The caller must clear the delays and bandwidth limits in
     /// `self.net`.
     pub(super) fn restore_hosts(&mut self, injection: u32) {
-        self.restore_host_paths(injection);
+        self.order_network(NetworkOrder::Restore { injection });
         for program in 0..self.programs().len() {
             let paths = &mut self.program_faults(program).paths;
             let ended = paths.extract_if(.., |fault| fault.injection == injection);
@@ -316,7 +320,11 @@ impl Simulator {
         }
         let (servers, host_resets) = (
             self.servers.len(),
-            self.reset_host_connections(host, peer, half_open),
+            self.order_network(NetworkOrder::Reset {
+                host,
+                peer,
+                half_open,
+            }),
         );
         let nodes = |host: usize| match host.checked_sub(servers) {
             None => vec![host as Node],

@@ -468,7 +468,9 @@ impl Simulator {
             Action::Mark => Some("is reached".to_string()),
             Action::Heal => {
                 self.undo_all();
-                self.end_preemptions();
+                if let Some(hosts) = &mut self.hosts {
+                    hosts.end_preemptions(&mut self.queue, self.now, &self.plan);
+                }
                 self.update_random_preemptions();
                 for server in 0..self.servers.len() {
                     if !self.servers[server].is_up() {

@@ -5,7 +5,7 @@
 use super::targets::{format_range, paths_between, to_indexes};
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
-use crate::environment::host_event::{CloudFault, Impairment};
+use crate::environment::host_event::{CloudFault, Impairment, NetworkOrder};
 use crate::environment::network::Node;
 use crate::simulator::Simulator;
 use crate::spec::Target;
@@ -242,7 +242,11 @@ impl Simulator {
     ) -> Option<String> {
         self.net
             .set_election_loss(context.injection as u32, lost_per_mille, repeated_per_mille);
-        self.disturb_host_datagrams(context.injection as u32, lost_per_mille, repeated_per_mille);
+        self.order_network(NetworkOrder::DisturbDatagrams {
+            injection: context.injection as u32,
+            lost: lost_per_mille,
+            duplicated: repeated_per_mille,
+        });
         self.undo_later(context, Undo::RestoreHostPaths);
         let what = if self.programs().is_empty() {
             "election messages"

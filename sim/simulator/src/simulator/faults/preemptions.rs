@@ -34,8 +34,10 @@ impl Simulator {
                 ..FaultOutcome::default()
             });
         }
-        for host in &hosts {
-            self.script_preemption(*host, context.fault);
+        if let Some(all) = &mut self.hosts {
+            for host in &hosts {
+                all.script_preemption(&self.plan, *host, context.fault);
+            }
         }
         let names = self.target_hosts(context, &hosts);
         let site = site.map_or(String::new(), |site| format!(" at {site}"));

@@ -3,7 +3,7 @@
 
 use super::{FaultContext, Period, Undo};
 use crate::environment::event_queue::Event;
-use crate::environment::host_event::HostOrder;
+use crate::environment::host_event::{HostOrder, NetworkOrder};
 use crate::environment::server_process::{PendingCrash, STAGES};
 use crate::simulator::Simulator;
 use crate::spec::{Action, Target, Unsynced, streams};
@@ -47,7 +47,7 @@ impl Simulator {
             "changes the address of",
             |simulator, server| {
                 simulator.crash_one(context, server, 0, Unsynced::Kept);
-                simulator.move_host(server);
+                simulator.order_network(NetworkOrder::Move(server));
                 simulator.order_all(HostOrder::ServerMoved(simulator.servers[server].id));
             },
         )

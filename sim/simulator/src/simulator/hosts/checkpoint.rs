@@ -90,11 +90,6 @@ impl CheckpointUse {
 }
 
 impl Hosts {
-    /// Iterates over the hosts that have real processes.
-    fn machines_mut(&mut self) -> impl Iterator<Item = &mut Host> {
-        self.machines.iter_mut().flatten()
-    }
-
     /// Assigns a tape to each newly added host. `first` is the ID of the first new host.
     pub(crate) fn assign_tapes(&mut self, first: usize, checkpoint_use: &CheckpointUse) {
         let earlier = self.machines[..first].iter().flatten().count();

@@ -3,46 +3,53 @@
 //! Every copy of a `[[program]]` and every real `[server]` in a scenario is a [`Host`] on one
 //! [`Network`]. The `programs` module adds provisioning and supervision, and the `zookeeper` module
 //! interprets the traffic on ZooKeeper's ports. The `driver` module connects the hosts to the rest
-//! of the simulator, and is the only one that can reach it.
+//! of the simulator, and is the only one that can reach it. The other modules borrow at most the
+//! subsystems that they need, and return what the driver must do.
 
 mod activity;
+mod aiming;
 mod checkpoint;
 pub(crate) mod directory;
 mod driver;
 mod exit;
+mod faults;
 mod guest;
 mod host;
 mod identity;
 pub(crate) mod launch;
+mod life_cycle;
 mod name_server;
+mod names;
 mod preloading;
 pub(crate) mod programs;
 mod restart_image;
+mod schedule;
 pub(crate) mod shared_files;
 mod step_report;
 mod survivors;
 mod tape;
 mod text_volume;
 mod unread;
+mod warm_up;
 pub(crate) mod zookeeper;
 
 pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};
-pub(super) use driver::accepts_client;
 pub(crate) use host::{Effect, Host};
 pub(crate) use zabsim_programs::checkpoint_budget::memory_bytes as checkpoint_budget_bytes;
 
 use crate::faults::SERVERS_MAX;
 use crate::faults::aimed::Aimer;
-use crate::spec::Plan;
 use crate::spec::limits::{HostDirectories, PROCESSES_MAX};
+use crate::spec::{Deployment, Plan};
 use directory::{RunDirectory, VOLUMES, scratch_name};
 use name_server::NameServer;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use survivors::{Survivor, Survivors};
 use zabsim_collections::Lookup;
-use zabsim_machine::internal::{HOSTS_MAX, Network};
-use zabsim_types::{ConnectRequest, Time};
+use zabsim_machine::internal::supervisor::Supervisor;
+use zabsim_machine::internal::{HOSTS_MAX, HostId, Network, supervisor};
+use zabsim_types::{ConnectRequest, ProgramId, Time};
 
 const _: () = assert!(PROCESSES_MAX + SERVERS_MAX as usize <= HOSTS_MAX);
 
@@ -55,6 +62,13 @@ pub(crate) struct Hosts {
     names: Vec<String>,
     /// For each host, the time of its event in the simulator's queue, or `None` if it has none.
     scheduled: Vec<Option<Time>>,
+    /// The number of servers, which have the lowest IDs.
+    servers: usize,
+    deployment: Deployment,
+    /// The shortest time in which a packet can reach a host, in microseconds.
+    min_latency_us: u64,
+    /// Whether all faults have ended.
+    are_healed: bool,
     network: Network,
     name_server: NameServer,
     programs: programs::Programs,
@@ -85,6 +99,10 @@ impl Hosts {
             machines: Vec::new(),
             names: Vec::new(),
             scheduled: Vec::new(),
+            servers: plan.ensemble.servers() as usize,
+            deployment: plan.deployment.clone(),
+            min_latency_us: launch::min_latency_us(plan),
+            are_healed: false,
             network: Network::new(seed, plan.environment.link_us),
             name_server: NameServer::new(seed),
             session_closers: Lookup::new(),
@@ -98,6 +116,60 @@ impl Hosts {
             hosts.add(format!("s{id}"), Ipv4Addr::new(10, 0, 0, id as u8), None);
         }
         Ok(hosts)
+    }
+
+    /// Iterates over the hosts that have real processes.
+    fn machines_mut(&mut self) -> impl Iterator<Item = &mut Host> {
+        self.machines.iter_mut().flatten()
+    }
+
+    /// Returns the ID of the host `name`, or `None` unless it runs real processes.
+    fn host_named(&self, name: &str) -> Option<HostId> {
+        let mut names = self.names.iter();
+        let host = names.position(|known| known == name)?;
+        self.has_machine(host).then_some(host)
+    }
+
+    fn machine(&mut self, host: HostId) -> &mut Host {
+        self.machines[host]
+            .as_mut()
+            .expect("the host has a machine")
+    }
+
+    /// Whether `host` runs real processes. Built-in servers and replayed programs do not.
+    fn has_machine(&self, host: HostId) -> bool {
+        matches!(self.machines.get(host), Some(Some(_)))
+    }
+
+    fn is_server(&self, host: HostId) -> bool {
+        host < self.servers
+    }
+
+    fn is_real_server(&self, host: HostId) -> bool {
+        self.is_server(host) && self.has_machine(host)
+    }
+
+    /// Returns the IDs of the hosts that run programs.
+    fn program_hosts(&self) -> std::ops::Range<HostId> {
+        self.servers..self.servers + self.programs.instances.len()
+    }
+
+    fn program_id(&self, host: HostId) -> ProgramId {
+        ProgramId((host - self.servers) as u32 + 1)
+    }
+
+    /// Returns the copy of a program that runs on `host`.
+    fn instance(&mut self, host: HostId) -> &mut programs::Instance {
+        &mut self.programs.instances[host - self.servers]
+    }
+
+    pub(crate) fn supervisor(&self) -> &Supervisor {
+        &self.programs.supervisor
+    }
+
+    /// Returns the supervisor's state for the program on `host`.
+    fn supervised(&self, host: HostId) -> &supervisor::Unit {
+        &self.supervisor().units()[host - self.servers]
     }
 
     /// Adds a host, which gets the next ID.

@@ -43,9 +43,10 @@ impl Hosts {
     /// Gives each host the classes that all copies of its program have loaded, because a restart
     /// may change its role. A check command has not run yet, so it gets those of all programs.
     pub(super) fn preload_classes(&mut self) {
-        let servers = self.machines.len() - self.programs.units.len();
+        let servers = self.machines.len() - self.programs.instances.len();
         // The result is `None` for a server.
-        let program_of = |host: usize| Some(self.programs.units[host.checked_sub(servers)?].spec);
+        let program_of =
+            |host: usize| Some(self.programs.instances[host.checked_sub(servers)?].spec);
         let mut loaded: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
         for (host, machine) in self.machines.iter_mut().enumerate() {
             let unmodified = machine.iter_mut().filter(|it| !has_java_agent(it));

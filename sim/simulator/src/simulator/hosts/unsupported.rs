@@ -2,13 +2,19 @@
 //! Adding programs fails with an error, and every other method does nothing.
 
 use super::Simulator;
-use crate::environment::host_event::{CloudFault, HostOrder, Impairment};
-use crate::environment::network::{Arrival, Node};
+use crate::environment::event_queue::Queue;
+use crate::environment::host_event::{HostOrder, NetworkOrder};
+use crate::environment::network::Item;
 use crate::environment::program::Program;
-use crate::spec::Plan;
+use crate::environment::server_process::ServerProcess;
+use crate::spec::limits::Capture;
 use crate::spec::programs::ProgramSpec;
+use crate::spec::{FaultSelection, Plan};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use zabsim_machine::internal::supervisor;
+use zabsim_machine::internal::supervisor::Supervisor;
+use zabsim_types::Time;
 
 /// Uninhabited, because hosts cannot exist on this platform.
 pub(crate) enum Hosts {}
@@ -50,91 +56,68 @@ impl Hosts {
     pub(crate) fn has_reached(&mut self, _: &HostsCheckpoint) -> bool {
         match *self {}
     }
+    pub(crate) fn supervisor(&self) -> &Supervisor {
+        match *self {}
+    }
+    pub(crate) fn is_aiming(&self) -> bool {
+        match *self {}
+    }
+    pub(crate) fn accepts_client(&self, _: usize, _: u32) -> bool {
+        match *self {}
+    }
+    pub(crate) fn is_session_closer(&self, _: u32) -> bool {
+        match *self {}
+    }
+    pub(crate) fn step_session_closer(&mut self, _: u32, _: Item) -> Option<Item> {
+        match *self {}
+    }
+    pub(crate) fn take_server_logs(&mut self) -> BTreeMap<String, Vec<u8>> {
+        match *self {}
+    }
+    pub(crate) fn finish(&mut self, _: Time, _: &Capture) -> Vec<String> {
+        match *self {}
+    }
+    pub(crate) fn order_network(
+        &mut self,
+        _: Time,
+        _: NetworkOrder<'_>,
+        _: &[ServerProcess],
+    ) -> Option<usize> {
+        match *self {}
+    }
+    pub(crate) fn order_host(&mut self, _: &mut Queue, _: Time, _: usize, _: HostOrder) {}
+    pub(crate) fn schedule_changed(&mut self, _: &mut Queue, _: Time, _: bool) {}
+    pub(crate) fn start_aiming(&mut self, _: &Plan, _: u64, _: FaultSelection) {}
+    pub(crate) fn capture_fault_coverage(&mut self, _: u64, _: &Capture) {}
+    pub(crate) fn set_preemption_budget(&mut self, _: u64) {}
+    pub(crate) fn script_preemption(&mut self, _: &Plan, _: usize, _: usize) {}
+    pub(crate) fn end_preemptions(&mut self, _: &mut Queue, _: Time, _: &Plan) {}
+    pub(crate) fn use_restart_images(&mut self, _: &Plan) {}
+    pub(crate) fn reseed(&mut self, _: u64) {}
     pub(crate) fn discard_tapes(&mut self) {}
 }
 
-pub(super) fn accepts_client(_: Option<&Hosts>, _: Node, _: u32) -> bool {
-    true
-}
-
 impl Simulator {
-    pub(crate) fn mark_overdue_services(&mut self) -> zabsim_types::Time {
-        self.now
-    }
-    pub(crate) fn start_checks(&mut self) -> zabsim_types::Time {
-        self.now
-    }
-
-    pub(crate) fn has_running_checks(&self) -> bool {
-        false
-    }
-
-    pub(crate) fn is_aiming(&self) -> bool {
-        false
-    }
-
-    pub(crate) fn excuse_failures_for(&mut self, _: u64) {}
-
-    pub(crate) fn probation_end(&self) -> Option<zabsim_types::Time> {
-        None
-    }
-    pub(crate) fn has_restarting_services(&self) -> bool {
-        false
-    }
     pub(crate) fn add_programs(&mut self, _: Vec<ProgramSpec>) -> Result<(), String> {
         Err(
             "cannot be started: programs require x86-64 Linux with glibc; use `zabsim serve`"
                 .into(),
         )
     }
-    pub(crate) fn has_live_programs(&self) -> bool {
-        false
-    }
-    pub(super) fn run_to_stops(&mut self, _: zabsim_types::Time) -> bool {
-        false
-    }
-    pub(super) fn is_session_closer(&self, _: u32) -> bool {
+    pub(super) fn run_to_stops(&mut self, _: Time) -> bool {
         false
     }
 
     pub(super) fn host_due(&mut self, _: usize) -> bool {
         false
     }
-    pub(crate) fn take_server_logs(&mut self) -> BTreeMap<String, Vec<u8>> {
-        BTreeMap::new()
-    }
-    pub(super) fn reset_host_connections(&mut self, _: usize, _: usize, _: bool) -> usize {
-        0
-    }
     pub(crate) fn add_real_servers(&mut self, _: fn(&Plan, Program)) {}
-    pub(crate) fn start_unblocked_programs(&mut self) {}
-    pub(crate) fn finish_hosts(&mut self) {}
-    pub(crate) fn start_aiming(&mut self, _: crate::spec::FaultSelection) {}
-    pub(crate) fn aim_timed_fault(&mut self) -> Option<zabsim_types::Time> {
+    pub(crate) fn aim_timed_fault(&mut self) -> Option<Time> {
         None
     }
-    pub(crate) fn capture_fault_coverage(&mut self) {}
+    pub(crate) fn supervise(&mut self, _: supervisor::Input) {}
     pub(crate) fn finish_programs(&mut self, _: bool) {}
-    pub(crate) fn has_crash_loop(&self) -> bool {
-        false
-    }
-    pub(super) fn arrive_at_session_closer(&mut self, _: Arrival) {}
-    pub(super) fn schedule_hosts(&mut self) {}
-    pub(super) fn set_server_power(&mut self, _: usize, _: bool) {}
     pub(super) fn program_delivery_due(&mut self) {}
-    pub(super) fn order_host(&mut self, _: usize, _: HostOrder) {}
-    pub(super) fn move_host(&mut self, _: usize) {}
-    pub(super) fn impair_host_path(&mut self, _: u32, _: (usize, usize), _: Impairment) {}
-    pub(super) fn disturb_host_datagrams(&mut self, _: u32, _: u32, _: u32) {}
-    pub(super) fn start_cloud_fault(&mut self, _: u32, _: &[usize], _: CloudFault) {}
-    pub(super) fn restore_host_paths(&mut self, _: u32) {}
-    pub(super) fn update_random_preemptions(&mut self) {}
-    pub(super) fn script_preemption(&mut self, _: usize, _: usize) {}
-    pub(super) fn end_preemptions(&mut self) -> Vec<(usize, usize)> {
-        Vec::new()
-    }
     pub(super) fn heal_hosts(&mut self) {}
-    pub(super) fn start_warm_up_clients(&mut self, _: zabsim_types::Time) {}
-    pub(super) fn use_restart_images(&mut self) {}
-    pub(super) fn reseed_hosts(&mut self, _: u64) {}
+    pub(super) fn start_warm_up_clients(&mut self, _: Time) {}
 }

@@ -174,7 +174,7 @@ impl Simulator {
         peer: Option<ServerId>,
         kind: EventKind<'_>,
     ) {
-        let is_aiming = self.is_aiming();
+        let is_aiming = self.hosts.as_ref().is_some_and(|it| it.is_aiming());
         let (Some(landmarks), Some(name)) = (&mut self.recorder.landmarks, event_hash(kind)) else {
             return;
         };

@@ -1,6 +1,7 @@
 //! The backend for zabsim's built-in servers. These are state machines with simulated disks, so the
 //! simulator can inspect their state directly.
 
+use crate::environment::host_event::NetworkOrder;
 use crate::environment::network::{Arrival, Item, LinkKind, Termination};
 use crate::environment::server_process::ServerProcess;
 use crate::simulator::Simulator;
@@ -15,12 +16,12 @@ pub(super) struct BuiltInBackend;
 
 impl ServerBackend for BuiltInBackend {
     fn boot(&self, simulator: &mut Simulator, server: usize) {
-        simulator.set_server_power(server, true);
+        simulator.order_network(NetworkOrder::Power(server, true));
         simulator.server_input(server, Input::Zab(zab::Input::Boot));
     }
 
     fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash {
-        simulator.set_server_power(server, unsynced == Unsynced::Kept);
+        simulator.order_network(NetworkOrder::Power(server, unsynced == Unsynced::Kept));
         Crash {
             disk: simulator.servers.processes[server]
                 .disk
@@ -36,7 +37,7 @@ impl ServerBackend for BuiltInBackend {
     /// Leaves the disk alone, because the crash that stopped the server has already resolved its
     /// unsynced writes.
     fn power_off(&self, simulator: &mut Simulator, server: usize, _: Unsynced) {
-        simulator.set_server_power(server, false);
+        simulator.order_network(NetworkOrder::Power(server, false));
     }
 
     /// Kills the server, which has no shutdown procedure.

@@ -1,20 +1,19 @@
 //! The server backend for real servers. They run as processes on simulated machines, and the
 //! simulator sees only their traffic and files.
 
-use super::STOP_TIMEOUT_US;
+use super::present;
 use crate::environment::host_event::HostEvent;
-use crate::environment::network::{Arrival, Termination};
+use crate::environment::network::{Arrival, LinkKind, Node, Termination};
 use crate::environment::server_process::ServerProcess;
 use crate::record::trace::describe_program_event;
 use crate::simulator::clients::put_in_order;
 use crate::simulator::hosts::zookeeper::{Shutdown, final_reads, wipe_data};
 use crate::simulator::servers::backend::{Crash, ServerBackend};
 use crate::simulator::{Finding, Simulator};
-use crate::spec::{Action, FIRST_REAL_VERSION, Target, Unsynced};
+use crate::spec::{Action, FIRST_REAL_VERSION, STOP_TIMEOUT_US, Target, Unsynced};
 use zab::PeerState;
 use zabsim_machine::internal::Loss;
-use zabsim_properties::internal::sanitizers;
-use zabsim_types::internal::run::{CheckReport, Topic, Violation};
+use zabsim_types::internal::run::{CheckReport, Topic};
 use zabsim_types::recording::ServerState;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, OpResult, ServerId, SessionId, SyncMode};
@@ -28,7 +27,7 @@ impl ServerBackend for HostBackend {
 
     fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash {
         let loss = simulator.stop_host(server, unsynced);
-        let observed = simulator.observed_server(server);
+        let observed = simulator.hosts().observed(server);
         observed.clients.clear();
         observed.by_link.clear();
         observed.quorum_streams.clear();
@@ -52,7 +51,7 @@ impl ServerBackend for HostBackend {
 
     fn restart(&self, simulator: &mut Simulator, server: usize, downtime_us: u64) {
         let kill_at = simulator.now.plus(STOP_TIMEOUT_US);
-        let shutdown = &mut simulator.observed_server(server).shutdown;
+        let shutdown = &mut simulator.hosts().observed(server).shutdown;
         shutdown.get_or_insert(Shutdown {
             kill_at,
             downtime_us,
@@ -98,7 +97,15 @@ impl ServerBackend for HostBackend {
         let Some(client) = clients.position(|client| client.session_id() == session) else {
             return false;
         };
-        simulator.close_session_of(client, home.unwrap_or(leader));
+        let (from, to) = (
+            simulator.client_node(client),
+            Node::from(home.unwrap_or(leader).0) - 1,
+        );
+        let (queue, now) = (&mut simulator.queue, simulator.now);
+        let link = simulator
+            .net
+            .connect(queue, now, LinkKind::Duplicate, from, to);
+        present(&mut simulator.hosts).add_session_closer(link, &simulator.clients[client]);
         true
     }
 
@@ -142,7 +149,8 @@ impl ServerBackend for HostBackend {
     }
 
     fn progress(&self, simulator: &Simulator, server: usize) -> ServerState {
-        let (logged, epoch) = simulator.observer().servers[server].reached;
+        let hosts = simulator.hosts.as_ref().expect("the run has hosts");
+        let (logged, epoch) = hosts.ensemble.servers[server].reached;
         let applied = simulator.servers[server].applied;
         ServerState {
             logged,
@@ -186,32 +194,15 @@ impl ServerBackend for HostBackend {
         simulator: &Simulator,
         checks: &mut Vec<CheckReport>,
     ) -> Option<Finding> {
-        let (report, lost) = simulator.observed_durability();
+        let (hosts, elections) = (
+            simulator.hosts.as_ref()?,
+            simulator.recorder.records().elections,
+        );
+        let (report, lost) = hosts.ensemble.durability(elections.into());
         checks.retain(|check| check.examined > 0);
         checks.push(report);
-        lost.or_else(|| sanitizer_finding(simulator, checks))
+        lost.or_else(|| hosts.sanitizer_finding(checks))
     }
-}
-
-/// Returns the first bug that a sanitizer has reported in a server, and adds its failed check.
-fn sanitizer_finding(simulator: &Simulator, checks: &mut Vec<CheckReport>) -> Option<Finding> {
-    let hosts = simulator.hosts.as_ref()?;
-    let servers = hosts.ensemble.servers.iter().zip(&hosts.names);
-    let failures = servers.filter_map(|(server, name)| server.output.sanitizer_failure(name));
-    let first = failures.min_by_key(|failure| failure.at)?;
-    let violation = Violation {
-        check: sanitizers::CHECK.to_string(),
-        at_ms: first.at.as_ms(),
-        message: first.diagnosis.message,
-    };
-    checks.push(CheckReport {
-        name: violation.check.clone(),
-        ok: false,
-        examined: 1,
-        cause: None,
-        detail: violation.message.clone(),
-    });
-    Some((violation, first.diagnosis.cause))
 }
 
 /// Adds a timeline entry for an event of a server's host.

@@ -4,8 +4,6 @@
 use crate::debugger::{HostState, StoppedRun};
 use crate::environment::external::ExternalInput;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::launch::set;
-use zabsim_machine::internal::HostId;
 use zabsim_programs::Program;
 use zabsim_types::Time;
 
@@ -48,23 +46,6 @@ impl Simulator {
         }
         false
     }
-
-    /// Adds the debugger's environment variable to the next start of `host`, if it applies there.
-    pub(super) fn set_debugger_variable(&mut self, host: HostId) {
-        let debugger = self.control.debugger();
-        if let Some(variable) = debugger.and_then(|debugger| debugger.variable.clone())
-            && self.host_named(&variable.host) == Some(host)
-        {
-            set(&mut self.host(host).launch, variable.name, variable.value);
-        }
-    }
-
-    /// Returns the ID of the host `name`, or `None` unless it runs real processes.
-    fn host_named(&self, name: &str) -> Option<HostId> {
-        let mut names = self.hosts.as_ref()?.names.iter();
-        let host = names.position(|known| known == name)?;
-        self.has_machine(host).then_some(host)
-    }
 }
 
 impl StoppedRun for Simulator {
@@ -92,12 +73,12 @@ impl StoppedRun for Simulator {
     }
 
     fn program(&mut self, name: &str) -> Option<&mut Program> {
-        let host = self.host_named(name)?;
+        let host = self.hosts.as_ref()?.host_named(name)?;
         self.host(host).idle_program()
     }
 
     fn wake(&mut self, name: &str) {
-        if let Some(host) = self.host_named(name) {
+        if let Some(host) = self.hosts.as_ref().and_then(|it| it.host_named(name)) {
             self.host(host).wake();
             self.schedule_host(host);
         }

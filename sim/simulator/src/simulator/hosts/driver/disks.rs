@@ -4,9 +4,11 @@
 //! A saved run replays without its programs, so only this file counts their operations. The replay
 //! gets the result as a recorded [`HostEvent::Triggered`].
 
+use super::present;
 use crate::environment::host_event::HostEvent;
 use crate::faults::aimed::{Site, Trait};
 use crate::simulator::Simulator;
+use crate::simulator::hosts::programs::Report;
 use crate::spec::{Action, EventPattern};
 use zabsim_machine::internal::HostId;
 use zabsim_programs::files::FileEvent;
@@ -67,7 +69,7 @@ impl Simulator {
         let Some(DiskOperation { names, file }) = operation else {
             return;
         };
-        self.count_program_effect(host);
+        self.instance(host).count_effect();
         let matches = |pattern: &EventPattern| match pattern {
             EventPattern::Disk {
                 op, file: prefix, ..
@@ -75,15 +77,13 @@ impl Simulator {
             _ => false,
         };
         for fault in self.count_program_event(host - self.servers.len(), matches) {
-            let after_effects = match self.plan.faults[fault].action {
-                Action::Crash { after_effects, .. } => after_effects,
-                _ => 0,
-            };
-            self.unit(host).triggered.push((fault, after_effects));
+            present(&mut self.hosts)
+                .instance(host)
+                .trigger(&self.plan, fault);
         }
         self.fire_program_triggers(host);
         if let Some(&op) = names.first() {
-            self.observe_trait(
+            self.hosts().observe_trait(
                 host,
                 if op == "sync" {
                     Trait::Syncs
@@ -95,19 +95,10 @@ impl Simulator {
         }
     }
 
-    /// Counts a file operation or a send toward the `after_effects` of the host's triggered faults.
-    pub(super) fn count_program_effect(&mut self, host: HostId) {
-        for (_, remaining) in &mut self.unit(host).triggered {
-            *remaining = remaining.saturating_sub(1);
-        }
-    }
-
     /// Fires the host's triggered faults that wait for no more effects. They take effect before the
     /// host's next effect.
     pub(super) fn fire_program_triggers(&mut self, host: HostId) {
-        let triggered = &mut self.unit(host).triggered;
-        let due: Vec<_> = triggered.extract_if(.., |(_, left)| *left == 0).collect();
-        for (fault, _) in due {
+        for fault in self.instance(host).take_due_faults() {
             let label = self.plan.faults[fault].label.clone();
             self.report(host, HostEvent::Triggered(label));
             self.deliver_to_programs();
@@ -116,7 +107,7 @@ impl Simulator {
 
     /// Flips the bits that `bit_rot` faults have requested since the program last started.
     pub(super) fn apply_bit_rot(&mut self, host: HostId) {
-        for fault in std::mem::take(&mut self.unit(host).bit_rot) {
+        for fault in std::mem::take(&mut self.instance(host).bit_rot) {
             let Action::BitRot { file, .. } = &self.plan.faults[fault].action else {
                 continue;
             };
@@ -127,10 +118,12 @@ impl Simulator {
                     let damage = format!("a bit of {path} flips at offset {offset}");
                     self.report(host, HostEvent::Damaged(damage));
                 }
-                Some(None) => self.warn(
-                    host,
-                    format!("`bit_rot` found no file with data whose name starts with {prefix:?}"),
-                ),
+                Some(None) => {
+                    let warning = format!(
+                        "`bit_rot` found no file with data whose name starts with {prefix:?}"
+                    );
+                    self.report(host, Report::Warning(warning));
+                }
                 None => {}
             }
         }

@@ -7,10 +7,11 @@ use super::quorum::packet_name;
 use crate::faults::EventKind;
 use crate::record::trace::{Actor, Entry};
 use crate::simulator::Simulator;
-use crate::simulator::hosts::zookeeper::QUORUM_PORT;
-use zab::{Epoch, PeerId};
+use crate::simulator::hosts::zookeeper::inference::{ASSUMED_ROLE, begins_broadcast, electing};
+use zab::Epoch;
 use zabsim_machine::internal::{Delivery, Flow, is_incoming};
 use zabsim_programs::{Input, Output};
+use zabsim_types::ServerId;
 use zabsim_wire::QuorumPacket;
 
 /// A flag in the trace's link numbers. It distinguishes the TCP connections between real servers
@@ -18,38 +19,30 @@ use zabsim_wire::QuorumPacket;
 const HOST_LINK_FLAG: u32 = 1 << 31;
 
 impl Simulator {
-    /// Whether leaders exchange ZAB packets with their learners on this port.
-    fn is_quorum_port(&self, port: u16) -> bool {
-        let mut servers = self.plan.ensemble.real_servers.iter();
-        (port == QUORUM_PORT || servers.any(|it| it.quorum_ports.contains(&port)))
-            && !self.plan.ensemble.is_opaque()
-    }
-
-    /// Whether followers relay the leader's packets to observers on this port.
-    fn is_observer_master_port(&self, port: u16) -> bool {
-        let servers = self
-            .plan
-            .ensemble
-            .real_servers
-            .as_ref()
-            .filter(|real| real.speaks_zab);
-        let setting = servers.and_then(|real| real.configuration.get("observerMasterPort"));
-        setting.is_some_and(|setting| setting.trim().parse() == Ok(port))
-    }
-
     /// Infers a server's state from the ports that it listens on and the packets that it sends.
     /// Fires the faults that wait for those packets.
     pub(super) fn observe_quorum_output(&mut self, server: usize, output: &Output) {
         let client_port = self.plan.deployment.client_port(server);
+        let (actor, role) = (
+            Actor::Server(self.servers[server].id.0),
+            self.servers[server].role,
+        );
         match *output {
             Output::Listen { port } if port == client_port && self.plan.ensemble.is_opaque() => {
-                self.assume_serving(server)
+                self.servers.assume_role(server, ASSUMED_ROLE)
             }
             Output::Listen { port } if port == client_port && self.servers.len() == 1 => {
                 self.observe_established(server, Epoch(1))
             }
-            Output::Listen { port } if self.is_quorum_port(port) => self.observe_candidate(server),
-            Output::Unlisten { port } if self.is_quorum_port(port) => self.observe_election(server),
+            Output::Listen { port } if self.hosts().ensemble.is_quorum_port(port) => {
+                let role = self.hosts().ensemble.elect(server);
+                self.observe_role(server, role);
+            }
+            Output::Unlisten { port } if self.hosts().ensemble.is_quorum_port(port) => {
+                if let Some(role) = electing(role) {
+                    self.observe_role(server, role);
+                }
+            }
             Output::Send {
                 connection,
                 ref bytes,
@@ -57,14 +50,18 @@ impl Simulator {
                 let Some(flow) = self.hosts().network.flow(server, connection) else {
                     return;
                 };
-                for packet in self.trace_and_parse(server, (connection, true), flow, bytes) {
+                self.record(actor, &bytes_entry(flow, true, bytes));
+                let observer = &mut self.hosts().ensemble;
+                for packet in observer.parse(server, (connection, true), flow, bytes) {
                     let name = packet_name(&packet, is_incoming(connection));
-                    let is_to_learner = is_incoming(connection) && self.is_quorum_port(flow.port);
-                    self.record_packet(server, flow, (name, &packet), true);
+                    let is_to_learner =
+                        is_incoming(connection) && self.hosts().ensemble.is_quorum_port(flow.port);
+                    self.record(actor, &packet_entry(flow, true, name, &packet));
                     // This comes first, because a fault that the packet triggers may crash the
                     // leader, whose history is committed by then.
-                    if is_to_learner {
-                        self.observe_broadcast(server, &packet);
+                    let role = self.servers[server].role;
+                    if is_to_learner && begins_broadcast(role, &packet) {
+                        self.observe_established(server, role.epoch);
                     }
                     self.fire_triggers(
                         server,
@@ -77,8 +74,11 @@ impl Simulator {
                 }
             }
             Output::Close { connection } => {
-                if let Some(flow) = self.hosts().network.flow(server, connection) {
-                    self.observe_disconnect(server, connection, flow);
+                let hosts = self.hosts();
+                if let Some(flow) = hosts.network.flow(server, connection)
+                    && let Some(role) = hosts.ensemble.disconnect(server, role, connection, flow)
+                {
+                    self.observe_role(server, role);
                 }
             }
             _ => {}
@@ -88,6 +88,10 @@ impl Simulator {
     /// Infers a server's state from the packets and resets that it receives. Fires the faults that
     /// wait for those packets.
     pub(super) fn observe_server_delivery(&mut self, server: usize, delivery: &Delivery) {
+        let (actor, role) = (
+            Actor::Server(self.servers[server].id.0),
+            self.servers[server].role,
+        );
         let (connection, bytes, flow) = match *delivery {
             Delivery::Input(
                 Input::Received {
@@ -97,11 +101,17 @@ impl Simulator {
                 Some(flow),
             ) => (connection, bytes, flow),
             Delivery::Input(Input::Reset { connection }, Some(flow)) => {
-                return self.observe_disconnect(server, connection, flow);
+                let observer = &mut self.hosts().ensemble;
+                if let Some(role) = observer.disconnect(server, role, connection, flow) {
+                    self.observe_role(server, role);
+                }
+                return;
             }
             _ => return,
         };
-        for packet in self.trace_and_parse(server, (connection, false), flow, bytes) {
+        self.record(actor, &bytes_entry(flow, false, bytes));
+        let observer = &mut self.hosts().ensemble;
+        for packet in observer.parse(server, (connection, false), flow, bytes) {
             let name = packet_name(&packet, !is_incoming(connection));
             self.fire_triggers(
                 server,
@@ -111,77 +121,40 @@ impl Simulator {
             if !self.servers[server].is_up() {
                 return;
             }
-            self.record_packet(server, flow, (name, &packet), false);
+            self.record(actor, &packet_entry(flow, false, name, &packet));
             if !is_incoming(connection) {
                 let relayed = self.servers[flow.peer]
                     .role
                     .leader
-                    .filter(|_| self.is_observer_master_port(flow.port));
+                    .filter(|_| self.hosts().ensemble.is_observer_master_port(flow.port));
                 let leader = relayed.map_or(flow.peer, |leader| usize::from(leader.0) - 1);
                 self.observe_learner_receive(server, leader, &packet);
             }
         }
     }
+}
 
-    /// Adds the bytes that a server sent or received to the trace, and returns the quorum packets
-    /// that the bytes complete. Parsing stops at malformed data.
-    fn trace_and_parse(
-        &mut self,
-        server: usize,
-        (connection, is_sent): (u32, bool),
-        flow: Flow,
-        bytes: &[u8],
-    ) -> Vec<QuorumPacket> {
-        let entry = Entry::Bytes {
-            link: HOST_LINK_FLAG | flow.id as u32,
-            is_sent,
-            bytes,
-        };
-        self.record(Actor::Server(self.servers[server].id.0), &entry);
-        let carries_zab = self.is_quorum_port(flow.port) || self.is_observer_master_port(flow.port);
-        if !carries_zab || !self.is_server(flow.peer) {
-            return Vec::new();
-        }
-        let stream = self
-            .observed_server(server)
-            .quorum_streams
-            .entry((connection, is_sent))
-            .or_default();
-        stream.receive(bytes);
-        std::iter::from_fn(|| stream.poll_packet().ok().flatten()).collect()
+/// Returns the trace entry for the bytes that a server sent or received.
+fn bytes_entry(flow: Flow, is_sent: bool, bytes: &[u8]) -> Entry<'_> {
+    Entry::Bytes {
+        link: HOST_LINK_FLAG | flow.id as u32,
+        is_sent,
+        bytes,
     }
+}
 
-    /// Adds a parsed packet to the trace.
-    fn record_packet(
-        &mut self,
-        server: usize,
-        flow: Flow,
-        (name, packet): (&'static str, &QuorumPacket),
-        is_sent: bool,
-    ) {
-        let (link, peer) = (HOST_LINK_FLAG | flow.id as u32, self.servers[flow.peer].id);
-        let entry = Entry::Packet {
-            link,
-            peer,
-            is_sent,
-            name,
-            zxid: packet.zxid,
-        };
-        self.record(Actor::Server(self.servers[server].id.0), &entry);
-    }
-
-    /// Handles the end of a connection. A learner that loses its leader starts an election.
-    fn observe_disconnect(&mut self, server: usize, connection: u32, flow: Flow) {
-        for is_sent in [false, true] {
-            self.observed_server(server)
-                .quorum_streams
-                .remove(&(connection, is_sent));
-        }
-        let is_leader = |leader: PeerId| usize::from(leader.0) == flow.peer + 1;
-        let is_to_leader = self.is_quorum_port(flow.port)
-            && self.servers[server].role.leader.is_some_and(is_leader);
-        if !is_incoming(connection) && (is_to_leader || self.is_observer_master_port(flow.port)) {
-            self.observe_election(server);
-        }
+/// Returns the trace entry for a parsed packet.
+fn packet_entry(
+    flow: Flow,
+    is_sent: bool,
+    name: &'static str,
+    packet: &QuorumPacket,
+) -> Entry<'static> {
+    Entry::Packet {
+        link: HOST_LINK_FLAG | flow.id as u32,
+        peer: ServerId(flow.peer as u8 + 1),
+        is_sent,
+        name,
+        zxid: packet.zxid,
     }
 }

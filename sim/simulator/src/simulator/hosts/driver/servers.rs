@@ -5,6 +5,7 @@
 
 use super::backend::{HostBackend, log_host_event};
 use super::disks::DiskOperation;
+use super::present;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::environment::network::{Arrival, Item, Node};
@@ -13,24 +14,19 @@ use crate::faults::EventKind;
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Simulator;
 use crate::simulator::clients::put_in_order;
-use crate::simulator::hosts::zookeeper::{
-    ClientSocket, LogFiles, ObservedServer, Observer, RunOnce, configure_server, server_hosts,
-};
+use crate::simulator::hosts::zookeeper::{LogFiles, RunOnce, configure_server, warm_up_requests};
 use crate::simulator::hosts::{Effect, Hosts};
 use crate::simulator::servers::CLOCK_START_US;
 use crate::spec::Unsynced;
-use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::Ipv4Addr;
 use zab::FileName;
-use zabsim_collections::CompactCollect;
 use zabsim_programs::files::FileEvent;
 use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{Event as GuestEvent, Input, Output};
 use zabsim_properties::internal::sanitizers;
 use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
 use zabsim_types::internal::run::Topic;
-use zabsim_types::{ServerFrame, diagnosis};
-use zabsim_wire::ClientConnection;
+use zabsim_types::{ServerFrame, ServerId, Time, diagnosis};
 
 impl Simulator {
     /// Creates the hosts of the plan's real servers, if it has any. Call it before the run starts.
@@ -40,30 +36,14 @@ impl Simulator {
             return;
         };
         let checkpoint_use = &self.branches.checkpoint_use;
-        let prepared = Hosts::new(&self.plan, self.seed, checkpoint_use).and_then(|mut hosts| {
-            let machines = server_hosts(&self.plan, spec, self.seed, hosts.directory.path(), run);
-            let machines = machines.map_err(|failure| format!("cannot be started: {failure}"))?;
-            if let ([(only, _)], true) = (&machines[..], spec.speaks_zab) {
-                hosts.ensemble.standalone_log = Some(LogFiles::new(&only.launch.folder));
-            }
-            for (server, (machine, versions)) in machines.into_iter().enumerate() {
-                let client_port = self.plan.deployment.client_port(server);
-                hosts.ensemble.servers.push(ObservedServer {
-                    versions,
-                    client_port,
-                    ..ObservedServer::default()
-                });
-                hosts.machines[server] = Some(machine);
-            }
-            hosts.assign_tapes(0, checkpoint_use);
-            Ok(hosts)
-        });
-        match prepared {
-            Ok(hosts) => {
+        match Hosts::with_real_servers(&self.plan, spec, self.seed, checkpoint_use, run) {
+            Ok(mut hosts) => {
+                if self.clients_start() > Time::ZERO {
+                    hosts.prepare_servers_for_warm_up(&self.plan);
+                }
                 self.hosts = Some(Box::new(hosts));
                 self.servers.set_backend(&HostBackend);
                 self.checks.disable();
-                self.prepare_servers_for_warm_up();
             }
             Err(failure) => self
                 .control
@@ -71,25 +51,16 @@ impl Simulator {
         }
     }
 
-    /// Returns the state that the simulator has inferred about the real servers.
-    pub(super) fn observer(&self) -> &Observer {
-        &self.hosts.as_ref().expect("the run has hosts").ensemble
-    }
-
-    pub(super) fn observed_server(&mut self, server: usize) -> &mut ObservedServer {
-        &mut self.hosts().ensemble.servers[server]
-    }
-
-    /// Takes the output of the real servers, keyed by file name.
-    pub(crate) fn take_server_logs(&mut self) -> BTreeMap<String, Vec<u8>> {
-        let servers = self
-            .hosts
-            .iter_mut()
-            .flat_map(|hosts| &mut hosts.ensemble.servers);
-        let logs = (1_u32..)
-            .zip(servers)
-            .map(|(id, server)| (format!("s{id}.log"), server.output.take_log()));
-        logs.compact_collect()
+    /// If the servers are real, starts one client for each voter. The clients send requests until
+    /// `end`.
+    pub(in crate::simulator) fn start_warm_up_clients(&mut self, end: Time) {
+        if self.plan.ensemble.real_servers.is_none() {
+            return;
+        }
+        for id in (1..=self.plan.ensemble.voters).map(ServerId) {
+            let client = self.new_client_of(vec![id]);
+            self.start_program(client, warm_up_requests(id, end));
+        }
     }
 
     pub(super) fn start_real_server(&mut self, server: usize) {
@@ -97,7 +68,10 @@ impl Simulator {
             // Reset the role explicitly, because a real server does not report it and would
             // otherwise keep its role from before the crash.
             self.observe_role(server, NO_ROLE);
-            self.report_log_holes(server);
+            let committed = &self.servers.log().committed_so_far().txns;
+            if let Some(holes) = present(&mut self.hosts).describe_log_holes(server, committed) {
+                self.log_text(Topic::Process, self.servers[server].id, holes);
+            }
         }
         if self.hosts().ensemble.standalone_log.is_some() {
             // A standalone server commits whatever it recovers. Make that data durable, so that a
@@ -105,11 +79,11 @@ impl Simulator {
             self.host(server).flush_disk("recovery");
             self.read_standalone_log(LogFiles::read_remaining);
         }
-        self.observed_server(server).output.restart();
-        self.inherit_time_wait(server);
+        self.hosts().observed(server).output.restart();
+        present(&mut self.hosts).inherit_time_wait(self.now, server);
         self.update_wall_clock(server);
         let (versions, relocation) = (
-            self.observed_server(server).versions.clone(),
+            self.hosts().observed(server).versions.clone(),
             self.plan.relocation.clone(),
         );
         let machine = self.host(server);
@@ -128,15 +102,6 @@ impl Simulator {
             let id = self.servers[server].id;
             let failure = diagnosis!("server-not-started", "{id} cannot be started: {error}");
             self.control.halt_at_panic(failure.with_error(&error));
-        }
-    }
-
-    /// Records that a server is serving clients. The first time, all of its files become durable,
-    /// as they would be in a long-running ensemble. ZooKeeper never syncs its first snapshot and
-    /// cannot restart without it, so an early crash would otherwise disable the server.
-    pub(super) fn observe_serving(&mut self, server: usize) {
-        if !std::mem::replace(&mut self.observed_server(server).has_served, true) {
-            self.host(server).flush_disk("serving");
         }
     }
 
@@ -160,7 +125,7 @@ impl Simulator {
     pub(super) fn perform_server_effects(&mut self, server: usize) {
         let (now, stepping_server) = (self.now, self.servers.replace_stepping(Some(server)));
         self.update_wall_clock(server);
-        if let Some(shutdown) = self.observed_server(server).shutdown
+        if let Some(shutdown) = self.hosts().observed(server).shutdown
             && shutdown.kill_at <= now
         {
             self.crash_server(server, Unsynced::Kept, Some(shutdown.downtime_us));
@@ -198,7 +163,7 @@ impl Simulator {
     fn server_exited(&mut self, server: usize, end: ProgramEnd) {
         let was_orderly = matches!(end, ProgramEnd::Exited(_) | ProgramEnd::Killed(_));
         let mut reason = describe_program_event(&ProgramEvent::Ends(end));
-        let observed = self.observed_server(server);
+        let observed = self.hosts().observed(server);
         if let Some(shutdown) = observed.shutdown.filter(|_| was_orderly) {
             self.log_text(Topic::Process, self.servers[server].id, reason);
             return self.crash_server(server, Unsynced::Kept, Some(shutdown.downtime_us));
@@ -212,12 +177,12 @@ impl Simulator {
 
     fn perform_server_output(&mut self, server: usize, output: Output) {
         let now = self.now;
-        let observed = self.observed_server(server);
+        let observed = self.hosts().observed(server);
         match output {
             Output::Text { bytes, .. } => {
                 let line = String::from_utf8_lossy(&bytes);
                 let line = self.recorder.redaction.mask().apply(&line);
-                (self.observed_server(server).output).append(now, line.as_bytes());
+                (self.hosts().observed(server).output).append(now, line.as_bytes());
                 self.observe_line_landmark(server, &bytes);
                 if let Some(reason) = sanitizers::limitation(&line) {
                     self.report_limitation(server, reason);
@@ -239,7 +204,7 @@ impl Simulator {
 
     /// Handles a server's send, shutdown or close on a client connection.
     fn perform_client_output(&mut self, server: usize, connection: u32, output: &Output) {
-        let observed = self.observed_server(server);
+        let observed = self.hosts().observed(server);
         let Some(socket) = observed.clients.get_mut(&connection) else {
             return;
         };
@@ -258,7 +223,7 @@ impl Simulator {
                 if self.plan.ensemble.is_opaque() {
                     // If the servers do not use ZAB, a response to a client is the only sign that
                     // they are serving.
-                    (0..self.servers.len()).for_each(|one| self.observe_serving(one));
+                    (0..self.servers.len()).for_each(|one| self.hosts().observe_serving(one));
                 }
                 return self.forward_responses(server, connection, link);
             }
@@ -275,7 +240,7 @@ impl Simulator {
     /// Decodes the frames that a server sent to a client and forwards them.
     fn forward_responses(&mut self, server: usize, connection: u32, link: u32) {
         let (node, id) = (server as Node, self.servers[server].id);
-        while let Some(socket) = self.observed_server(server).clients.get_mut(&connection) {
+        while let Some(socket) = self.hosts().observed(server).clients.get_mut(&connection) {
             let mut frame = match socket.codec.poll_frame() {
                 Ok(Some(frame)) => frame,
                 Ok(None) => return,
@@ -289,7 +254,10 @@ impl Simulator {
                 }
             };
             if let ServerFrame::Connected(reply) = &frame {
-                self.observe_connect_reply(server, reply);
+                let role = self.servers[server].role;
+                if self.hosts().ensemble.is_established_by(server, role, reply) {
+                    self.observe_established(server, role.epoch);
+                }
                 // A fault that waits for an established leader may have crashed the server.
                 if !self.servers[server].is_up() {
                     return;
@@ -317,74 +285,40 @@ impl Simulator {
 
     /// Handles an arrival from a client.
     pub(super) fn arrive_at_real_server(&mut self, arrival: Arrival) {
-        let server = arrival.to as usize;
+        let (server, link) = (arrival.to as usize, arrival.link);
+        let observed = &mut present(&mut self.hosts).ensemble.servers[server];
         let input = match arrival.item {
-            Item::Syn => Some(self.accept_client(server, arrival.link, arrival.from)),
-            item => self.encode_for_server(server, arrival.link, item),
+            Item::Syn => {
+                let address = self
+                    .client_address(arrival.from)
+                    .unwrap_or(Ipv4Addr::LOCALHOST);
+                Some(self.hosts().accept_client(server, link, address))
+            }
+            _ if !observed.by_link.contains_key(&link) => None,
+            Item::ToServer(frame) => {
+                let encoded =
+                    observed.encode_request(link, &self.recorder.redaction.restore(&frame));
+                let (actor, conn) = (
+                    Actor::Server(self.servers[server].id.0),
+                    ConnId(link.into()),
+                );
+                self.record(
+                    actor,
+                    &Entry::ServerInput(&ServerInput::ClientFrame { conn, frame }),
+                );
+                // A frame that cannot be encoded closes the connection, like a malformed request.
+                if encoded.is_none() {
+                    self.net
+                        .close_gracefully(&mut self.queue, self.now, link, arrival.to);
+                }
+                encoded
+            }
+            _ => observed.end_client(link),
         };
         if let Some(input) = input {
             self.host(server).deliver(input);
             self.schedule_host(server);
         }
-    }
-
-    /// Registers a client's new link, and returns the input that announces it to the server's host.
-    fn accept_client(&mut self, server: usize, link: u32, from: Node) -> Input {
-        let address = self.client_address(from).unwrap_or(Ipv4Addr::LOCALHOST);
-        let codec = ClientConnection::new(self.servers[server].id);
-        let connection = self.hosts().network.next_incoming(server);
-        let observed = self.observed_server(server);
-        observed.by_link.insert(link, connection);
-        observed.clients.insert(
-            connection,
-            ClientSocket {
-                link,
-                codec,
-                is_closed: false,
-            },
-        );
-        // Give each connection its own ephemeral port, until the range wraps around.
-        let from = SocketAddrV4::new(address, 32_768 + (link % 28_000) as u16);
-        Input::Incoming {
-            connection,
-            port: self.plan.deployment.client_port(server),
-            from,
-        }
-    }
-
-    /// Converts a client's frame or close into an input for the server's host. Returns `None` if
-    /// the connection is gone or the frame cannot be encoded.
-    fn encode_for_server(&mut self, server: usize, link: u32, item: Item) -> Option<Input> {
-        let connection = *self.observed_server(server).by_link.get(&link)?;
-        let Item::ToServer(frame) = item else {
-            self.observed_server(server)
-                .clients
-                .get_mut(&connection)?
-                .is_closed = true;
-            return Some(Input::Ended { connection });
-        };
-        let sent = self.recorder.redaction.restore(&frame);
-        let codec = &mut self
-            .observed_server(server)
-            .clients
-            .get_mut(&connection)?
-            .codec;
-        let encoded = codec.send(&sent).ok().map(|_| codec.take_output());
-        let input = ServerInput::ClientFrame {
-            conn: ConnId(u64::from(link)),
-            frame,
-        };
-        self.record(
-            Actor::Server(self.servers[server].id.0),
-            &Entry::ServerInput(&input),
-        );
-        // A frame that cannot be encoded closes the connection, as a malformed request would.
-        if encoded.is_none() {
-            self.observed_server(server).remove_client(connection);
-            self.net
-                .close_gracefully(&mut self.queue, self.now, link, server as Node);
-        }
-        encoded.map(|bytes| Input::Received { connection, bytes })
     }
 
     /// Applies a file operation, and fires the faults that wait for it. Returns whether it counts
@@ -402,24 +336,15 @@ impl Simulator {
         if let [.., op @ ("sync" | "replace")] = names
             && self.observes_events()
         {
-            self.fire_file_triggers(server, op, &file);
+            if let Some(file) = file_name(&file) {
+                let file = Some(&file);
+                self.fire_triggers(server, None, EventKind::Disk { op, file });
+            }
+            if let Some(note) = file_note(op, &file) {
+                self.fire_triggers(server, None, EventKind::Note(note));
+            }
         }
         true
-    }
-
-    /// Fires the faults that wait for the operation `op` on the file with this name.
-    fn fire_file_triggers(&mut self, server: usize, op: &'static str, name: &str) {
-        if let Some(file) = file_name(name) {
-            let file = Some(&file);
-            self.fire_triggers(server, None, EventKind::Disk { op, file });
-        }
-        let note = match (op, name) {
-            ("sync", name) if name.starts_with("log.") => "logged",
-            ("replace", "currentEpoch") => "current-epoch",
-            ("replace", "acceptedEpoch") => "accepted-epoch",
-            _ => return,
-        };
-        self.fire_triggers(server, None, EventKind::Note(note));
     }
 }
 
@@ -442,19 +367,12 @@ fn file_name(name: &str) -> Option<FileName> {
     }
 }
 
-/// Whether a real server has the client connection `link` or listens for new clients. Always true
-/// for built-in servers.
-pub(in crate::simulator) fn accepts_client(hosts: Option<&Hosts>, server: Node, link: u32) -> bool {
-    hosts.is_none_or(|hosts| {
-        hosts
-            .ensemble
-            .servers
-            .get(server as usize)
-            .is_none_or(|observed| {
-                observed.by_link.contains_key(&link)
-                    || hosts
-                        .network
-                        .is_listening(server as usize, observed.client_port)
-            })
-    })
+/// Returns the note that a built-in server emits after the operation `op` on the file `name`.
+fn file_note(op: &str, name: &str) -> Option<&'static str> {
+    match (op, name) {
+        ("sync", name) if name.starts_with("log.") => Some("logged"),
+        ("replace", "currentEpoch") => Some("current-epoch"),
+        ("replace", "acceptedEpoch") => Some("accepted-epoch"),
+        _ => None,
+    }
 }

@@ -5,6 +5,7 @@
 use super::Host;
 use zabsim_programs::{Control, ScriptedPreemption};
 use zabsim_types::Time;
+use zabsim_types::timeline::{Preemption, PreemptionScript};
 
 /// The preemptions that apply to a host.
 #[derive(Default)]
@@ -47,7 +48,7 @@ impl Host {
     }
 
     /// Returns the latest time at which a control still reaches the step at about `at`.
-    pub(crate) fn last_chance_before(&self, at: Time) -> Time {
+    fn last_chance_before(&self, at: Time) -> Time {
         /// Conversions between the clocks round by this many microseconds.
         const ROUNDING_US: u64 = 2;
         let mut steps = self.preemptions.early_steps.iter().rev();
@@ -70,9 +71,28 @@ impl Host {
         self.send_to_processes(Control::Preempt { script });
     }
 
-    /// Forgets the scripted preemption with this ID, because it has happened.
-    pub(crate) fn complete_preemption(&mut self, id: u32) {
-        self.preemptions.scripted.retain(|script| script.id != id);
+    /// Describes a preemption that happens at `now`, and forgets it if it was scripted. The faults
+    /// began at `origin`.
+    pub(crate) fn complete_preemption(
+        &mut self,
+        now: Time,
+        origin: Time,
+        reported: &zabsim_programs::Preemption,
+    ) -> Preemption {
+        let (mut preemption, script) = (Preemption::default(), &reported.script);
+        preemption.thread.clone_from(&reported.thread);
+        preemption.site = script.site.clone().unwrap_or_default();
+        preemption.location.clone_from(&reported.location);
+        preemption.duration_us = script.duration_ns / 1_000;
+        if reported.is_random {
+            let armed_at = Time(now.0.saturating_sub(reported.armed_for_ns.div_ceil(1_000)));
+            let repeat = preemption.random.insert(PreemptionScript::default());
+            repeat.at_us = self.last_chance_before(armed_at).since(origin);
+            (repeat.thread, repeat.skip) = (script.thread.clone(), script.skip);
+        } else {
+            self.preemptions.scripted.retain(|it| it.id != script.id);
+        }
+        preemption
     }
 
     /// Ends all preemptions, and returns the IDs of the scripted ones that never happened.

@@ -9,21 +9,26 @@ mod class_archive;
 mod client_port;
 mod configuration;
 mod final_reads;
+pub(super) mod inference;
 mod log;
 mod log_files;
 mod members;
 mod output;
 mod placeholders;
+mod quorum_streams;
 mod release;
+mod server_sockets;
+mod servers;
+mod session_closers;
 mod unobservable;
 mod warm_up;
 
 pub(crate) use class_archive::RunOnce;
 pub(crate) use client_port::EnsembleConnection;
-pub(crate) use configuration::{configure_server, server_hosts, tune_compiler, wipe_data};
+pub(crate) use configuration::{configure_server, tune_compiler, wipe_data};
 pub(crate) use final_reads::final_reads;
 pub(crate) use log_files::LogFiles;
-pub(crate) use members::{QUORUM_PORT, configuration_of};
+pub(crate) use members::configuration_of;
 pub(crate) use release::executables;
 pub use release::find_servers;
 pub(crate) use warm_up::warm_up_requests;
@@ -38,16 +43,17 @@ use zabsim_wire::{ClientConnection, QuorumStream};
 #[derive(Default)]
 pub(crate) struct Observer {
     pub(crate) servers: Vec<ObservedServer>,
+    ports: quorum_streams::ZabPorts,
     /// The proposals and commits in the leaders' packets.
     pub(crate) log: log::ObservedLog,
     /// The log files of a standalone server, which sends no packets from which to build `log`.
     /// `None` for an ensemble.
     pub(crate) standalone_log: Option<LogFiles>,
     /// The first violation in which a new leader lacked a committed transaction, if any.
-    pub(crate) lost: Option<(Violation, Cause)>,
+    lost: Option<(Violation, Cause)>,
     /// The last zxid of each prospective leader's history, by server index. A server has an entry
     /// from the time when it starts to synchronize a learner.
-    pub(crate) candidate_histories: Lookup<usize, Zxid>,
+    candidate_histories: Lookup<usize, Zxid>,
 }
 
 impl Observer {
@@ -97,13 +103,4 @@ pub(crate) struct ClientSocket {
     pub(crate) codec: ClientConnection,
     /// Whether either end has closed the connection.
     pub(crate) is_closed: bool,
-}
-
-impl ObservedServer {
-    /// Forgets the client connection with this socket number.
-    pub(crate) fn remove_client(&mut self, number: u32) {
-        if let Some(socket) = self.clients.remove(&number) {
-            self.by_link.remove(&socket.link);
-        }
-    }
 }

@@ -1,0 +1,113 @@
+//! The supervisor's inputs and effects.
+
+use crate::exit::ProgramEnd;
+use crate::faults::Unsynced;
+use zabsim_types::Time;
+
+/// The index of a unit, in the order of the policies.
+pub type UnitId = usize;
+
+/// The progress of the run at the time of an input.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress {
+    /// The virtual time.
+    pub now: Time,
+    /// Whether the faults have begun, so that the run no longer waits for any unit to be ready.
+    pub have_faults_begun: bool,
+    /// Whether all faults have ended.
+    pub have_faults_ended: bool,
+}
+
+/// An event or a command for the supervisor.
+#[derive(PartialEq, Debug)]
+pub enum Input {
+    /// Starts the units that wait for no other program, except the checks.
+    Begin,
+    /// A deadline of the unit may be due.
+    Timer(UnitId),
+    /// The files for an [`Effect::Launch`] are in place.
+    Prepared(UnitId),
+    /// The command of an [`Effect::Launch`] has started.
+    Launched(UnitId),
+    /// The unit has shown a sign of readiness. It counts only while the program is running.
+    Ready(UnitId),
+    /// The unit's sign of readiness has disappeared.
+    Unready(UnitId),
+    /// The unit's command has ended, or could not start.
+    Exited(UnitId, ProgramEnd),
+    /// A fault kills the unit, which stays down until [`Input::Recover`].
+    Crash(UnitId, Unsynced),
+    /// The faults that crashed the unit have ended.
+    Recover(UnitId),
+    /// The unit loses its files, so that its next start sets it up again.
+    Wipe(UnitId),
+    /// Adds a unit to a rolling restart.
+    QueueRestart {
+        /// The unit to restart.
+        unit: UnitId,
+        /// The ID of the rolling restart.
+        id: u32,
+        /// Whether the unit restarts with its upgraded version. `None` keeps its version.
+        upgrades: Option<bool>,
+    },
+    /// Advances the rolling restarts. A timer does that too.
+    ContinueRestarts,
+    /// Keeps the failures before this time from counting toward a crash loop. A restarted service
+    /// may refuse to run until its previous session has expired, as Kafka does.
+    ExcuseFailuresUntil(Time),
+    /// The time allowed for recovery has passed, so the services that are not ready are overdue.
+    EndRecovery,
+    /// Starts the checks.
+    StartChecks,
+    /// The response to an [`Effect::Resume`].
+    Resume(UnitId, Continuation),
+}
+
+/// Something that the caller must do or record for a unit.
+#[derive(PartialEq, Debug)]
+pub enum Effect {
+    /// The unit has a new deadline.
+    SetTimer,
+    /// The unit starts.
+    Starting,
+    /// Start the unit's next command. Respond with [`Input::Prepared`] and [`Input::Launched`], or
+    /// with [`Input::Exited`] as soon as that fails.
+    Launch,
+    /// The setup command has succeeded.
+    SetUp,
+    /// The unit has become ready by an [`Input::Ready`].
+    Ready,
+    /// All units have been ready, so the faults can begin.
+    AllReady,
+    /// The unit has failed to become ready, so the faults can never begin.
+    NeverReady,
+    /// Use the upgraded version for the next start if this is `true`, and otherwise the original.
+    SelectVersion(bool),
+    /// Send the stop signal, and set the timer for the kill.
+    Terminate,
+    /// End the unit's processes. Its machine loses power too, unless this is `Kept`.
+    Kill(Unsynced),
+    /// The platform may start the unit on another machine.
+    ReleaseMachine,
+    /// The program has ended, and will restart.
+    Stopped(ProgramEnd),
+    /// The program has ended permanently.
+    Ended(ProgramEnd),
+    /// Respond with [`Input::Resume`].
+    Resume(Continuation),
+}
+
+/// The rest of a transition, which depends on the results of its earlier effects.
+#[derive(PartialEq, Debug)]
+pub struct Continuation(pub(super) Next);
+
+#[derive(PartialEq, Debug)]
+pub(super) enum Next {
+    CheckStartTimeout,
+    ContinueRestarts,
+    FinishExit(ProgramEnd),
+    FinishCrash,
+    BecomeReady,
+    UnblockDependents,
+    FailStartup,
+}

@@ -1,0 +1,89 @@
+//! Decides how long a run must continue after its faults, and whether the units have met their
+//! goals.
+
+use super::Supervisor;
+use super::messages::{Effect, UnitId};
+use super::policy::Goal;
+use super::unit::{Phase, Unit};
+use zabsim_types::Time;
+
+impl Supervisor {
+    fn with_goal(&self, goal: Goal) -> impl Iterator<Item = &Unit> {
+        self.units
+            .iter()
+            .filter(move |it| it.policy.goal == Some(goal))
+    }
+
+    /// Returns the time until which the run must continue to detect a crash loop, or `None` if
+    /// every service has either recovered or failed permanently.
+    pub fn probation_end(&self, now: Time) -> Option<Time> {
+        let undecided = self
+            .with_goal(Goal::Service)
+            .filter(|it| !it.is_permanently_down());
+        let end = undecided.map(|it| it.probation_until).max()?;
+        (end > now && self.has_live_units()).then_some(end)
+    }
+
+    /// Whether a service has failed so often since the faults ended that the run fails.
+    pub fn has_crash_loop(&self) -> bool {
+        self.with_goal(Goal::Service).any(Unit::is_in_crash_loop)
+    }
+
+    pub(super) fn mark_overdue_services(&mut self) {
+        for unit in &mut self.units {
+            unit.is_overdue = unit.policy.goal == Some(Goal::Service) && !unit.is_ready;
+        }
+    }
+
+    /// Returns the time by which the services that became overdue at `now` must be ready.
+    pub fn overdue_deadline(&self, now: Time) -> Time {
+        let overdue = self.units.iter().filter(|it| it.is_overdue);
+        let deadline = |it: &Unit| it.next_at().unwrap_or(now).plus(it.policy.start_timeout_us);
+        overdue.map(deadline).fold(now, Time::max)
+    }
+
+    /// Whether an overdue service may still become ready.
+    pub fn has_restarting_services(&self) -> bool {
+        let mut units = self.units.iter();
+        self.has_live_units() && units.any(|it| it.is_overdue && it.phase != Phase::Exited)
+    }
+
+    pub(super) fn start_checks(&mut self, now: Time) {
+        if !self.has_running_checks() {
+            return;
+        }
+        for (id, unit) in self.units.iter_mut().enumerate() {
+            if unit.policy.goal == Some(Goal::Check) {
+                unit.phase = Phase::Backoff(now);
+                self.effects.push((id, Effect::SetTimer));
+            }
+        }
+    }
+
+    /// Returns the time by which the checks that start at `now` must have finished.
+    pub fn check_deadline(&self, now: Time) -> Time {
+        let timeouts_us = self
+            .with_goal(Goal::Check)
+            .map(|it| it.policy.start_timeout_us);
+        now.plus(timeouts_us.max().unwrap_or(0))
+    }
+
+    /// Whether a check is running or will run.
+    pub fn has_running_checks(&self) -> bool {
+        let mut checks = self.with_goal(Goal::Check);
+        self.has_live_units() && checks.any(|it| it.phase != Phase::Exited)
+    }
+
+    /// Returns the unit's goal if it is unmet at the end of the run. If the run `is_cut_short`,
+    /// the unit need not have finished or recovered. No goal applies after a failed startup.
+    pub fn unmet_goal(&self, id: UnitId, is_cut_short: bool) -> Option<Goal> {
+        let unit = &self.units[id];
+        let is_unmet = match unit.policy.goal? {
+            Goal::Service => unit.is_permanently_down() || unit.is_overdue && !is_cut_short,
+            Goal::Job | Goal::Check => unit.phase != Phase::Exited && !is_cut_short,
+        };
+        unit.policy
+            .goal
+            .filter(|_| is_unmet && !self.has_failed_to_start)
+    }
+}

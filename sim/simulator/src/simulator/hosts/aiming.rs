@@ -1,0 +1,103 @@
+//! Observes how the programs use their hosts, so that random faults can be aimed at them.
+
+use super::{Effect, Hosts};
+use crate::environment::external::ExternalOutput;
+use crate::faults::aimed::{Aimer, CopyState, Site, Trait, Usage};
+use crate::spec::limits::Capture;
+use crate::spec::{FaultSelection, Plan};
+use zabsim_machine::internal::HostId;
+use zabsim_programs::{Event as GuestEvent, Output};
+use zabsim_types::ServerFrame;
+
+impl Hosts {
+    /// Makes the run choose random faults for the programs that have been added.
+    pub(crate) fn start_aiming(&mut self, plan: &Plan, seed: u64, selection: FaultSelection) {
+        self.aimer = Some(Aimer::new(plan, seed, &self.programs.specs, selection));
+    }
+
+    pub(crate) fn is_aiming(&self) -> bool {
+        self.aimer.is_some()
+    }
+
+    /// Passes the tried and untried faults to the caller of the run with `seed`.
+    pub(crate) fn capture_fault_coverage(&mut self, seed: u64, capture: &Capture) {
+        if let Some(aimer) = &mut self.aimer {
+            let found = (aimer.usage.coverage(seed), aimer.take_opportunities());
+            capture.update(|it| (it.fault_coverage, it.opportunities) = found);
+        }
+    }
+
+    /// Calls `observe` with the index of the host's copy, if faults are still being aimed.
+    pub(super) fn observe_usage(&mut self, host: HostId, observe: impl FnOnce(&mut Usage, usize)) {
+        if let Some(aimer) = self.aimer.as_mut().filter(|_| !self.are_healed) {
+            observe(&mut aimer.usage, host - self.servers);
+        }
+    }
+
+    pub(super) fn observe_trait(&mut self, host: HostId, observed: Trait) {
+        self.observe_usage(host, |usage, copy| {
+            usage.copies[copy].traits.insert(observed);
+        });
+    }
+
+    /// Learns from a server's frame for the program on `host`, and returns its site if it has one.
+    pub(super) fn site_of_frame(&mut self, host: HostId, output: &ExternalOutput) -> Option<Site> {
+        match output {
+            ExternalOutput::Frame(_, ServerFrame::Event { event, .. }) => {
+                return Some(Site::of_notification(&event.path));
+            }
+            ExternalOutput::Frame(_, ServerFrame::Connected(reply)) => {
+                self.observe_usage(host, |it, copy| {
+                    it.observe_handshake(copy, reply.timeout_ms)
+                });
+            }
+            _ => {}
+        }
+        None
+    }
+
+    /// Learns from a program's effect, and returns its site if it is a TCP send to another program.
+    pub(super) fn site_of_effect(&mut self, host: HostId, effect: &Effect) -> Option<Site> {
+        if let Effect::Output(Output::Connect { .. }) | Effect::Event(GuestEvent::Datagram { .. }) =
+            effect
+        {
+            self.observe_trait(host, Trait::Network);
+        }
+        let network = &self.network;
+        let (peer, is_datagram) = match effect {
+            Effect::Output(Output::Send { connection, .. }) => {
+                (network.flow(host, *connection)?.peer, false)
+            }
+            Effect::Event(
+                GuestEvent::Datagram { to, .. } | GuestEvent::Ipv6Datagram { to, .. },
+            ) => (network.host_at(*to.ip())?, true),
+            _ => return None,
+        };
+        let other = (peer.checked_sub(self.servers)).filter(|_| peer != host)?;
+        self.observe_usage(host, |usage, copy| usage.observe_peers(copy, other));
+        if is_datagram {
+            self.observe_trait(host, Trait::Datagrams);
+            return None;
+        }
+        let programs = &self.programs;
+        let receiver = &programs.specs[programs.instances[other].spec];
+        Some(Site::of_send(other, &receiver.name))
+    }
+
+    /// Describes the program on `host`, which holds `claims`. `may_run` is whether the faults
+    /// leave it up and unpaused.
+    pub(super) fn copy_state(&self, host: HostId, may_run: bool, claims: Vec<String>) -> CopyState {
+        let mut connections = self.programs.instances[host - self.servers]
+            .connections
+            .values();
+        CopyState {
+            is_running: may_run && self.supervised(host).is_running(),
+            is_restarting: self.supervised(host).is_restarting(),
+            will_fail: self.machines[host]
+                .as_ref()
+                .is_some_and(|it| it.fails_next_sync),
+            claims,
+            server: connections.rfind(|it| it.id.is_some()).map(|it| it.server),
+        }
+    }
+}

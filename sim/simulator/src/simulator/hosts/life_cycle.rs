@@ -1,0 +1,73 @@
+//! Starts and stops the processes of a host together with its network stack.
+
+use super::Hosts;
+use super::launch::image_cache;
+use crate::environment::network::Net;
+use crate::environment::server_process::ServerProcess;
+use crate::spec::Unsynced;
+use crate::spec::limits::Capture;
+use std::collections::BTreeSet;
+use std::io;
+use zabsim_machine::internal::{HostId, Loss};
+use zabsim_programs::Error;
+use zabsim_programs::internal::machine_problem;
+use zabsim_types::Time;
+
+impl Hosts {
+    /// Passes the host's sockets in `TIME_WAIT` to its next process. Call it before one may start.
+    pub(super) fn inherit_time_wait(&mut self, now: Time, host: HostId) {
+        self.machine(host).guest.startup_controls = self.network.time_wait_controls(now, host);
+    }
+
+    /// Starts the host's command, whose first instruction runs after `delay_us`.
+    pub(super) fn start(
+        &mut self,
+        now: Time,
+        host: HostId,
+        delay_us: u64,
+        servers: &[ServerProcess],
+        capture: Capture,
+    ) -> Result<(), Error> {
+        self.network.start(now, host);
+        let (address, names) = (self.network.address(host), self.hosts_file(host, servers));
+        let machine = self.machine(host);
+        (machine.launch.address, machine.launch.names) = (address, names);
+        machine.start(now, now.plus(delay_us), capture)
+    }
+
+    /// Ends the host's processes, and resets the connections whose input they have not read. Its
+    /// machine crashes instead, unless `unsynced` is `Kept`. Returns the data that was lost.
+    pub(super) fn stop(
+        &mut self,
+        net: &mut Net,
+        now: Time,
+        host: HostId,
+        unsynced: Unsynced,
+    ) -> io::Result<Loss> {
+        let unread = self.machine(host).take_unread_connections(now);
+        if unsynced == Unsynced::Kept {
+            let server = self.ensemble.servers.get(host);
+            for number in unread {
+                match server.and_then(|it| it.clients.get(&number)) {
+                    Some(socket) => net.mark_unread(socket.link),
+                    None => self.network.abort(now, host, number),
+                }
+            }
+        }
+        self.network.stop(now, host, unsynced != Unsynced::Kept);
+        self.machine(host).stop(now, unsynced)
+    }
+
+    /// Checks the machine, and passes the hosts' directories and processes to the caller of the run
+    /// if `capture` requests them. Returns warnings about the caches that could not be used.
+    pub(crate) fn finish(&mut self, now: Time, capture: &Capture) -> BTreeSet<String> {
+        machine_problem::check_space(self.directory.path(), machine_problem::FREE_BYTES_MIN);
+        image_cache::check_images_if_due();
+        if capture.keeps_host_directories {
+            (0..self.machines.len()).for_each(|host| self.keep_survivor(host, now));
+            let directories = self.share_directories();
+            capture.update(|captured| captured.host_directories = Some(directories));
+        }
+        zabsim_programs::cache::take_problems()
+    }
+}

@@ -1,0 +1,87 @@
+//! Reports what a program leaves behind when its processes end, or when the run does.
+
+use super::{Instance, Programs, Report};
+use crate::environment::host_event::HostEvent;
+use crate::simulator::hosts::{Hosts, shared_files};
+use crate::spec::Readiness;
+use zabsim_machine::internal::HostId;
+use zabsim_machine::internal::supervisor::Goal;
+use zabsim_types::Time;
+
+impl Instance {
+    /// Explains why the copy never became ready, if its sign of readiness allows that.
+    pub(crate) fn explain_unreadiness(&self) -> Option<Report> {
+        Some(Report::Warning(match self.options.ready.as_ref()? {
+            Readiness::Port(port) => format!("nothing listened on port {port}"),
+            Readiness::Command { .. } => {
+                let output = zabsim_types::text::quoted(&self.health_output);
+                format!("its health check never succeeded, and last printed {output}")
+            }
+            _ => return None,
+        }))
+    }
+}
+
+impl Hosts {
+    /// Ends the connections and claims of a program whose processes have ended, and reports its
+    /// last output and its traffic.
+    pub(crate) fn end_program(&mut self, now: Time, host: HostId) -> Vec<Report> {
+        self.programs.peer_connections.stop(now, host);
+        let instance = self.instance(host);
+        let mut reports = Vec::from_iter(instance.confirm_deadlock(now));
+        reports.extend(instance.take_unfinished_lines(now, |_| true));
+        reports.extend(instance.claims.release_all().into_iter().map(Report::from));
+        reports.extend(instance.traffic.take_summary().map(Report::from));
+        reports
+    }
+
+    /// Reports a program's final state, and warns about likely configuration errors. If the run
+    /// `is_cut_short`, the program need not have finished or recovered.
+    pub(crate) fn final_reports(
+        &mut self,
+        now: Time,
+        host: HostId,
+        is_cut_short: bool,
+    ) -> Vec<Report> {
+        let unmet = self
+            .supervisor()
+            .unmet_goal(host - self.servers, is_cut_short);
+        let has_process = self.supervised(host).has_process();
+        let has_had_time = !is_cut_short || self.supervised(host).is_permanently_down();
+        let (resources, instance) = (self.resources(host), self.instance(host));
+        let mut reports = instance.finish_output(now, has_process);
+        reports.extend(instance.confirm_deadlock(now));
+        reports.extend((!instance.connections.is_empty()).then_some(resources));
+        reports.extend(instance.traffic.take_summary().map(Report::from));
+        reports.extend(unmet.map(|goal| match goal {
+            Goal::Service => HostEvent::NotRunning.into(),
+            Goal::Job | Goal::Check => HostEvent::NotFinished.into(),
+        }));
+        if has_had_time {
+            reports.extend(instance.traffic.warnings().into_iter().map(Report::Warning));
+        }
+        reports.extend(instance.late_warnings.drain(..).map(Report::Warning));
+        reports
+    }
+
+    /// Warns about programs that share a file outside their volumes, because their accesses race.
+    pub(crate) fn file_races(&self) -> Vec<(HostId, String)> {
+        let files = |host: HostId| Some((host, &self.machines[host].as_ref()?.outside_files));
+        shared_files::races(
+            &Vec::from_iter(self.program_hosts().filter_map(files)),
+            &self.names,
+        )
+    }
+
+    /// Takes the programs out of the simulation. Kills their processes unless it `keeps_survivors`.
+    pub(crate) fn remove_programs(&mut self, now: Time, keeps_survivors: bool) {
+        for host in self.program_hosts() {
+            self.network.stop(now, host, false);
+            if keeps_survivors {
+                self.keep_survivor(host, now);
+            }
+            self.machines[host] = None;
+        }
+        self.programs = Programs::default();
+    }
+}

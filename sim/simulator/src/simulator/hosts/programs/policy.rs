@@ -1,0 +1,53 @@
+//! Translates the programs' options into policies of the supervisor.
+
+use crate::spec::programs::ProgramSpec;
+use crate::spec::{ProgramKind, RestartPolicy, STOP_TIMEOUT_US};
+use std::collections::BTreeSet;
+use zabsim_machine::internal::supervisor::{Goal, Policy, ReadyWhen, Restart};
+
+/// The default of `start_timeout`, in microseconds.
+const START_TIMEOUT_US: u64 = 120_000_000;
+
+/// Returns the policy of each copy of each program.
+pub(super) fn policies(specs: &[ProgramSpec]) -> Vec<Policy> {
+    let awaited = BTreeSet::from_iter(specs.iter().flat_map(|spec| &spec.host.after));
+    let machines = ProgramSpec::machines(specs);
+    let copies = specs
+        .iter()
+        .flat_map(|spec| std::iter::repeat_n(spec, spec.copies as usize));
+    let policies = copies.zip(&machines).map(|(spec, machine)| {
+        let shares_machine = machines.iter().filter(|it| *it == machine).count() > 1;
+        policy(spec, awaited.contains(&spec.name), shares_machine)
+    });
+    policies.collect()
+}
+
+/// `is_awaited` is whether another program starts after this one.
+fn policy(spec: &ProgramSpec, is_awaited: bool, shares_machine: bool) -> Policy {
+    use RestartPolicy::{Always, Failure, Success};
+    let options = &spec.host;
+    Policy {
+        program: spec.name.clone(),
+        after: options.after.clone(),
+        goal: options.kind.map(|kind| match kind {
+            ProgramKind::Service => Goal::Service,
+            ProgramKind::Job => Goal::Job,
+            ProgramKind::Check => Goal::Check,
+        }),
+        has_setup: !options.setup.is_empty(),
+        ready_when: match (&options.ready, options.kind) {
+            (Some(_), _) => ReadyWhen::Observed,
+            (None, Some(ProgramKind::Job)) if is_awaited => ReadyWhen::Succeeded,
+            (None, _) => ReadyWhen::Started,
+        },
+        restart: spec.restart_us.map(|delay_us| Restart {
+            delay_us,
+            after_success: matches!(options.restart_on, Always | Success),
+            after_error: matches!(options.restart_on, Always | Failure),
+            after_signal: options.restart_on != Success,
+        }),
+        start_timeout_us: options.start_timeout_us.unwrap_or(START_TIMEOUT_US),
+        stop_timeout_us: options.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US),
+        shares_machine,
+    }
+}
