@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const ACYCLIC_CRATES: [&str; 32] = [
+const ACYCLIC_CRATES: [&str; 33] = [
     "model",
     "model/properties",
     "model/collections",
@@ -34,6 +34,7 @@ const ACYCLIC_CRATES: [&str; 32] = [
     "sim",
     "sim/bugs",
     "sim/client",
+    "sim/driver",
     "sim/explore",
     "sim/images",
     "sim/invariants",
