@@ -79,6 +79,7 @@ impl<'a> Closure<'a> {
                     found.diagnosis(),
                     Verdict::Fail,
                 );
+                outcome.report.as_expected = false;
                 if let Some(recording) = &mut outcome.recording {
                     recording.violation.clone_from(&outcome.report.violation);
                 }

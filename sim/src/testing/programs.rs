@@ -23,6 +23,7 @@ use zabsim_simulator::internal::{
     validate_programs,
 };
 use zabsim_types::Time;
+use zabsim_types::internal::run::Verdict;
 
 /// Starts configuring a test of unmodified programs.
 ///
@@ -383,6 +384,7 @@ impl Programs {
         check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);
         check_properties(&self.specs, &mut outcome);
         check_required_holders(&self.specs, &self.setup.held, &mut outcome);
+        outcome.report.as_expected &= outcome.report.verdict == Verdict::Pass;
         outcome
     }
 }

@@ -36,7 +36,10 @@ pub(super) fn directory(test: &TestCall, run: &str) -> Option<PathBuf> {
     );
     let created = fs::create_dir_all(&owners).and_then(|()| File::create_new(owners.join(&name)));
     let _ = created.and_then(|mut file| file.write_all(owner.as_bytes()));
-    let is_taken = fs::read_to_string(owners.join(&name)).is_ok_and(|it| it != owner);
+    // The package is empty if the executable was started without Cargo.
+    let includes = |full: &str, part: &str| part.starts_with('-') && full.ends_with(part);
+    let is_taken = fs::read_to_string(owners.join(&name))
+        .is_ok_and(|it| it != owner && !includes(&it, &owner) && !includes(&owner, &it));
     let prefix = if is_taken { &owner } else { "" };
     Some(target.join("zabsim").join(format!("{prefix}{name}-{run}")))
 }
