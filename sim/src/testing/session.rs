@@ -310,7 +310,7 @@ fn list_failures(summary: &Summary, lines: &[(u64, String)]) -> String {
             .failures
             .all()
             .iter()
-            .find(|it| it.seed == *seed && it.runs > 1);
+            .find(|it| it.representative() == seed && it.runs > 1);
         text += &format!("\n{line}");
         text.extend(group.map(|it| format!(" ({} runs)", it.runs)));
     }
