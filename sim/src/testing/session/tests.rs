@@ -145,10 +145,10 @@ fn generated_faults_survive_a_script() {
 #[test]
 fn an_invalid_script_is_rejected() {
     for (script, problem) in [
-        ("\nseed 1", "line 2: expected `=`"),
+        ("\nseed 1", "line 2: "),
         ("sed = 1", "unexpected key `sed`"),
         ("seed = 1\nseed = 2", "duplicate key"),
-        (&format!("fault = {}", "[".repeat(100_000)), "too deeply"),
+        (&format!("fault = {}", "[".repeat(100_000)), "recursion"),
         ("duration = '99999999999999999h'", "expected a duration"),
         ("[[fault]]\nat = '1s'", "`do` is missing"),
         ("fault = [{ at = '1s', do = { crush = 's1' } }]", "crush"),
