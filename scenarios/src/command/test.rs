@@ -142,6 +142,9 @@ fn run(
         let searched = search::run(&test, first, left, &arguments.out.join("campaign"), send);
         let (outcome, runs) = searched.map_err(|it| Problem::Machine(it.into()))?;
         (result.outcome, result.runs) = (outcome, result.runs + runs);
+        if outcome == Status::Passed && stop.is_set() {
+            result.outcome = Status::Interrupted;
+        }
     }
     Ok(result)
 }

@@ -62,7 +62,6 @@ pub(super) fn run(
             send(Message::Failure(describe(failure, out)));
             Status::Failed
         }
-        None if summary.cut_short.is_some() && summary.failures.is_empty() => Status::Interrupted,
         None => Status::Passed,
     };
     ended.broken.map_or(Ok((outcome, summary.runs)), Err)
