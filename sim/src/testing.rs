@@ -113,6 +113,7 @@ mod call;
 mod child_process;
 mod closure;
 mod programs;
+mod regressions;
 mod reporter;
 mod requests;
 pub(crate) mod served;

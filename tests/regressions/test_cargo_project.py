@@ -99,6 +99,9 @@ def test_a_bug_is_found_shrunk_replayed_adopted_and_verified(workspace, tmp_path
     assert "fixed: " in other.run(0, ZABSIM, "verify", regressions, "--runs=8")
     assert "DIVERGED" in other.run(4, ZABSIM, "replay", run)
     assert "does not reproduce" in other.run(2, ZABSIM, "adopt", run)
+    if name == "lock":
+        other.edit(FIXED.replace("zabsim::check([1], |_| async {});", ""))
+        assert "bug.toml did not run" in other.test(0, name)
     other.edit(FIXED.replace(f"fn {name}()", "fn renamed()"))
     assert "did not run the simulation" in other.run(2, ZABSIM, "verify", regressions)
 

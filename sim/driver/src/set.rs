@@ -4,7 +4,7 @@ use crate::error::Error;
 use crate::pool::{Job, Worker, in_order};
 use crate::result::{Outcome, Reason, RunResult};
 use crate::seeds::Selection;
-use crate::tally::{Summary, Tally};
+use crate::tally::{SetOutcome, Summary, Tally};
 use std::ops::ControlFlow::{self, Break, Continue};
 use zabsim_simulator::internal::account::Rule;
 
@@ -101,7 +101,16 @@ pub fn run_set<R: Send>(
         is_strict: options.is_strict,
         has_all_seeds: selection.is_declared,
     };
-    problem.map_or_else(|| Ok(tally.conclude(rule)), Err)
+    let mut summary = tally.conclude(rule);
+    match problem {
+        // The failures so far are still real.
+        Some(it) if summary.outcome == SetOutcome::Failed => {
+            summary.conclusion.warnings.push(it.to_string())
+        }
+        Some(it) => return Err(it),
+        None => {}
+    }
+    Ok(summary)
 }
 
 fn job<'a, R: Send + 'a>(

@@ -43,8 +43,10 @@ pub(super) fn follow(
     saved: &Path,
 ) -> Result<Case, String> {
     if text == SAVED {
-        let record = store::read_record(&saved.join(SCRIPT_FILE))?;
-        return match record.test.location == call.location {
+        let record = store::read_record(&saved.join(SCRIPT_FILE))
+            .map_err(|it| format!("it needs the saved run: {it}"))?;
+        let may_be_the_call = record.test.call == call.call || !record.test.failed_calls.is_empty();
+        return match record.test.location == call.location && may_be_the_call {
             true => test.with_script(&record.script),
             false => Ok(test.clone()),
         };

@@ -20,11 +20,15 @@ thread_local! {
     static CALLS: RefCell<Calls> = RefCell::default();
 }
 
-/// Begins a call at `location`. It counts as failed unless [`end`] follows.
 #[expect(
     clippy::disallowed_methods,
     reason = "the harness names the thread after the test; no run reads it"
 )]
+pub(super) fn thread_name() -> Option<String> {
+    std::thread::current().name().map(String::from)
+}
+
+/// Begins a call at `location`. It counts as failed unless [`end`] follows.
 pub(super) fn begin(location: &'static Location<'static>) -> TestCall {
     let program = std::env::current_exe().unwrap_or_default();
     let stem = program.file_stem().unwrap_or_default().to_string_lossy();
@@ -39,11 +43,7 @@ pub(super) fn begin(location: &'static Location<'static>) -> TestCall {
             features: features(&output.join(format!(".fingerprint/{package}-{hash}"))),
             package,
             target: target.into(),
-            name: std::thread::current()
-                .name()
-                .filter(|it| *it != "main")
-                .unwrap_or_default()
-                .into(),
+            name: thread_name().filter(|it| it != "main").unwrap_or_default(),
             profile: output
                 .file_name()
                 .unwrap_or_default()

@@ -34,6 +34,11 @@ pub(super) fn respond(
     if !wanted.has_same_test(call) {
         return Ok(());
     }
+    if super::call::thread_name().is_none() {
+        let error = "cannot identify the test, because it calls zabsim on an unnamed thread\n\
+                     hint: call zabsim on the test's own thread";
+        return send(json!({ "error": error }));
+    }
     if request.task == Task::Count {
         return send(json!({ "calls": call.call + 1 }));
     }
@@ -41,6 +46,9 @@ pub(super) fn respond(
         return Ok(());
     }
     if (call.call, call.location) == (wanted.call, wanted.location) {
+        // This response remains if the process aborts.
+        let error = "the test's process ended during a simulation\nhint: run it with `cargo test`";
+        send(json!({ "error": error }))?;
         let mut response = request
             .perform(test, code, options.threads)
             .unwrap_or_else(|it| json!({ "error": it }));

@@ -2,7 +2,7 @@
 
 use super::call::{self, env_var};
 use super::reporter::{Address, Reporter, summary};
-use super::{branch, requests, shrinking, store, verify};
+use super::{branch, regressions, requests, shrinking, store, verify};
 use std::panic::Location;
 use std::path::Path;
 use zabsim_driver::internal::cargo::{Case, Code, REQUEST_VARIABLE, Run, Runs, Script};
@@ -90,9 +90,9 @@ impl Session<'_> {
         }
         let branch = env_var(branch::VARIABLE);
         if let Some(text) = &branch {
-            test = self
-                .on_branch(reporter, &test, text)
-                .map_err(|it| it + "\nhint: copy the whole command that the failure printed")?;
+            test = self.on_branch(reporter, &test, text).map_err(|it| {
+                it + "\nhint: copy the whole command that the failure printed, or paste its script"
+            })?;
         }
         let first = self.script.and_then(|it| it.seed);
         let selection = self.variables.select(|| match self.variables.is_search() {
@@ -147,34 +147,11 @@ impl Session<'_> {
         Ok(case)
     }
 
-    /// Runs the regressions of this call's source location. A location can be reached with other
-    /// inputs, as under proptest, and each of them gets the regressions that fit it.
     fn run_regressions(&self, reporter: &Reporter) -> Result<(), String> {
-        let (call, test) = (&reporter.test, &self.test);
-        for (file, record) in store::regressions(call)? {
-            let (is_same_call, script) = (record.test.call == call.call, &record.script);
-            let expects_faults = test.is_aimed()
-                || test.profile().is_some() && script.duration_us <= Some(test.plan.safety_us);
-            if record.test.location != call.location
-                || !(is_same_call || expects_faults || script.faults.is_empty())
-            {
-                continue;
-            }
-            let name = store::relative_to_working_dir(&file).display().to_string();
-            match test.with_script(script) {
-                Ok(case) => {
-                    let selection = Selection::chosen(case.seed..=case.seed);
-                    let result =
-                        self.run_set(reporter, &case, &selection, Source::Regression(&file));
-                    result.map_err(|it| format!("the regression {name} fails\n{it}"))?;
-                }
-                Err(problem) if is_same_call && record.test.failed_calls.is_empty() => {
-                    return Err(format!(
-                        "{name} no longer fits the test: {problem}\nhint: edit or delete it"
-                    ));
-                }
-                Err(_) => {}
-            }
+        for (file, case) in regressions::select(&reporter.test, &self.test)? {
+            let selection = Selection::chosen(case.seed..=case.seed);
+            let result = self.run_set(reporter, &case, &selection, Source::Regression(&file));
+            result.map_err(|it| format!("the regression {} fails\n{it}", file.display()))?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ mod description;
 mod package;
 
 use super::Output;
-use package::{Inputs, Package};
+use package::{Inputs, Package, Refusal};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::cargo::{
@@ -78,7 +78,7 @@ impl CargoFailure {
             return Ok(None);
         }
         let (record, minimal) = (read_record(&file)?, file.with_file_name(MINIMAL_FILE));
-        let mut smallest = if is_run && minimal.exists() {
+        let mut smallest = if file.ends_with(SCRIPT_FILE) && minimal.exists() {
             read_record(&minimal)?
         } else {
             record.clone()
@@ -91,6 +91,10 @@ impl CargoFailure {
             record.test.name, record.test.package
         ));
         let inputs = package.inputs(&record)?;
+        if inputs != Inputs::Generated {
+            output
+                .note("the result holds only if proptest's regressions file has the failing input");
+        }
         Ok(Some(CargoFailure {
             file,
             record,
@@ -118,9 +122,11 @@ impl CargoFailure {
                 record,
                 ..request.clone()
             };
-            match self.ask(&request) {
+            match self.package.ask(&request, self.inputs) {
                 Ok(response) => responses.push((request.record, response)),
-                Err(reason) => problem = reason,
+                // The other inputs prove nothing if this one was the failing one.
+                Err(Refusal::Failed(reason)) if request.task == Task::Verify => return Err(reason),
+                Err(reason) => problem = reason.into(),
             }
         }
         if responses.is_empty() {
@@ -132,7 +138,7 @@ impl CargoFailure {
 
     /// Sends a request whose record comes from [`Self::run`].
     pub(super) fn ask(&self, request: &Request) -> Result<Value, String> {
-        self.package.ask(request, self.inputs)
+        Ok(self.package.ask(request, self.inputs)?)
     }
 
     /// Runs `record` once. Prefers an input with this trace hash, and then one with the failure.

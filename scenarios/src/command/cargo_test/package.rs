@@ -56,6 +56,20 @@ impl Inputs {
     }
 }
 
+/// The reason why a request has no result.
+pub(super) enum Refusal {
+    /// The test never made the call of the record.
+    NotReached(String),
+    /// Any other problem.
+    Failed(String),
+}
+
+impl From<Refusal> for String {
+    fn from((Refusal::NotReached(text) | Refusal::Failed(text)): Refusal) -> String {
+        text
+    }
+}
+
 /// A member of the workspace.
 pub(super) struct Package {
     pub(super) directory: PathBuf,
@@ -150,23 +164,23 @@ impl Package {
     }
 
     /// Returns the test's response. Fails if there is none, whatever Cargo's exit code is.
-    pub(super) fn ask(&self, request: &Request, inputs: Inputs) -> Result<Value, String> {
+    pub(super) fn ask(&self, request: &Request, inputs: Inputs) -> Result<Value, Refusal> {
         let variable = if inputs == Inputs::Generated {
             NO_PERSISTENCE
         } else {
             NO_NEW_INPUTS
         };
-        let (response, output) = self.send(request, &[variable])?;
+        let (response, output) = self.send(request, &[variable]).map_err(Refusal::Failed)?;
         match response["error"].as_str() {
-            Some(problem) => Err(problem.into()),
+            Some(problem) => Err(Refusal::Failed(problem.into())),
             None if response.is_object() => Ok(response),
-            None => Err(format!(
+            None => Err(Refusal::NotReached(format!(
                 "the test {:?} did not run the simulation that failed\n{}{}\
                  hint: check that it compiles, and has the same name, inputs and version of zabsim",
                 request.record.test.name,
                 last_lines(&output.stderr),
                 last_lines(&output.stdout)
-            )),
+            ))),
         }
     }
 

@@ -4,7 +4,6 @@ use super::*;
 use crate::deadline::Deadline;
 use crate::host_lines::Skip;
 use crate::result::Failure;
-use crate::tally::SetOutcome;
 use std::time::Duration;
 use zabsim_types::fingerprint::Fingerprint;
 
@@ -109,4 +108,11 @@ fn a_set_never_passes_without_a_verdict() {
     assert!(matches!(run(".!.", true, None), Err(Error::Machine(_))));
     let (late, _) = run("ab", true, Some(Duration::ZERO)).expect("a result");
     assert_eq!((late.outcome, late.runs), (SetOutcome::Failed, 1));
+}
+
+#[test]
+fn a_problem_of_the_machine_hides_no_earlier_failure() {
+    let (summary, reported) = run("a!.", true, None).expect("a result");
+    assert_eq!((summary.outcome, reported.len()), (SetOutcome::Failed, 1));
+    assert!(summary.conclusion.warnings[0].contains("the disk is full"));
 }

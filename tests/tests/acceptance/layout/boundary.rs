@@ -88,6 +88,8 @@ fn no_run_parameter_is_a_thread_local() {
             "sim/src/testing/call",
             // The number of times that the current test has started processes.
             "sim/src/testing/child_process",
+            // The regressions that the current test has run.
+            "sim/src/testing/regressions",
             // The current test's latest shrunk script.
             "sim/src/testing/shrinking",
             // The injected bugs whose code the current run has reached.

@@ -1,0 +1,67 @@
+//! Selects the adopted regressions for one call of `check` or `run`.
+//!
+//! A regression belongs to a source location. A location can be reached with other inputs, as under
+//! proptest, and each of them gets the regressions that fit it.
+
+use super::store;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::PathBuf;
+use zabsim_driver::internal::Derivable;
+use zabsim_driver::internal::cargo::{Case, Record, TestCall};
+use zabsim_types::visible::shown;
+
+/// Whether some call has selected each regression of a test, by its file.
+#[derive(Default)]
+struct Uses(BTreeMap<String, bool>);
+
+thread_local! {
+    static USES: RefCell<Uses> = RefCell::default();
+}
+
+/// Only the end of the test's thread shows that no further call comes. It is too late to fail then.
+impl Drop for Uses {
+    fn drop(&mut self) {
+        for (file, _) in self.0.iter().filter(|it| !it.1) {
+            let _ = writeln!(
+                std::io::stderr(),
+                "zabsim: warning: the regression {} did not run\n\
+                 hint: if the test's calls have changed, correct its `call` and `location`",
+                shown(file)
+            );
+        }
+    }
+}
+
+/// Returns the file and the case of each regression that `call` must run.
+pub(super) fn select(call: &TestCall, test: &Case) -> Result<Vec<(PathBuf, Case)>, String> {
+    let mut selected = Vec::new();
+    for (file, record) in store::regressions(call)? {
+        let file = store::relative_to_working_dir(&file);
+        let name = file.display().to_string();
+        let case = fit(record, call, test)
+            .map_err(|it| format!("{name} does not fit the test: {it}\nhint: edit or delete it"))?;
+        USES.with_borrow_mut(|uses| *uses.0.entry(name).or_default() |= case.is_some());
+        selected.extend(case.map(|it| (file, it)));
+    }
+    Ok(selected)
+}
+
+fn fit(record: Record, call: &TestCall, test: &Case) -> Result<Option<Case>, String> {
+    let mut script = record.script;
+    if record.test.location != call.location {
+        return Ok(None);
+    }
+    // After failed calls, the number belongs to proptest's shrinking, and identifies no input.
+    if record.test.call == call.call && record.test.failed_calls.is_empty() {
+        return test.with_script(&script).map(Some);
+    }
+    let expects_faults = test.is_aimed()
+        || test.profile().is_some() && script.duration_us <= Some(test.plan.safety_us);
+    if !expects_faults {
+        script.duration_us = None;
+    }
+    let fits = expects_faults || script.faults.is_empty();
+    Ok(test.with_script(&script).ok().filter(|_| fits))
+}
