@@ -78,9 +78,10 @@ def _describe(item: pytest.Function, arguments: Mapping[str, object]) -> str:
             ) from None
     rewrites = item.config.getoption("assertmode") == "rewrite"
     test = {
-        "module": item.module.__name__,
+        # pickle encodes equal names differently if they are one object, so make them one.
+        "module": sys.intern(item.module.__name__),
         "classes": [node.name for node in item.listchain() if isinstance(node, pytest.Class)],
-        "function": item.originalname,
+        "function": sys.intern(item.originalname),
         "rewrite": ["conftest.py", *item.config.getini("python_files")] if rewrites else [],
         # Unpickled after the import, because a value's class may be defined in the test's module.
         "parameters": pickle.dumps(dict(sorted(arguments.items()))),
