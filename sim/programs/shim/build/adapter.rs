@@ -37,7 +37,8 @@ extern "C" fn constructor() {
         asm!("syscall", inout("rax") imports::ADAPTER_CALL => _, in("rdi") &raw const imports::OWN,
             in("rsi") &raw mut EXPORTS, out("rcx") _, out("r11") _);
     }
-    imports::buffer_lines();
+    // SAFETY: the process is starting, and has no handle yet.
+    unsafe { imports::buffer_lines() };
 }
 
 #[panic_handler]

@@ -113,6 +113,11 @@ mod tests {
             ),
             (&*Hang::BusyLoop.encode("main", ""), busy),
             ("never blocks: its thread main is in a busy loop", busy),
+            (
+                "exceeded the CPU watchdog: its thread 2 makes no system calls, in f < g; if it \
+                 needs more time, raise `watchdog`",
+                computing,
+            ),
             (busy, busy),
             (
                 "was killed: it exceeded the output limit",

@@ -11,13 +11,12 @@ fn mutable_reference_across_blocking(task: &mut Task) {
     thread.mask = 0;
 }
 
-fn shared_reference_across_switches(task: &mut Task, parking: Parking) -> usize {
+fn shared_reference_across_switches(task: &mut Task) -> usize {
     let files = &task.files;
     task.block(Wait::Sleep, None); // error: E0502
     task.pause(); // error: E0502
     task.yield_now(); // error: E0502
     task.end_step(0); // error: E0502
-    parking.park(task); // error: E0502
     task.reentry().syscall(nr::fork, 0, 0, 0); // error: E0502
     files.len()
 }
@@ -26,6 +25,22 @@ fn access_during_reentry(task: &mut Task) {
     let reentry = task.reentry();
     task.thread(); // error: E0499
     reentry.syscall(nr::fork, 0, 0, 0);
+}
+
+fn library_call_during_access(task: &mut Task) {
+    let reentry = task.reentry();
+    let restore = reentry.restore_thread().unwrap();
+    task.thread(); // error: E0499
+    restore(0);
+}
+
+fn copied_library_function(task: &mut Task) {
+    let restore = task.reentry().restore_thread.unwrap();
+    restore(0); // error: E0133
+}
+
+fn dangling_futex(task: &mut Task, parking: Parking) {
+    parking.park(task); // error: E0133
 }
 
 fn copied_handle(task: &mut Task) {

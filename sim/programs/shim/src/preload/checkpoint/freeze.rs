@@ -43,7 +43,8 @@ impl Task {
                 let saved = Parking::at(&self.freezer.saved);
                 // SAFETY: this thread parks next.
                 unsafe { Parking::of(&self.threads[&tid]).request_save(self) };
-                saved.park(self);
+                // SAFETY: the word is never freed.
+                unsafe { saved.park(self) };
             }
         }
         let Some(parking) = self.threads.get(&self.tid).map(Parking::of) else {
@@ -53,7 +54,8 @@ impl Task {
         self.freezer.current = self.tid;
         self.save_thread();
         // Wait until all processes of the branch are restored.
-        parking.park(self);
+        // SAFETY: a thread's entry outlives its native thread.
+        unsafe { parking.park(self) };
     }
 
     /// Describes why the program cannot be frozen now, or returns `None` if it can.

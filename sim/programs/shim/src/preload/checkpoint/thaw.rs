@@ -170,7 +170,8 @@ impl Task {
         for (&tid, thread) in self.threads.iter_mut().filter(|(_, it)| it.pid == pid) {
             thread.native_id = match tid == caller {
                 true => native_id,
-                false => thread.continuation.spawn()? as i32,
+                // SAFETY: a new process restores each of its threads once.
+                false => unsafe { thread.continuation.spawn() }? as i32,
             };
         }
         Ok(0)

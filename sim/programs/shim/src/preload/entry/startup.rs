@@ -77,7 +77,8 @@ unsafe extern "C" fn start_as_executable(stack: usize) -> ! {
 
 /// Runs when the shim is preloaded, before the constructors of all other libraries.
 unsafe extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize) {
-    imports::buffer_lines();
+    // SAFETY: the process is starting, and has no handle yet.
+    unsafe { imports::buffer_lines() };
     // SAFETY: as in `start_as_executable`.
     let task = &mut unsafe { Task::enter() };
     attach(task, arguments - 8);

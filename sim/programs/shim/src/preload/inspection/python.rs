@@ -16,7 +16,7 @@ unsafe fn call(api: Reentry<'_>, name: &CStr, argument: usize) -> Option<i32> {
     type Function = unsafe extern "C" fn(usize, usize) -> i32;
     // SAFETY: library 0 is `RTLD_DEFAULT`, and a null result becomes `None`.
     let function: Option<Function> =
-        unsafe { std::mem::transmute(api.find_symbol?(0, name.as_ptr())) };
+        unsafe { std::mem::transmute(api.find_symbol()?(0, name.as_ptr())) };
     // SAFETY: the caller guarantees that the function accepts these arguments.
     function.map(|function| unsafe { function(argument, 0) })
 }
@@ -57,7 +57,7 @@ impl Task {
         let statement = CString::new(statement).or(Err(EINVAL))?.into_raw();
         let mut thread = 0;
         // The statement is never freed.
-        match self.reentry().create_thread.ok_or(ENOEXEC)?(
+        match self.reentry().create_thread().ok_or(ENOEXEC)?(
             &raw mut thread,
             0,
             run,

@@ -47,7 +47,7 @@ pub fn is_present(api: Reentry<'_>) -> bool {
 }
 
 /// Returns the functions that get a hook.
-fn hooked_functions(api: Reentry<'_>) -> [Option<extern "C" fn(Object) -> Object>; 2] {
+fn hooked_functions(api: Reentry<'_>) -> [Option<unsafe extern "C" fn(Object) -> Object>; 2] {
     [api.save_thread, api.release_thread]
 }
 
@@ -56,23 +56,24 @@ unsafe extern "C" fn on_hook<const HOOK: usize>(argument: Object) -> Object {
     // SAFETY: the caller is CPython.
     let api = unsafe { Reentry::new() };
     start_profiling(api);
-    hooked_functions(api)[HOOK].map_or(0, |function| function(argument))
+    // SAFETY: CPython was about to call this function with this argument.
+    hooked_functions(api)[HOOK].map_or(0, |function| unsafe { function(argument) })
 }
 
 fn start_profiling(api: Reentry<'_>) -> Option<()> {
     // Do not run Python code with an exception pending.
-    let get_profile = Some(api.from_sys?(c"getprofile".as_ptr())).filter(|it| *it != 0)?;
-    if api.error?() != 0 {
+    let get_profile = Some(api.sys_attribute()?(c"getprofile".as_ptr())).filter(|it| *it != 0)?;
+    if api.error()?() != 0 {
         return None;
     }
-    let profiler = api.call?(get_profile);
-    api.release?(profiler);
+    let profiler = api.call()?(get_profile);
+    api.release()?(profiler);
     if profiler != api.none? as usize || !may_set_profiler(api)? {
         return None;
     }
     FLAGS.store(api.syscall(op::FLAGS, 0, 0, 0), Relaxed);
     CALLS_LEFT.store(CALLS_MAX, Relaxed);
-    api.profile_own?(Some(on_event), 0);
+    api.profile_own()?(Some(on_event), 0);
     if !has_other_profiler(api)? {
         set_all_profilers(api, Some(on_event));
     }
@@ -83,7 +84,7 @@ fn stop_profiling(api: Reentry<'_>) -> Option<()> {
     if !may_set_profiler(api)? {
         CALLS_LEFT.store(usize::MAX, Relaxed);
     } else if has_other_profiler(api)? {
-        api.profile_own?(None, 0);
+        api.profile_own()?(None, 0);
     } else {
         set_all_profilers(api, None);
     }
@@ -92,18 +93,18 @@ fn stop_profiling(api: Reentry<'_>) -> Option<()> {
 
 /// Whether the program's audit hooks allow a new profile function.
 fn may_set_profiler(api: Reentry<'_>) -> Option<bool> {
-    let is_allowed = api.audit?(c"sys.setprofile".as_ptr(), std::ptr::null()) == 0;
+    let is_allowed = api.audit()?(c"sys.setprofile".as_ptr(), std::ptr::null()) == 0;
     if !is_allowed {
-        api.clear_error?();
+        api.clear_error()?();
     }
     Some(is_allowed)
 }
 
 /// Iterates over the states of all threads, including those that have not run yet.
 fn threads(api: Reentry<'_>) -> Option<impl Iterator<Item = Object>> {
-    let (first, next) = (api.first_thread?(api.interpreter?()), api.next_thread?);
+    let first = api.first_thread()?(api.interpreter()?());
     Some(std::iter::successors(Some(first), move |it| {
-        Some(next(*it)).filter(|it| *it != 0)
+        Some(api.next_thread()?(*it)).filter(|it| *it != 0)
     }))
 }
 
@@ -114,18 +115,18 @@ fn has_other_profiler(api: Reentry<'_>) -> Option<bool> {
     const WORDS: usize = 20;
     // SAFETY: a thread's state is longer than that, and the GIL keeps it alive.
     let word = |thread: Object, index| unsafe { *(thread as *const usize).add(index) };
-    let (own, agent) = (api.own_thread?(), on_event as *const () as usize);
+    let (own, agent) = (api.own_thread()?(), on_event as *const () as usize);
     let index = (0..WORDS).find(|index| word(own, *index) == agent)?;
     Some(threads(api)?.any(|thread| ![0, agent].contains(&word(thread, index))))
 }
 
 fn set_all_profilers(api: Reentry<'_>, profiler: Profiler) -> Option<()> {
-    if let Some(profile_all) = api.profile_all {
+    if let Some(profile_all) = api.profile_all() {
         profile_all(profiler, 0);
         return Some(());
     }
     for thread in threads(api)? {
-        api.profile_one?(thread, profiler, 0);
+        api.profile_one()?(thread, profiler, 0);
     }
     Some(())
 }
@@ -148,9 +149,9 @@ fn on_call(task: &mut Task, frame: Object, is_callee: bool) -> Option<()> {
     let api = task.reentry();
     let index = match is_callee {
         true => {
-            let caller = Some(api.caller?(frame)).filter(|it| *it != 0)?;
+            let caller = Some(api.caller()?(frame)).filter(|it| *it != 0)?;
             let index = site_of(api, caller);
-            api.release?(caller);
+            api.release()?(caller);
             index
         }
         false => site_of(api, frame),
@@ -161,18 +162,18 @@ fn on_call(task: &mut Task, frame: Object, is_callee: bool) -> Option<()> {
     if flag == 0
         && let duration_ns @ 1.. = api.syscall(op::PASS, index, 0, 0)
     {
-        let thread = api.save_thread?(0);
+        let thread = api.save_thread()?(0);
         api.syscall(op::PREEMPT, duration_ns, 0, 0);
-        api.restore_thread?(thread);
+        api.restore_thread()?(thread);
     }
     Some(())
 }
 
 /// Returns the site of the line that `frame` is executing.
 fn site_of(api: Reentry<'_>, frame: Object) -> Option<SiteIndex> {
-    let (code, line) = (api.code?(frame), api.line?(frame) as usize);
+    let (code, line) = (api.code()?(frame), api.line()?(frame) as usize);
     // The frame keeps the code alive.
-    api.release?(code);
+    api.release()?(code);
     let entry = &SITE_CACHE[(code / 16).wrapping_add(line.wrapping_mul(31)) % CACHE_SIZE];
     if entry[0].load(Relaxed) != code || entry[1].load(Relaxed) != line {
         let index = api.syscall(
@@ -190,11 +191,11 @@ fn site_of(api: Reentry<'_>, frame: Object) -> Option<SiteIndex> {
 
 /// Returns the address of a code object's string attribute, as a C string that the object owns.
 fn text_of(api: Reentry<'_>, code: Object, name: &CStr) -> Option<usize> {
-    let string = api.attribute?(code, name.as_ptr());
-    let text = if string == 0 { 0 } else { api.utf8?(string) };
-    api.release?(string);
+    let string = api.attribute()?(code, name.as_ptr());
+    let text = if string == 0 { 0 } else { api.utf8()?(string) };
+    api.release()?(string);
     if text == 0 {
-        api.clear_error?();
+        api.clear_error()?();
     }
     (text != 0).then_some(text)
 }
@@ -263,18 +264,18 @@ impl Task {
             let bytes = user::string(text_of(api, code, name)?).ok()?;
             Some(String::from_utf8_lossy(&bytes).into_owned())
         };
-        let current_frame = api.current_frame?;
-        let mut frame = (api.has_gil?() == 1).then(|| current_frame())?;
+        let current_frame = api.current_frame()?;
+        let mut frame = (api.has_gil()?() == 1).then(current_frame)?;
         let mut lines = Vec::new();
         while frame != 0 && lines.len() < FRAMES_MAX {
-            let (code, line) = (api.code?(frame), api.line?(frame) as usize);
+            let (code, line) = (api.code()?(frame), api.line()?(frame) as usize);
             let (function, path) = (text(code, c"co_name")?, text(code, c"co_filename")?);
             lines.push(format!(
                 "{:4}: {function} ({})",
                 lines.len(),
                 source_location(&path, line)
             ));
-            frame = api.caller?(frame);
+            frame = api.caller()?(frame);
         }
         (!lines.is_empty()).then(|| lines.join("\n"))
     }

@@ -97,9 +97,11 @@ impl Continuation {
         }
     }
 
-    /// Recreates the saved thread and returns its native ID. Call it at most once per process, and
-    /// before the calling thread's system calls are intercepted.
-    pub fn spawn(self) -> SysResult {
+    /// Recreates the saved thread and returns its native ID.
+    ///
+    /// # Safety
+    /// Call it at most once per process, before the calling thread's system calls are intercepted.
+    pub unsafe fn spawn(self) -> SysResult {
         arch::decode(clone_thread(THREAD_FLAGS, self.stack, self.tls))
     }
 }

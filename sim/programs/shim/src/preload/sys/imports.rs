@@ -10,13 +10,23 @@ pub const ADAPTER_CALL: usize = 0x7a30;
 /// A `PyObject *` or another pointer of CPython.
 pub type Object = usize;
 pub type Profiler = Option<unsafe extern "C" fn(Object, Object, i32, Object) -> i32>;
+type ThreadStart = unsafe extern "C" fn(usize) -> usize;
 
 /// Declares weak symbols, which are null in a program that lacks them.
 macro_rules! imports {
-    ($($field:ident $symbol:literal: fn($($argument:ty),*) $(-> $result:ty)?;)*) => {
+    ($($field:ident $symbol:literal: fn($($name:ident: $argument:ty),*) $(-> $result:ty)?;)*) => {
         #[repr(C)]
         pub struct Imports {
-            $(pub $field: Option<extern "C" fn($($argument),*) $(-> $result)?>,)*
+            $(pub $field: Option<unsafe extern "C" fn($($argument),*) $(-> $result)?>,)*
+        }
+        /// Each function borrows the table, which safe code reaches only through a `Reentry`.
+        #[allow(dead_code, reason = "some symbols are variables, or only get a hook")]
+        impl Imports {
+            $(pub fn $field(&self) -> Option<impl Fn($($argument),*) $(-> $result)? + Copy + '_> {
+                let function = self.$field?;
+                // SAFETY: the table has the library's signature, and the kernel is not borrowed.
+                Some(move |$($name),*| unsafe { function($($name),*) })
+            })*
         }
         core::arch::global_asm!(
             ".pushsection .data.rel.ro.zabsim_imports, \"aw\"",
@@ -32,31 +42,31 @@ macro_rules! imports {
 
 imports! {
     stdout "stdout": fn();
-    set_buffering "setvbuf": fn(usize, usize, i32, usize) -> i32;
-    find_symbol "dlsym": fn(usize, *const c_char) -> usize;
+    set_buffering "setvbuf": fn(file: usize, buffer: usize, mode: i32, size: usize) -> i32;
+    find_symbol "dlsym": fn(library: usize, name: *const c_char) -> usize;
     create_thread "pthread_create":
-        fn(*mut usize, usize, unsafe extern "C" fn(usize) -> usize, usize) -> i32;
-    save_thread "PyEval_SaveThread": fn(Object) -> Object;
-    release_thread "PyEval_ReleaseThread": fn(Object) -> Object;
-    restore_thread "PyEval_RestoreThread": fn(Object);
+        fn(id: *mut usize, attributes: usize, start: ThreadStart, argument: usize) -> i32;
+    save_thread "PyEval_SaveThread": fn(object: Object) -> Object;
+    release_thread "PyEval_ReleaseThread": fn(object: Object) -> Object;
+    restore_thread "PyEval_RestoreThread": fn(object: Object);
     has_gil "PyGILState_Check": fn() -> i32;
-    audit "PySys_Audit": fn(*const c_char, *const c_char) -> i32;
-    profile_own "PyEval_SetProfile": fn(Profiler, Object);
+    audit "PySys_Audit": fn(event: *const c_char, format: *const c_char) -> i32;
+    profile_own "PyEval_SetProfile": fn(profiler: Profiler, data: Object);
     own_thread "PyThreadState_Get": fn() -> Object;
-    profile_all "PyEval_SetProfileAllThreads": fn(Profiler, Object);
-    profile_one "_PyEval_SetProfile": fn(Object, Profiler, Object) -> i32;
+    profile_all "PyEval_SetProfileAllThreads": fn(profiler: Profiler, data: Object);
+    profile_one "_PyEval_SetProfile": fn(thread: Object, profiler: Profiler, data: Object) -> i32;
     interpreter "PyInterpreterState_Get": fn() -> Object;
-    first_thread "PyInterpreterState_ThreadHead": fn(Object) -> Object;
-    next_thread "PyThreadState_Next": fn(Object) -> Object;
+    first_thread "PyInterpreterState_ThreadHead": fn(object: Object) -> Object;
+    next_thread "PyThreadState_Next": fn(object: Object) -> Object;
     current_frame "PyEval_GetFrame": fn() -> Object;
-    caller "PyFrame_GetBack": fn(Object) -> Object;
-    code "PyFrame_GetCode": fn(Object) -> Object;
-    line "PyFrame_GetLineNumber": fn(Object) -> i32;
-    attribute "PyObject_GetAttrString": fn(Object, *const c_char) -> Object;
-    from_sys "PySys_GetObject": fn(*const c_char) -> Object;
-    call "PyObject_CallNoArgs": fn(Object) -> Object;
-    utf8 "PyUnicode_AsUTF8": fn(Object) -> usize;
-    release "Py_DecRef": fn(Object);
+    caller "PyFrame_GetBack": fn(object: Object) -> Object;
+    code "PyFrame_GetCode": fn(object: Object) -> Object;
+    line "PyFrame_GetLineNumber": fn(object: Object) -> i32;
+    attribute "PyObject_GetAttrString": fn(object: Object, name: *const c_char) -> Object;
+    sys_attribute "PySys_GetObject": fn(name: *const c_char) -> Object;
+    call "PyObject_CallNoArgs": fn(object: Object) -> Object;
+    utf8 "PyUnicode_AsUTF8": fn(object: Object) -> usize;
+    release "Py_DecRef": fn(object: Object);
     error "PyErr_Occurred": fn() -> Object;
     clear_error "PyErr_Clear": fn();
     none "_Py_NoneStruct": fn();
@@ -69,11 +79,14 @@ unsafe extern "C" {
 
 /// Makes stdout line-buffered. Each line then gets its own timestamp, and no complete line is lost
 /// if the program is killed.
-pub fn buffer_lines() {
+///
+/// # Safety
+/// The thread must have no reference into the kernel.
+pub unsafe fn buffer_lines() {
     const LINE_BUFFERED: i32 = 1;
     // SAFETY: the dynamic linker has filled the table, and it never changes.
     let own = unsafe { &OWN };
-    if let (Some(variable), Some(set_buffering)) = (own.stdout, own.set_buffering) {
+    if let (Some(variable), Some(set_buffering)) = (own.stdout, own.set_buffering()) {
         // SAFETY: the symbol `stdout` is a variable that holds a pointer.
         set_buffering(unsafe { *(variable as *const usize) }, 0, LINE_BUFFERED, 0);
     }

@@ -74,7 +74,10 @@ impl Parking {
 
     /// Blocks the calling native thread until another thread calls `unpark`. Serves any
     /// `request_save` in the meantime.
-    pub fn park(self, task: &mut Task) {
+    ///
+    /// # Safety
+    /// The word must stay allocated until this returns.
+    pub unsafe fn park(self, task: &mut Task) {
         loop {
             // SAFETY: the word is not freed while its native thread can still wait on it.
             match unsafe { &*self.0 }.swap(0, SeqCst) {
@@ -181,7 +184,8 @@ impl Task {
         if self.tid != tid {
             // SAFETY: this thread parks next.
             unsafe { next.unpark(self) };
-            parking.park(self);
+            // SAFETY: a thread's entry outlives its native thread.
+            unsafe { parking.park(self) };
         }
         self.exit_if_killed();
         self.link.call = call;

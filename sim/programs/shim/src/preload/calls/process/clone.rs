@@ -183,9 +183,11 @@ impl Task {
 
     /// Waits until the child is scheduled, and then completes its side of the call. `address` is
     /// the address of the `CloneState`.
+    #[allow(unsafe_code, reason = "parks on a raw futex word")]
     pub fn finish_clone_in_child(&mut self, context: &mut Context, address: usize) -> SysResult {
         let record = CloneState::read(address);
-        record.child.1.park(self);
+        // SAFETY: a thread's entry outlives its native thread.
+        unsafe { record.child.1.park(self) };
         CloneState::release(address);
         context.finish_clone(record.registers);
         self.record_native_ids();
@@ -197,6 +199,7 @@ impl Task {
 
     /// Completes the parent's side of the call, and removes the simulated child if the native
     /// `result` is an error. `address` is the address of the `CloneState`.
+    #[allow(unsafe_code, reason = "parks on a raw futex word")]
     pub fn finish_clone_in_parent(
         &mut self,
         context: &mut Context,
@@ -206,7 +209,8 @@ impl Task {
         let record = CloneState::read(address);
         let child = record.child.0;
         if result.is_ok() && record.flags & CLONE_VFORK != 0 {
-            record.parent.1.park(self);
+            // SAFETY: a thread's entry outlives its native thread.
+            unsafe { record.parent.1.park(self) };
         }
         CloneState::release(address);
         context.finish_clone(record.registers);

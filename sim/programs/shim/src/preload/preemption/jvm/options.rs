@@ -44,7 +44,8 @@ fn forbids_preloading(option: &str) -> bool {
         "-Djava.system.class.loader",
         "-Djava.security.manager=",
     ];
-    let is_harmless = option.ends_with("=zabsim") || option.starts_with("-agentlib:jdwp");
+    let is_harmless = option.split_once('=').is_some_and(|it| it.1 == "zabsim")
+        || option.starts_with("-agentlib:jdwp");
     starts_with_any(option.as_bytes(), &STARTS) && !is_harmless
 }
 
