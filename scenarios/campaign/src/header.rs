@@ -13,7 +13,7 @@ use zabsim_runner::internal::version::COMMIT;
 use zabsim_simulator::internal::ProgramSpec;
 
 /// The format version of new journals.
-pub(super) const JOURNAL_SCHEMA: u32 = 5;
+pub(super) const JOURNAL_SCHEMA: u32 = 6;
 
 /// The definition of a campaign, and the header of its journal.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

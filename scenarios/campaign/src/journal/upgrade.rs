@@ -1,10 +1,10 @@
 //! Converts the journals of earlier releases while they are read.
 //!
-//! | Data | Place before schema 5 |
+//! | Data | Place before schema 6 |
 //! | --- | --- |
 //! | Missed entry N of a checklist | The coverage mark `not-exercised-N` |
 //! | Warnings and fault coverage | `warnings.json` and `coverage.json`, for the whole campaign |
-//! | The fields that schema 4 added | The object `extras` in each line |
+//! | The fields that schemas 4 and 5 added | The object `extras` in each line |
 
 use crate::files::{COVERAGE, WARNINGS, read_table};
 use crate::header::{Header, JOURNAL_SCHEMA};
@@ -17,7 +17,7 @@ use std::path::Path;
 use zabsim_simulator::internal::NOT_EXERCISED;
 
 /// The schemas whose campaigns may have results outside the journal.
-const SCHEMAS_WITH_FILES: Range<u32> = 3..5;
+const SCHEMAS_WITH_FILES: Range<u32> = 3..6;
 
 /// Whether a mark stands for a missed subject rather than for a code path.
 pub fn is_subject_mark(name: &str) -> bool {
@@ -38,6 +38,7 @@ pub(super) fn move_extras(line: &mut Value) {
         match (&*key, failure) {
             ("failed_property", Some(failure)) => failure.insert("property".into(), value),
             ("other_failures", Some(failure)) => failure.insert("others".into(), value),
+            ("failed_at_startup", Some(failure)) => failure.insert("at_startup".into(), value),
             ("new_states", _) => fields.insert("new".into(), json!({ "states": value })),
             _ => fields.insert(key, value),
         };
