@@ -157,7 +157,7 @@ fn run_one(
     let result = test.checklist.result(seed, &finished, false);
     let Conclusion { warnings, errors } = match &arguments.account {
         Some(file) => account_file::append(&result, file).map(|()| Conclusion::default())?,
-        None => test.checklist.conclude_run(&finished),
+        None => result.with_remarks(test.checklist.conclude_run(&finished)),
     };
     if arguments.json {
         output.print_json(&json(&finished)?);

@@ -14,7 +14,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 use std::{io, thread};
 use zabsim_campaign::stop::Stop;
-use zabsim_driver::internal::{Seeds, Variables};
+use zabsim_driver::internal::{Deadline, Seeds, Variables};
 use zabsim_format::internal::library;
 use zabsim_simulator::internal::remove_own_run_directories;
 use zabsim_support::USAGE;
@@ -45,6 +45,9 @@ pub(super) struct Arguments {
     /// Repeat the seeds with this scenario, whose hosts measure code coverage
     #[arg(long, value_name = "FILE")]
     coverage: Option<PathBuf>,
+    /// Start the time of ZABSIM_FOR only after the declared seeds
+    #[arg(long)]
+    finish_seeds: bool,
     /// Fail a run unless its hosts report that the test started
     #[arg(long)]
     hosts_report_progress: bool,
@@ -116,6 +119,11 @@ fn run(
         // The first seeds of an open range take the place of the declared ones.
         selection.seeds = range.clone().zip(declared.iter()).map(|it| it.0).collect();
     }
+    let defers_deadline = arguments.finish_seeds && variables.seeds.is_none();
+    if defers_deadline {
+        selection.deadline = Deadline::default();
+        selection.is_declared = variables.seed.is_none();
+    }
     let test = load(arguments, &arguments.scenario)?;
     let coverage = arguments
         .coverage
@@ -130,6 +138,9 @@ fn run(
         let (test, selection, out) = (test.clone(), selection.clone(), arguments.out.clone());
         move |send| seeds::run(&test, coverage.as_ref(), &selection, &out, send)
     })?;
+    if defers_deadline {
+        selection.deadline = Deadline::after(time_limit);
+    }
     if is_guided
         && result.outcome == Status::Passed
         && let Some(left) = selection.deadline.left().filter(|it| it.as_millis() > 0)
@@ -139,10 +150,10 @@ fn run(
             .iter()
             .max()
             .map_or(1, |it| it.wrapping_add(1));
-        let searched = search::run(&test, first, left, &arguments.out.join("campaign"), send);
-        let (outcome, runs) = searched.map_err(|it| Problem::Machine(it.into()))?;
-        (result.outcome, result.runs) = (outcome, result.runs + runs);
-        if outcome == Status::Passed && stop.is_set() {
+        let out = arguments.out.join("campaign");
+        search::run(&test, first, left, &out, &mut result, send)
+            .map_err(|it| Problem::Machine(it.into()))?;
+        if result.outcome == Status::Passed && stop.is_set() {
             result.outcome = Status::Interrupted;
         }
     }

@@ -180,6 +180,13 @@ fn use_current_go_test(scenario: &mut Scenario) -> Result<(), String> {
 
 /// Builds a package's test binary and returns its path. `flags` has one flag per line.
 fn build_go_test(package: &Path, flags: &str) -> Result<PathBuf, String> {
+    if flags.lines().any(|it| it == "-ldflags") {
+        return Err(
+            "cannot build the Go test, because its -ldflags were not saved\n\
+                    hint: call zabsim.Verify from a test, and pass the flags to `go test`"
+                .into(),
+        );
+    }
     let binary = package.join(".zabsim/current.test");
     let failed = |reason: &str| {
         format!(

@@ -72,7 +72,7 @@ impl<'a> Process<'a> {
         // The test may have left an unfinished line before a report.
         let report = line.split_once(PREFIX).map_or("", |it| it.1);
         match report {
-            "test started" => self.has_started = true,
+            "test started" => (self.has_started, self.has_returned) = (true, false),
             "test returned" => self.has_returned = true,
             "test failed" => self.has_failed = true,
             "test skipped" => {

@@ -104,19 +104,39 @@ impl Tally {
     fn untested(&self, rule: Rule) -> Conclusion {
         let mut conclusion = self.account.conclude(rule);
         conclusion.warnings.extend(self.skips.warning(self.runs));
-        for error in unused(&self.remarks.exceptions) {
-            conclusion.warnings.push(format!(
-                "a task raised {error}, and no run retrieved the exception\n\
-                 hint: await the task, or call result() or get()"
-            ));
-        }
-        for what in unused(&self.remarks.claims) {
-            conclusion.errors.push(format!(
-                "the claim \"{what}\" was never entered, so no host held it\n\
-                 hint: write `with host.claim(\"{what}\"):`"
-            ));
+        add_unused(&self.remarks, &mut conclusion);
+        conclusion
+    }
+}
+
+impl RunResult {
+    /// Adds the hosts' remarks to the conclusion of a run that belongs to no set. They are only
+    /// warnings, because another seed may enter a claim.
+    pub fn with_remarks(&self, mut conclusion: Conclusion) -> Conclusion {
+        if matches!(self.outcome, Outcome::Passed) {
+            let mut unused = Conclusion::default();
+            add_unused(&self.remarks, &mut unused);
+            conclusion.warnings.extend(unused.messages());
         }
         conclusion
+            .warnings
+            .extend(self.remarks.warnings.iter().cloned());
+        conclusion
+    }
+}
+
+fn add_unused(remarks: &Remarks, conclusion: &mut Conclusion) {
+    for error in unused(&remarks.exceptions) {
+        conclusion.warnings.push(format!(
+            "a task raised {error}, and no run retrieved the exception\n\
+                 hint: await the task, or call result() or get()"
+        ));
+    }
+    for what in unused(&remarks.claims) {
+        conclusion.errors.push(format!(
+            "the claim \"{what}\" was never entered, so no host held it\n\
+                 hint: write `with host.claim(\"{what}\"):`"
+        ));
     }
 }
 

@@ -65,6 +65,18 @@ func buildFlags() (flags []string) {
 	return flags
 }
 
+// storedFlags returns one build flag per line. It omits the value of -ldflags if that sets a
+// variable, which may be a secret.
+func storedFlags() string {
+	flags := buildFlags()
+	for index, flag := range flags {
+		if strings.HasPrefix(flag, "-ldflags=") && strings.Contains(flag, "-X") {
+			flags[index] = "-ldflags"
+		}
+	}
+	return strings.Join(flags, "\n")
+}
+
 // hasWarmUp returns false if a warm-up would shift the user's script, or disturb the start order.
 func (o Options) hasWarmUp() bool {
 	keys := o.Program
@@ -82,7 +94,7 @@ func environment(test, role string, options Options) string {
 		"ZABSIM_HOST":    `"{name}"`,
 		"ZABSIM_SERVERS": `"{servers}"`,
 		// `zabsim verify` rebuilds the binary with these.
-		"ZABSIM_GO_FLAGS": literal(strings.Join(buildFlags(), "\n")),
+		"ZABSIM_GO_FLAGS": literal(storedFlags()),
 	}
 	if role != mainRole {
 		variables["ZABSIM_ROLE"] = literal(role)

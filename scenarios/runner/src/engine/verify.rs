@@ -5,7 +5,7 @@ pub use verification::Situation;
 use super::header::{CAUSE_REMARK, SITUATION_REMARK, remark};
 use super::run::{Finished, RunSettings, run_as};
 use super::stored::with_current_error;
-use zabsim_driver::internal::{Job, Worker, run_variations};
+use zabsim_driver::internal::{self as driver, Job, RunResult, Worker, run_variations};
 use zabsim_format::internal::format::Scenario;
 use zabsim_reports::internal::reason;
 use zabsim_simulator::internal::RecordedInputs;
@@ -106,13 +106,21 @@ impl KnownFailure {
             (scenario.random, scenario.fault_selection) = (Some("standard".into()), aimed.clone());
         }
         scenario.expect.verdict = Verdict::Pass;
-        let finished = worker.execute(|context| {
+        let mut finished = worker.execute(|context| {
             let settings = RunSettings {
                 context,
                 ..RunSettings::default()
             };
             run_as(&scenario, &scenario.plan.name, variation.seed, settings)
         });
+        // A host that skips its test or exits early shows nothing about the fix.
+        let result = RunResult::of(
+            variation.seed,
+            &finished.report,
+            finished.inputs.as_ref(),
+            false,
+        );
+        finished.report.as_expected &= matches!(result.outcome, driver::Outcome::Passed);
         let run = observed(&finished);
         verifier.evaluate(&run, || FailedScenario {
             scenario: scenario.with_listed_aims(run.aims.iter().copied()),

@@ -20,6 +20,12 @@ const EVENT_COLUMNS_MAX: usize = 200;
 #[derive(Serialize, Default)]
 pub(super) struct Text(String);
 
+impl Text {
+    pub(super) fn push(&mut self, text: &str) {
+        self.0 += &Text::from(text).0;
+    }
+}
+
 impl<T: AsRef<str>> From<T> for Text {
     fn from(text: T) -> Text {
         Text(shown(&expand_tabs(text.as_ref())))

@@ -1,6 +1,7 @@
 //! Spends the rest of `ZABSIM_FOR` on a guided campaign of a test.
 
-use super::events::{FailedRun, Message, Status};
+use super::events::{FailedRun, Message, Status, TestResult};
+use crate::command::run::report_line;
 use crate::command::saved_run::{Execution, SavedRun};
 use crate::command::scenario_setup::WorkerSetup;
 use crate::command::scenario_test::ScenarioTest;
@@ -15,14 +16,15 @@ use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_types::campaign::Failure;
 
 /// Searches from the seed `first` for `duration`, or until a run fails. Replaces the directory
-/// `out` with the campaign. Returns its outcome and its number of runs.
+/// `out` with the campaign. Adds its runs and remarks to `result`.
 pub(super) fn run(
     test: &ScenarioTest,
     first: u64,
     duration: Duration,
     out: &Path,
+    result: &mut TestResult,
     send: &mut dyn FnMut(Message),
-) -> Result<(Status, u64), String> {
+) -> Result<(), String> {
     // The scenario's remarks have already been sent.
     let setup = WorkerSetup {
         bugs: &[],
@@ -57,14 +59,24 @@ pub(super) fn run(
     let ended = zabsim_campaign::run(&options, &mut sink())?;
     let summary = &ended.summary;
     // The test's own seeds decide what was exercised.
-    let outcome = match summary.failures.iter().find(|it| it.check != NOT_EXERCISED) {
+    result.outcome = match summary.failures.iter().find(|it| it.check != NOT_EXERCISED) {
         Some(failure) => {
             send(Message::Failure(describe(failure, out)));
             Status::Failed
         }
         None => Status::Passed,
     };
-    ended.broken.map_or(Ok((outcome, summary.runs)), Err)
+    result.runs += summary.runs;
+    result.summary.push(&format!(
+        "Campaign   {} runs in {}\n",
+        summary.runs,
+        out.display()
+    ));
+    // These are not warning events, because many repeat those of the test's own seeds.
+    for remark in &ended.remarks {
+        result.summary.push(&report_line(remark));
+    }
+    ended.broken.map_or(Ok(()), Err)
 }
 
 /// Describes a failure of the campaign in `out`. A run that hung or diverged has only a message.

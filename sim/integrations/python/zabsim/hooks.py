@@ -29,11 +29,11 @@ def after(owner: object, name: str, hook: Callable[[Any], None]) -> None:
     original = getattr(owner, name)
 
     @functools.wraps(original)
-    def hooked(first: object, /, *arguments: Any, **options: Any) -> Any:
+    def hooked(*arguments: Any, **options: Any) -> Any:
         try:
-            return original(first, *arguments, **options)
+            return original(*arguments, **options)
         finally:
-            hook(first)
+            hook(arguments[0] if arguments else None)
 
     setattr(owner, name, hooked)
 

@@ -22,7 +22,7 @@ from types import ModuleType
 from typing import Any
 
 from . import assertions, lost_failures, output, stored_failures, tracer, warm_up
-from .hooks import before
+from .hooks import after, before
 from .output import CLAIM, CREATED, RELEASE, SESSION_CLAIM, SESSION_RELEASE, fail, fail_with, report
 
 NOT_ENTERED = (
@@ -167,19 +167,27 @@ def main() -> None:
     program, name, connect = sys.argv[1:]
     # The test may redirect stdout. A line on stderr would become the reason of a silent crash.
     process, stdout = os.getpid(), os.dup(1)
+    identity = os.fstat(stdout)
+
+    def report_progress(line: str) -> None:
+        if os.getpid() != process:
+            return
+        # The test may have closed the descriptor, and opened a file with its number.
+        with contextlib.suppress(OSError):
+            if os.path.samestat(identity, os.fstat(stdout)):
+                report(line, stdout)
+                return
+        report(line)
 
     def allow_exit(*_: object, **__: object) -> None:
-        if os.getpid() == process:
-            try:
-                # The test may have left an unfinished line.
-                report(f"\n{output.RETURNED}", stdout)
-            except OSError:
-                report(output.RETURNED)
+        # The test may have left an unfinished line.
+        report_progress(f"\n{output.RETURNED}")
 
     # Native code can exit without running any hook, so the driver requires both lines.
-    report(output.STARTED, stdout)
-    before(os, "execv", allow_exit)
-    before(os, "execve", allow_exit)
+    report_progress(output.STARTED)
+    for function in ("execv", "execve"):
+        before(os, function, allow_exit)
+        after(os, function, lambda _: report_progress(output.STARTED))
     try:
         _run(program, Host(name, connect))
     except SystemExit as error:

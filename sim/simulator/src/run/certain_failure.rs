@@ -6,7 +6,7 @@
 use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
-use crate::spec::programs::{ProgramSpec, plain_line, regex};
+use crate::spec::programs::{ProgramSpec, is_progress_report, plain_line, regex};
 use crate::spec::{Expectation, ProgramKind};
 use regex::Regex;
 use zabsim_model::internal::first_overlap;
@@ -129,6 +129,7 @@ impl FailureWatch {
                 &mut self.program_failed_at
             }
             ProgramEvent::Host(HostEvent::Deadlocked { .. }) => &mut self.program_failed_at,
+            ProgramEvent::Prints(line) if is_progress_report(line) => return,
             ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) if is_forbidden(line) => {
                 &mut self.property_failed_at
             }

@@ -193,6 +193,11 @@ pub fn readable_line(line: &str) -> String {
     zabsim_types::visible::expand_tabs(&without_escapes(line))
 }
 
+/// Whether a line of stdout is a test framework's report to the driver, and not the program's own.
+pub(crate) fn is_progress_report(line: &str) -> bool {
+    matches!(line, "zabsim: test started" | "zabsim: test returned")
+}
+
 /// Returns a line as patterns see it: without escape sequences or a final carriage return.
 pub(crate) fn plain_line(line: &str) -> Cow<'_, str> {
     match without_escapes(line) {

@@ -9,6 +9,7 @@ use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::run::RunOutcome;
 use crate::spec::programs::ProgramSpec;
+use crate::spec::programs::is_progress_report;
 use crate::spec::{Action, HostTarget, Plan, ProgramFault, ProgramKind, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::{Diagnosis, LastOutput};
@@ -173,7 +174,7 @@ impl Incarnation {
     fn observe(&mut self, at: Time, event: &ProgramEvent) {
         match event {
             ProgramEvent::Starts(_) => *self = Incarnation::default(),
-            ProgramEvent::Prints(line) => self.output.stdout(at, line),
+            ProgramEvent::Prints(line) if !is_progress_report(line) => self.output.stdout(at, line),
             ProgramEvent::PrintsError(line) => self.output.stderr(at, line),
             ProgramEvent::Host(HostEvent::Terminating | HostEvent::Stopping(_)) => {
                 self.is_terminating = true

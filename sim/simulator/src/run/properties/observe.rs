@@ -7,7 +7,7 @@ use crate::environment::host_event::{ClaimChange, HostEvent};
 use crate::record::redaction::Redaction;
 use crate::run::RunOutcome;
 use crate::spec::Date;
-use crate::spec::programs::{Lapse, ProgramSpec, plain_line};
+use crate::spec::programs::{Lapse, ProgramSpec, is_progress_report, plain_line};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::calm;
 use zabsim_properties::claims::{Claims, Holder};
@@ -81,6 +81,7 @@ pub(super) fn observe<'a>(
             ProgramEvent::Host(HostEvent::Claim(change)) => {
                 claims.push((at, index, change.clone()))
             }
+            ProgramEvent::Prints(text) if is_progress_report(text) => {}
             ProgramEvent::Prints(text) | ProgramEvent::PrintsError(text) => {
                 needs_output = needs_output || sanitizers::may_be_mentioned(text);
                 if needs_output {

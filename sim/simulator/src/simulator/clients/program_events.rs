@@ -11,6 +11,7 @@ use crate::environment::network::Node;
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Simulator;
 use crate::spec::programs::Lapse;
+use crate::spec::programs::is_progress_report;
 use failures::{CrashLoop, Exit};
 use std::sync::Arc;
 use zabsim_types::cause::LastOutput;
@@ -132,6 +133,7 @@ impl Simulator {
         let program = &mut programs[id.0 as usize - 1];
         let claimant = Claimant::Named(program.name.clone());
         let topic = match event {
+            ProgramEvent::Prints(line) if is_progress_report(line) => Topic::Output,
             ProgramEvent::Prints(line) => {
                 program.output.stdout(now, line);
                 Topic::Output

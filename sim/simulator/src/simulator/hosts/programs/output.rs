@@ -7,7 +7,7 @@ use crate::environment::external::ProgramEvent;
 use crate::environment::host_event::HostEvent;
 use crate::faults::aimed::Site;
 use crate::simulator::hosts::Hosts;
-use crate::spec::programs::{plain_line, without_escapes};
+use crate::spec::programs::{is_progress_report, plain_line, without_escapes};
 use crate::spec::{Expectation, Readiness};
 use zabsim_machine::internal::HostId;
 use zabsim_properties::LINE_IDLE_US;
@@ -96,8 +96,13 @@ impl Instance {
         }
         let (is_error, line) = (stream == STDERR, String::from_utf8_lossy(&bytes));
         let line = line.trim_end_matches(['\n', '\r']);
-        let claims = self.claims.read(line);
-        let ready_line = self.ready_line.as_ref().filter(|_| is_starting);
+        let is_own = is_error || !is_progress_report(line);
+        let claims = if is_own {
+            self.claims.read(line)
+        } else {
+            Vec::new()
+        };
+        let ready_line = self.ready_line.as_ref().filter(|_| is_starting && is_own);
         let is_ready = ready_line.is_some_and(|pattern| pattern.is_match(&plain_line(line)));
         let tool_failure = sanitizers::limitation(&without_escapes(line));
         let has_effect = is_ready || !claims.is_empty() || tool_failure.is_some();

@@ -40,6 +40,7 @@ final class Driver {
     /** Returns the command's events, which include a result. Writes its stderr to {@code log}. */
     static Events run(List<String> arguments, Path log) throws IOException, InterruptedException {
         var builder = new ProcessBuilder(Binary.find(), "test", "--events=" + EVENTS_VERSION);
+        builder.command().add("--finish-seeds");
         builder.command().addAll(arguments);
         SETTINGS.forEach(name -> builder.environment()
             .compute(name, (key, inherited) -> setting(name).isEmpty() ? null : setting(name)));
