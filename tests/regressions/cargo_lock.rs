@@ -43,6 +43,7 @@ fn lock() {
 fn restart() {
     zabsim::programs()
         .without_zookeeper()
+        .without_preemptions()
         .faults("standard", DURATION) // paste here
         .seeds(1..=20)
         .processes(1, |me| async move {

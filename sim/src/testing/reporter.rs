@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::panic::Location;
 use std::path::PathBuf;
 use zabsim_driver::internal::cargo::{Case, Record, TestCall};
-use zabsim_driver::internal::{SEED_VARIABLE, Subject, VERIFY_VARIABLE};
+use zabsim_driver::internal::{Derivable, SEED_VARIABLE, Subject, VERIFY_VARIABLE};
 use zabsim_simulator::internal::{ProgramSpec, RunOutcome, parse_seed, short_seed, unchecked_lock};
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::text::by_name;
@@ -145,7 +145,8 @@ impl Reporter {
             timeline.join("\n"),
         );
         let script = case.with_aims(&Case::aims(outcome)).script();
-        let record = Record::new(&self.test, script, case.failure(outcome).as_ref());
+        let mut record = Record::new(&self.test, script, case.failure(outcome).as_ref());
+        record.aimed = case.is_aimed().then(|| branch::text(case));
         let mut saved = None;
         if let Some(location) = &address.directory {
             match store::save(

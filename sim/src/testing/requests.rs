@@ -3,14 +3,15 @@
 //! The calls before the failed one run nothing. They return or panic as they did originally, which
 //! leads proptest to the same shrunk input even after a fix.
 
+use super::branch;
 use serde_json::{Value, json};
 use std::fs;
 use std::panic::resume_unwind;
 use std::path::Path;
-use zabsim_driver::internal::Options;
 use zabsim_driver::internal::cargo::{
-    Case, Code, REQUEST_FILE, RESPONSE_FILE, Request, Task, TestCall,
+    Case, Code, REQUEST_FILE, RESPONSE_FILE, Record, Request, Task, TestCall,
 };
+use zabsim_driver::internal::{Derivable, Options};
 
 /// Handles the request in `directory` for one `call` of `test`.
 pub(super) fn respond(
@@ -49,8 +50,8 @@ pub(super) fn respond(
         // This response remains if the process aborts.
         let error = "the test's process ended during a simulation\nhint: run it with `cargo test`";
         send(json!({ "error": error }))?;
-        let mut response = request
-            .perform(test, code, options.threads)
+        let mut response = case_of(&request.record, test)
+            .and_then(|case| request.perform(&case, code, options.threads))
             .unwrap_or_else(|it| json!({ "error": it }));
         if request.task == Task::Describe {
             response["strict"] = options.is_strict.into();
@@ -61,4 +62,14 @@ pub(super) fn respond(
         send(response)?;
     }
     resume_unwind(Box::new("the zabsim command ended this call".to_string()))
+}
+
+fn case_of(record: &Record, test: &Case) -> Result<Case, String> {
+    let case = match (&record.aimed, record.script.seed) {
+        (Some(text), Some(seed)) if test.is_aimed() => {
+            branch::follow(test, &record.test, text, Path::new("")).map(|it| it.generate(seed))
+        }
+        _ => test.with_script(&record.script),
+    };
+    case.map_err(|it| format!("the faults no longer fit the test: {it}"))
 }

@@ -3,6 +3,7 @@
 use serde_json::from_value;
 use zabsim_driver::internal::cargo::Description;
 use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::spec::FaultGoal;
 use zabsim_simulator::internal::{ClaimSpec, ProgramSpec, RequiredHolder};
 
 pub(super) fn scenario(mut description: Description) -> Result<Scenario, String> {
@@ -38,5 +39,16 @@ pub(super) fn scenario(mut description: Description) -> Result<Scenario, String>
         .into_iter()
         .map(|(what, within_us)| RequiredHolder { what, within_us })
         .collect();
+    let goals: Option<Vec<_>> = from_value(description.0["goals"].take()).map_err(invalid)?;
+    if let Some(goals) = goals {
+        let goal = |(after_us, target, site, kind)| FaultGoal {
+            after_us,
+            target,
+            site,
+            kind,
+        };
+        scenario.random = Some("standard".into());
+        scenario.fault_selection.goals = goals.into_iter().map(goal).collect();
+    }
     Ok(scenario)
 }

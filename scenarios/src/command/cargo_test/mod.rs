@@ -83,7 +83,7 @@ impl CargoFailure {
         } else {
             record.clone()
         };
-        smallest.test = record.test.clone();
+        (smallest.test, smallest.aimed) = (record.test.clone(), None);
         let package =
             Package::find(&record.test).map_err(|it| format!("{}: {it}", file.display()))?;
         output.progress(&format!(

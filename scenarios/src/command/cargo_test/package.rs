@@ -13,6 +13,8 @@ use zabsim_driver::internal::cargo::{
 
 /// Makes proptest run only the inputs in its regressions file.
 const NO_NEW_INPUTS: (&str, &str) = ("PROPTEST_CASES", "0");
+/// Lets proptest shrink those inputs. Its default limit is a multiple of the number of new inputs.
+const SHRINKING: (&str, &str) = ("PROPTEST_MAX_SHRINK_ITERS", "100000");
 /// Makes proptest neither read nor write that file.
 const NO_PERSISTENCE: (&str, &str) = ("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
 
@@ -170,7 +172,9 @@ impl Package {
         } else {
             NO_NEW_INPUTS
         };
-        let (response, output) = self.send(request, &[variable]).map_err(Refusal::Failed)?;
+        let (response, output) = self
+            .send(request, &[variable, SHRINKING])
+            .map_err(Refusal::Failed)?;
         match response["error"].as_str() {
             Some(problem) => Err(Refusal::Failed(problem.into())),
             None if response.is_object() => Ok(response),

@@ -61,6 +61,9 @@ pub struct Record {
     pub cause: String,
     /// The conditions under which the run failed.
     pub situation: Situation,
+    /// The value of `ZABSIM_BRANCH`, if the run aimed its faults. An exact replay must aim them
+    /// again, because a failed run that lists them can end at a slightly different time.
+    pub aimed: Option<String>,
 }
 
 impl Record {
@@ -68,6 +71,7 @@ impl Record {
     pub fn new(test: &TestCall, script: Script, failure: Option<&FailingRun>) -> Record {
         Record {
             test: test.clone(),
+            aimed: None,
             script,
             cause: failure
                 .map(|it| it.fingerprint.shape.clone())
@@ -110,6 +114,7 @@ impl Record {
                 failed_calls: it.require("failed_calls", |it| list(it, count))?,
             },
             script: Script::read(&document)?,
+            aimed: it.get("aimed", text)?,
             cause: it.require("cause", text)?,
             situation: serde_json::from_str(&it.require("situation", text)?)
                 .map_err(|it| format!("`situation`: {it}"))?,
@@ -140,6 +145,9 @@ impl fmt::Display for Record {
             ("situation", &json!(self.situation).to_string()),
         ] {
             writeln!(f, "{key} = {}", quoted(value))?;
+        }
+        if let Some(branch) = &self.aimed {
+            writeln!(f, "aimed = {}", quoted(branch))?;
         }
         if let Some(features) = &test.features {
             writeln!(f, "features = {}", json!(features))?;

@@ -108,17 +108,14 @@ impl Request {
         })
     }
 
-    /// Performs the task for `test`, whose declared seeds run on `threads` threads.
-    pub fn perform(&self, test: &Case, code: Code<'_>, threads: usize) -> Result<Value, String> {
-        let case = test
-            .with_script(&self.record.script)
-            .map_err(|it| format!("the faults no longer fit the test: {it}"))?;
+    /// Performs the task for the record's `case`. The test's declared seeds use `threads` threads.
+    pub fn perform(&self, case: &Case, code: Code<'_>, threads: usize) -> Result<Value, String> {
         match self.task {
             Task::Count => Ok(Value::Null),
-            Task::Run => self.run(&case, code),
-            Task::Shrink => self.shrink(&case, code, self.threads.unwrap_or(threads)),
-            Task::Verify => Ok(self.verify(&case, code)),
-            Task::Describe => Description::of(&case).map(|it| it.0),
+            Task::Run => self.run(case, code),
+            Task::Shrink => self.shrink(case, code, self.threads.unwrap_or(threads)),
+            Task::Verify => Ok(self.verify(case, code)),
+            Task::Describe => Description::of(case).map(|it| it.0),
         }
     }
 
@@ -245,7 +242,15 @@ impl Description {
             ])
         }));
         let held = Value::from_iter(case.held().iter().map(|it| json!([it.what, it.within_us])));
+        let goals = case.variation().aimed.map(|it| {
+            Value::from_iter(
+                it.goals
+                    .iter()
+                    .map(|it| json!([it.after_us, it.target, it.site, it.kind])),
+            )
+        });
         Ok(Description(json!({
+            "goals": goals,
             "voters": plan.ensemble.voters, "observers": plan.ensemble.observers,
             "settings": settings, "script": script.to_string(), "programs": programs, "held": held,
         })))

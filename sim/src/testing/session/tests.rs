@@ -56,9 +56,13 @@ fn a_printed_script_reproduces_the_failure_and_is_reused() {
     );
     let closure = Closure::new(&[]);
     let code: Code<'_> = &|run| closure.prepare(run, Box::new(|sim| Box::pin(test(sim))));
+    let case = disturbed()
+        .case(&[])
+        .with_script(&record.script)
+        .expect("it fits");
     let ask = |task| {
         Request::new(task, &record)
-            .perform(&disturbed().case(&[]), code, 1)
+            .perform(&case, code, 1)
             .expect("a response")
     };
     assert_eq!(
