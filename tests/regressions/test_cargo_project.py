@@ -124,7 +124,13 @@ def test_the_commands_rerun_the_input_that_proptest_shrank_to(workspace):
 @pytest.mark.parametrize("runner, code", [("test", 101), ("nextest run", 100)])
 def test_a_unit_test_and_its_namesake_save_their_own_runs(workspace, runner, code):
     if "nextest" in runner and not shutil.which("cargo-nextest"):
-        pytest.skip("cargo-nextest is not installed")
+        if not shutil.which("micromamba"):
+            pytest.skip("put cargo-nextest or micromamba on the PATH")
+        prefix = TARGET.with_name("cargo-nextest")
+        if not (prefix / "bin/cargo-nextest").exists():
+            workspace.run(0, "micromamba", "create", "--yes", "--quiet", "--prefix", prefix,
+                          "--channel", "conda-forge", "cargo-nextest")
+        workspace.variables["PATH"] = f"{os.environ['PATH']}:{prefix}/bin"
     options = ["--no-fail-fast", "--features=simulation", "--tests", "lock"]
     output = workspace.run(code, "cargo", *runner.split(), *options)
     runs = set(re.findall(r"zabsim explain (\S+)", output))

@@ -13,6 +13,7 @@ use std::error::Error;
 use std::future::Future;
 use std::time::Duration;
 use zabsim_driver::internal::Variables;
+use zabsim_driver::internal::cargo::Execution;
 use zabsim_simulator::internal::account::check_restarts;
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
 use zabsim_simulator::internal::spec::secrets::Secrets;
@@ -70,7 +71,7 @@ impl Setup {
 #[derive(Clone, Debug)]
 #[must_use = "the test does nothing until `run` is called"]
 pub struct Programs {
-    setup: Setup,
+    pub(super) setup: Setup,
     pub(super) specs: Vec<ProgramSpec>,
     /// Tracks the total size of this test's regular expressions, which is limited.
     patterns: PatternBudget,
@@ -345,14 +346,7 @@ impl Programs {
         let session = Session {
             test: self.setup.case(&self.specs),
             script: self.setup.script.as_ref(),
-            code: &|run| {
-                Box::new(|capture, _| {
-                    self.execute(
-                        run,
-                        RunContext::default().capturing(capture.unwrap_or_default()),
-                    )
-                })
-            },
+            code: &|run| self.prepare(run),
             is_strict: self.is_strict,
             variables,
         };
@@ -364,6 +358,15 @@ impl Programs {
     pub fn outcome(&self, seed: u64) -> crate::RunOutcome {
         self.execute(self.setup.run_of(seed, &self.specs), ambient::context())
             .into()
+    }
+
+    pub(super) fn prepare(&self, run: Variation) -> Execution<'_> {
+        Box::new(|capture, _| {
+            self.execute(
+                run,
+                RunContext::default().capturing(capture.unwrap_or_default()),
+            )
+        })
     }
 
     fn execute(&self, variation: Variation, mut context: RunContext) -> RunOutcome {

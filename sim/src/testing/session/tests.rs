@@ -230,3 +230,46 @@ fn a_programs_claim_has_a_grace_period() {
     };
     assert_eq!([SECOND / 2, 2 * SECOND].map(passes), [false, true]);
 }
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+fn a_guided_run_of_programs_reproduces_from_its_branch() {
+    let programs = crate::programs()
+        .without_zookeeper()
+        .faults("standard", 5 * SECOND)
+        .start(
+            "writer",
+            1,
+            ["sh", "-c", "while sleep 1; do echo >>\"it's\"; done"],
+        );
+    let test = programs.setup.case(&programs.specs);
+    let code: Code<'_> = &|run| programs.prepare(run);
+    let options = Options {
+        threads: 1,
+        keeps_going: true,
+        saves_failures: false,
+        is_strict: false,
+    };
+    let (call, mut branches) = (call::begin(Location::caller()), String::new());
+    let runs = Runs::new(&test, code, Some(1));
+    let result = runs.execute(&Selection::chosen(1..=34), options, &mut |event| {
+        if let Event::Run(_, run) = event
+            && run.choice.is_some()
+        {
+            let hash = |it: &Case| {
+                code(it.generate(run.case.seed).variation())(None, false)
+                    .report
+                    .trace_hash
+            };
+            let text = branch::text(&run.case);
+            let followed = branch::follow(&test, &call, &text, Path::new("")).expect("a branch");
+            assert_eq!(hash(&followed), run.outcome.report.trace_hash, "{text}");
+            assert_ne!(hash(&test), run.outcome.report.trace_hash);
+            branches += &text;
+        }
+    });
+    assert!(
+        result.is_ok() && branches.contains("write it"),
+        "{branches}"
+    );
+}
