@@ -93,23 +93,24 @@ record Scenario(ExtensionContext test) {
             // A fixed PATH makes the run independent of the caller's shell.
             "environment = { PATH = " + quote(literal(Toolchain.BIN + ":/usr/bin:/bin")) + " }",
             isMain && settings().mustFinish() ? "kind = \"job\"" : "",
-            claims(isMain ? List.of(settings().held()) : List.of()),
             files(keys),
             keys,
+            claims(isMain ? List.of(settings().held()) : List.of()),
             "");
     }
 
     private static String claims(List<ZabsimTest.Held> deadlines) {
         // The grace period covers the 100 ms by which Apache's client delays reporting a lost
         // connection.
-        String rules = "{ from = '" + Host.HOLDS + "(?<what>.+) at .+$', until = '" + Host.RELEASES
-            + "(?<what>.+)$', grace = \"200ms\", framework = true }";
+        String table = "[[program.claims]]\nframework = true\n";
+        String rules = table + "from = '" + Host.HOLDS + "(?<what>.+) at .+$'\nuntil = '"
+            + Host.RELEASES + "(?<what>.+)$'\ngrace = \"200ms\"\n";
         for (ZabsimTest.Held held : deadlines) {
             // This rule matches no line. It only adds a deadline to the claims of the first rule.
-            rules += ", { what = %s, within = %s, from = '^\\b$', framework = true }"
+            rules += table + "what = %s\nwithin = %s\nfrom = '^\\b$'\n"
                 .formatted(quote(held.what()), quote(held.within()));
         }
-        return "claims = [" + rules + "]";
+        return rules;
     }
 
     /** Whether a warm-up saves time, and cannot disturb the user's script or start order. */
