@@ -191,7 +191,7 @@ fn build_go_test(package: &Path, flags: &str) -> Result<PathBuf, String> {
     let failed = |reason: &str| {
         format!(
             "cannot build the Go test in {}: {reason}\n\
-             hint: run this command in the test's package, with go on the PATH",
+             hint: run this command in the test's package, with `go` on the PATH",
             package.display()
         )
     };

@@ -2,7 +2,7 @@
 //! changes what a caller decides.
 //!
 //! The calling thread creates the jobs and consumes the results. Neither step has to be `Sync`,
-//! which a Cargo test's closure is not.
+//! so both can use a Cargo test's closure.
 
 use std::cell::Cell;
 use std::collections::VecDeque;

@@ -1,5 +1,5 @@
-//! The event stream of `zabsim test`: one JSON object per line. `docs/internals/adapters.md` states
-//! which changes need a new version.
+//! The event stream of `zabsim test`: one JSON object per line. `docs/internals/adapters.md` has
+//! the rules for its version.
 
 use serde::Serialize;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! What the shrinker keeps of a failed run.
+//! The shrinker's summary of a failed run.
 
 use serde::{Deserialize, Serialize};
 use zabsim_simulator::internal::spec::Aim;
