@@ -14,7 +14,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 use std::{io, thread};
 use zabsim_campaign::stop::Stop;
-use zabsim_driver::internal::{Deadline, Seeds, Variables};
+use zabsim_driver::internal::{Deadline, STACK_BYTES, Seeds, Variables};
 use zabsim_format::internal::library;
 use zabsim_simulator::internal::remove_own_run_directories;
 use zabsim_support::USAGE;
@@ -22,9 +22,6 @@ use zabsim_types::internal::run::Verdict;
 
 /// The longest time for which an interruption goes unnoticed.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// The stack size of the thread that runs the seeds. It is the usual size of a main thread.
-const STACK_BYTES: usize = 8 << 20;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -5,7 +5,7 @@ pub use crate::derive::{Derivable, Moves, logarithmic_us};
 pub use crate::error::Error;
 pub use crate::groups::{Example, Group, Groups};
 pub use crate::host_lines::{HostOutput, Skip};
-pub use crate::pool::{Job, Worker, cores, in_order, map};
+pub use crate::pool::{Job, STACK_BYTES, Worker, cores, in_order, map};
 pub use crate::result::{Failure, Outcome, Reason, RunResult};
 pub use crate::seeds::{
     SEED_VARIABLE, Seeds, Selection, VERIFY_VARIABLE, Variables, parse_open_range,

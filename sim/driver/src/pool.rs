@@ -15,8 +15,8 @@ use zabsim_simulator::internal::{Checkpoints, RunContext};
 /// The number of results per thread that may wait for a slow earlier job. It bounds the memory.
 const BACKLOG_PER_THREAD: usize = 8;
 
-/// The stack size of each thread. It is the usual size of a main thread.
-const STACK_BYTES: usize = 8 << 20;
+/// The stack size of a thread that executes jobs. It is the usual size of a main thread.
+pub const STACK_BYTES: usize = 8 << 20;
 
 /// Prepared work that any thread can execute.
 pub type Job<'a, R> = Box<dyn FnOnce(&Worker) -> R + Send + 'a>;
