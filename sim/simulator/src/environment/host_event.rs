@@ -5,7 +5,7 @@
 //! must influence the simulator only through recorded inputs, so that a saved run can replay
 //! without its programs.
 
-use crate::spec::{Aim, Hint, HintLevel, Unsynced};
+use crate::spec::{Aim, Hint, HintLevel, Inference, Unsynced};
 use serde::{Deserialize, Serialize};
 pub(crate) use zabsim_machine::internal::Impairment;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
@@ -134,6 +134,12 @@ pub enum HostEvent {
     },
     /// The run has secrets, which are masked in the other inputs.
     MasksSecrets,
+    /// If the run passes, it is compared with a fault-free run.
+    Infers,
+    /// The result of that comparison. It is the run's last input.
+    Inferred(Box<Inference>),
+    /// No further fault starts, because it might repair the damage of an earlier one.
+    SkipsFaults,
 }
 
 /// The details of a claim that are not in the run's history of client operations.

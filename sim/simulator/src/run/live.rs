@@ -112,6 +112,7 @@ impl<'a> Live<'a> {
                     HostEvent::Declared { .. }
                         | HostEvent::HintLevels(_)
                         | HostEvent::AimsFaults
+                        | HostEvent::Infers
                         | HostEvent::MasksSecrets
                 )
             )

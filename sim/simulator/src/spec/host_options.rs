@@ -42,6 +42,10 @@ pub struct HostOptions {
     /// The severity of each hint (a report of ZooKeeper misuse). The last entry for a hint applies,
     /// and a hint without an entry produces a warning.
     pub hints: Vec<(Hint, HintLevel)>,
+    /// The severity of losing an inferred property, by its name or the name of its signal.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inferred_levels: Vec<(String, HintLevel)>,
     /// The user and group ID that the program sees. `None` means 1000.
     pub user: Option<u32>,
     /// The memory that one process may use, in MiB. `None` means 4,096.

@@ -64,7 +64,7 @@ pub(super) fn read(
     host.protected = flag("protected")?;
     (host.directory_sync, host.file_system) = read_file_system(table)?;
     if let Some(levels) = table.get("hints") {
-        host.hints = hints::read(&levels)?;
+        hints::read(&levels, &mut host)?;
     }
     host.memory_mib = table
         .get("memory_mib")
@@ -171,7 +171,7 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("protected", flag(host.protected)),
         ("directory_sync", flag(host.directory_sync)),
         ("file_system", host.file_system.map(|it| quoted(it.name()))),
-        ("hints", hints::write(&host.hints)),
+        ("hints", hints::write(host)),
         ("user", host.user.map(|id| id.to_string())),
         ("memory_mib", host.memory_mib.map(|mib| mib.to_string())),
         ("cpus", host.cpus.map(|count| count.to_string())),

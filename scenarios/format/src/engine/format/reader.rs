@@ -224,11 +224,16 @@ impl<'a> Table<'a> {
 
     /// Fails if the table has a key that was never requested.
     pub(crate) fn finish(self) -> Result<(), FormatError> {
+        self.finish_except(|_| false)
+    }
+
+    /// Like `finish`, but also allows the keys for which `is_allowed` holds.
+    pub(crate) fn finish_except(self, is_allowed: fn(&str) -> bool) -> Result<(), FormatError> {
         let requested = self.requested.borrow();
         match self
             .table
             .keys()
-            .find(|k| !requested.contains(&k.get_ref().as_ref()))
+            .find(|k| !requested.contains(&k.get_ref().as_ref()) && !is_allowed(k.get_ref()))
         {
             None => Ok(()),
             Some(key) => {

@@ -1,7 +1,7 @@
 //! Detects two misuses of ephemeral nodes: deleting another host's node, and failing to restore
 //! one's own node after its session expires. A *host* is one copy of a program.
 
-use super::activity::{Activity, Findings, Misuse, Node, path_shape};
+use crate::record::activity::{Activity, Findings, Misuse, Node, path_shape};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::TxnKind;
 use zabsim_types::Op;

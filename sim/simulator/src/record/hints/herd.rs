@@ -2,7 +2,7 @@
 //! proceed. A change that wakes only readers, such as a new configuration, is not a herd, because
 //! every reader needs the change.
 
-use super::activity::{Activity, Findings, Misuse};
+use crate::record::activity::{Activity, Findings, Misuse};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::text::quoted;
 use zabsim_types::{CreateMode, HistoryKind, Op, WatchKind, parent_of};

@@ -1,6 +1,6 @@
 //! Detects threads, descriptors, watches and nodes that accumulate with each reconnection.
 
-use super::activity::{Activity, Findings, Misuse, Node};
+use crate::record::activity::{Activity, Findings, Misuse, Node};
 use zabsim_model::TxnKind;
 use zabsim_types::{HistoryKind, SessionChange, SessionId, Time};
 

@@ -5,7 +5,6 @@
 //! run. Requests do not reveal a program's intent. A detector therefore reports nothing if a common
 //! correct recipe would produce the same requests.
 
-mod activity;
 mod ephemerals;
 mod herd;
 mod leaks;
@@ -13,8 +12,8 @@ mod retried_create;
 mod watches;
 
 use crate::environment::external::RecordedInputs;
+use crate::record::activity::{Activity, Findings, path_shape};
 use crate::spec::{Hint, HintLevel};
-use activity::{Activity, Findings, path_shape};
 use std::collections::BTreeSet;
 use zabsim_model::{CommittedLog, InitialTree};
 use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
@@ -50,9 +49,12 @@ pub(crate) fn add_to_report(
     if lanes.iter().all(|lane| lane.clients.is_empty()) {
         return;
     }
-    let activity = Activity::new(history, (tree, log), inputs, lanes);
+    let activity = Activity::new(history, (tree, log), (&inputs.inputs, inputs.end), lanes);
     let mut raised = Vec::new();
     for &hint in Hint::ALL {
+        if activity.infers && matches!(hint, Hint::LostEphemeral | Hint::LostWatch) {
+            continue;
+        }
         let findings = detect(hint, &activity);
         report.checks.push(CheckReport {
             name: hint.name().into(),

@@ -1,7 +1,7 @@
 //! Detects a sequential create that committed but whose reply was lost, and that the program then
 //! retried. The retry creates a second node.
 
-use super::activity::{Activity, Call, Findings, Misuse};
+use crate::record::activity::{Activity, Call, Findings, Misuse};
 use std::collections::BTreeMap;
 use zabsim_model::TxnKind;
 use zabsim_types::text::quoted;

@@ -1,7 +1,7 @@
 //! Detects watches that a program lost with a connection or session and never set again. A *host*
 //! is one copy of a program, identified by its index.
 
-use super::activity::{Activity, Findings, Misuse, path_shape};
+use crate::record::activity::{Activity, Findings, Misuse, path_shape};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::text::quoted;
 use zabsim_types::{

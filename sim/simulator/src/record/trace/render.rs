@@ -97,6 +97,9 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Upgraded(true) => "is upgraded".into(),
         HostEvent::Upgraded(false) => "is rolled back".into(),
         HostEvent::MasksSecrets => "has masked output".into(),
+        HostEvent::Infers => "is compared with a fault-free run".into(),
+        HostEvent::Inferred(it) => format!("has {} inferred properties", it.properties.len()),
+        HostEvent::SkipsFaults => "later faults are skipped, because they hid the damage".into(),
         HostEvent::AimsFaults => "gets aimed faults".into(),
         HostEvent::Aimed(aim) => format!("gets an aimed fault: {}", aim.kind),
         HostEvent::Resources {

@@ -37,6 +37,8 @@ pub(crate) struct Faults {
     pub(super) upgrades: std::collections::BTreeMap<usize, super::upgrade::ServerUpgrade>,
     /// The time at which faults stopped firing, or `None` during the safety phase.
     healed_at: Option<Time>,
+    /// Whether the remaining faults of the safety phase are skipped.
+    skips_later: bool,
 }
 
 fn new_damage_budget(plan: &Plan) -> DamageBudget {
@@ -58,6 +60,7 @@ impl Faults {
             replaced_pods: LookupSet::new(),
             upgrades: Default::default(),
             healed_at: None,
+            skips_later: false,
         }
     }
 
@@ -97,13 +100,23 @@ impl Faults {
         self.periods.record_end(Period::NoQuorum, now);
     }
 
+    /// Keeps further faults from firing. The active ones end as planned.
+    pub(in crate::simulator) fn skip_later(&mut self) {
+        self.skips_later = true;
+    }
+
+    /// Whether a fault may still start.
+    pub(crate) fn may_fire(&self) -> bool {
+        !self.are_healed() && !self.skips_later
+    }
+
     /// Whether the safety phase is over, so that no more faults fire.
     pub(crate) fn are_healed(&self) -> bool {
         self.healed_at.is_some()
     }
 
     /// The end of the safety phase, or zero if it has not ended.
-    pub(in crate::simulator) fn healed_at(&self) -> Time {
+    pub(crate) fn healed_at(&self) -> Time {
         self.healed_at.unwrap_or(Time::ZERO)
     }
 

@@ -59,6 +59,9 @@ impl Hosts {
     pub(crate) fn supervisor(&self) -> &Supervisor {
         match *self {}
     }
+    pub(crate) fn listening_ports(&mut self) -> Vec<Vec<u16>> {
+        match *self {}
+    }
     pub(crate) fn is_aiming(&self) -> bool {
         match *self {}
     }

@@ -71,9 +71,10 @@ pub(super) fn program() -> Value {
     ]);
     let history = keys([("model initial", text()), ("permits", integer())]);
     let level = || keyword(&hints::LEVELS);
-    let levels = Hint::ALL
-        .iter()
-        .map(|hint| (hint.name().to_string(), level()));
+    let names = Hint::ALL.iter().map(|hint| hint.name());
+    let names = names.chain(hints::signal_names());
+    let mut levels = table(&[], names.map(|it| (it.into(), level())).collect());
+    levels["patternProperties"]["^[a-z-]+:"] = level();
     let keys = with_host(
         false,
         keys([
@@ -88,7 +89,7 @@ pub(super) fn program() -> Value {
             ("history", table(&["model"], history)),
             ("restart_on", keyword(&host::POLICIES)),
             ("kind", keyword(&host::KINDS)),
-            ("hints", either(level(), table(&[], levels.collect()))),
+            ("hints", either(level(), levels)),
             ("require", list(keyword(&Requirement::NAMES))),
         ]),
     );

@@ -147,6 +147,16 @@ impl Hosts {
         }
     }
 
+    /// Returns the TCP ports on which each copy of a program listens.
+    pub(crate) fn listening_ports(&mut self) -> Vec<Vec<u16>> {
+        let ports = self.program_hosts().map(|host| {
+            let mut ports = Vec::from_iter(self.instance(host).traffic.ports.iter().copied());
+            ports.retain(|port| self.network.is_listening(host, *port));
+            ports
+        });
+        ports.collect()
+    }
+
     /// Reports the host's numbers of threads and descriptors, for the hint about leaks.
     pub(super) fn resources(&mut self, host: HostId) -> Report {
         let (threads, descriptors) = self.machine(host).resources;

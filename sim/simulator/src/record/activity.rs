@@ -2,7 +2,7 @@
 //! index. A *detector* looks for one kind of ZooKeeper misuse in the programs' requests, and
 //! reports it as a *hint*.
 
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::spec::{Hint, HintLevel};
 use std::collections::BTreeMap;
@@ -17,30 +17,30 @@ const RESTORE_US: u64 = 15_000_000;
 
 /// The result of one detector.
 #[derive(Default)]
-pub(super) struct Findings<'a> {
+pub(crate) struct Findings<'a> {
     /// The number of items that the detector examined. [`Hint::unit`] describes what an item is.
-    pub(super) examined: u64,
-    pub(super) misuses: Vec<Misuse<'a>>,
+    pub(crate) examined: u64,
+    pub(crate) misuses: Vec<Misuse<'a>>,
 }
 
 /// One occurrence of the misuse that a detector looks for.
-pub(super) struct Misuse<'a> {
+pub(crate) struct Misuse<'a> {
     /// An index into [`Activity::hosts`].
-    pub(super) host: usize,
-    pub(super) at: Time,
+    pub(crate) host: usize,
+    pub(crate) at: Time,
     /// The path of the affected node.
-    pub(super) path: &'a str,
+    pub(crate) path: &'a str,
     /// A description without its subject. The report prepends the host's name.
-    pub(super) message: String,
+    pub(crate) message: String,
 }
 
 /// One copy of a program, which runs on its own simulated machine.
 #[derive(Default)]
-pub(super) struct Host {
+pub(crate) struct Host {
     /// The name of the copy, such as `db-1`.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The name of the program, such as `db`.
-    pub(super) program: String,
+    pub(crate) program: String,
     /// The severities that the scenario sets for hints.
     levels: Vec<(Hint, HintLevel)>,
     /// The times at which the copy started or restarted.
@@ -48,12 +48,12 @@ pub(super) struct Host {
     /// Whether the program was running at the end of the run.
     is_running: bool,
     /// The numbers of threads and descriptors at each handshake, and at the end.
-    pub(super) resources: BTreeMap<Time, (usize, usize)>,
+    pub(crate) resources: BTreeMap<Time, (usize, usize)>,
 }
 
 impl Host {
     /// Returns the severity of `hint` for this host. The last matching entry applies.
-    pub(super) fn level(&self, hint: Hint) -> HintLevel {
+    pub(crate) fn level(&self, hint: Hint) -> HintLevel {
         let entry = self.levels.iter().rfind(|(known, _)| *known == hint);
         entry.map_or_else(HintLevel::default, |(_, level)| *level)
     }
@@ -61,34 +61,34 @@ impl Host {
 
 /// A program's session.
 #[derive(Default)]
-pub(super) struct Session {
+pub(crate) struct Session {
     /// An index into [`Activity::hosts`].
-    pub(super) host: usize,
+    pub(crate) host: usize,
     /// The number of times that the host's program had started when it opened the session.
-    pub(super) incarnation: usize,
+    pub(crate) incarnation: usize,
     /// The session timeout that the server granted.
-    pub(super) timeout_us: u64,
+    pub(crate) timeout_us: u64,
     /// The times at which the session lost its connection.
-    pub(super) disconnects: Vec<Time>,
+    pub(crate) disconnects: Vec<Time>,
     /// Whether the program asked to close the session.
-    pub(super) is_closed: bool,
+    pub(crate) is_closed: bool,
 }
 
 /// A program's request.
-pub(super) struct Call<'a> {
-    pub(super) session: SessionId,
+pub(crate) struct Call<'a> {
+    pub(crate) session: SessionId,
     /// The time of the invocation.
-    pub(super) at: Time,
-    pub(super) request: &'a Op,
+    pub(crate) at: Time,
+    pub(crate) request: &'a Op,
     /// The event that ended the call, or `None` if it was still in flight at the end.
-    pub(super) end: Option<&'a HistoryEvent>,
+    pub(crate) end: Option<&'a HistoryEvent>,
     /// The call's transaction, or `None` if it has none in the committed log.
-    pub(super) txn: Option<&'a CommittedTxn>,
+    pub(crate) txn: Option<&'a CommittedTxn>,
 }
 
 impl<'a> Call<'a> {
     /// The parts of a multi, or else the request itself.
-    pub(super) fn ops(&self) -> &'a [Op] {
+    pub(crate) fn ops(&self) -> &'a [Op] {
         match self.request {
             Op::Multi { ops } | Op::MultiRead { ops } => ops,
             op => std::slice::from_ref(op),
@@ -97,31 +97,31 @@ impl<'a> Call<'a> {
 
     /// Iterates over the committed effects of the operations in [`ops`](Self::ops), each with the
     /// zxid of the call's transaction.
-    pub(super) fn effects(&self) -> impl Iterator<Item = (Zxid, &'a TxnKind)> + use<'a> {
+    pub(crate) fn effects(&self) -> impl Iterator<Item = (Zxid, &'a TxnKind)> + use<'a> {
         let txn = self.txn.into_iter();
         txn.flat_map(|txn| parts(txn).iter().map(|part| (txn.zxid, part)))
     }
 }
 
 /// The lifetime of a znode.
-pub(super) struct Node<'a> {
-    pub(super) path: &'a str,
+pub(crate) struct Node<'a> {
+    pub(crate) path: &'a str,
     /// The zxid of the transaction that created the node.
-    pub(super) created: Zxid,
+    pub(crate) created: Zxid,
     /// The session of an ephemeral node, or `None` for other nodes.
-    pub(super) owner: Option<SessionId>,
+    pub(crate) owner: Option<SessionId>,
     /// The transaction that deleted the node or closed its session, if any.
-    pub(super) removal: Option<&'a CommittedTxn>,
+    pub(crate) removal: Option<&'a CommittedTxn>,
 }
 
 impl Node<'_> {
     /// Whether the node had not been removed as of `zxid`.
-    pub(super) fn outlives(&self, zxid: Zxid) -> bool {
+    pub(crate) fn outlives(&self, zxid: Zxid) -> bool {
         self.removal.is_none_or(|removal| removal.zxid > zxid)
     }
 
     /// Whether the node's own session deleted it with a request.
-    pub(super) fn is_released(&self) -> bool {
+    pub(crate) fn is_released(&self) -> bool {
         self.removal
             .is_some_and(|txn| txn.what.is_of_client() && Some(txn.session) == self.owner)
     }
@@ -129,28 +129,30 @@ impl Node<'_> {
 
 /// The programs' use of ZooKeeper during one run.
 #[derive(Default)]
-pub(super) struct Activity<'a> {
-    pub(super) history: &'a [HistoryEvent],
-    pub(super) hosts: Vec<Host>,
-    pub(super) sessions: BTreeMap<SessionId, Session>,
+pub(crate) struct Activity<'a> {
+    pub(crate) history: &'a [HistoryEvent],
+    pub(crate) hosts: Vec<Host>,
+    pub(crate) sessions: BTreeMap<SessionId, Session>,
     /// The calls in the order of their invocation.
-    pub(super) calls: Vec<Call<'a>>,
+    pub(crate) calls: Vec<Call<'a>>,
     /// The index of each call in `calls`.
     call_indexes: BTreeMap<CallId, usize>,
     /// For each path, the nodes that have existed there, in order of creation.
     nodes: BTreeMap<&'a str, Vec<Node<'a>>>,
     /// The time at which all faults ended, or `None` if the run stopped earlier.
     healed: Option<Time>,
+    /// Whether the run is compared with a fault-free run, which finds lost nodes and watches.
+    pub(crate) infers: bool,
     /// The time at which the programs were stopped.
-    pub(super) end: Time,
+    pub(crate) end: Time,
 }
 
 impl<'a> Activity<'a> {
-    /// Indexes a finished run. `lanes` lists the copies of the programs, each with its clients.
-    pub(super) fn new(
+    /// Indexes a run up to the time `end`. `lanes` lists the copies of the programs, each with its clients.
+    pub(crate) fn new(
         history: &'a [HistoryEvent],
         (tree, log): (Option<&'a InitialTree>, &'a CommittedLog),
-        inputs: &RecordedInputs,
+        (inputs, end): (&[(Time, ExternalInput)], Time),
         lanes: &[ProgramLane],
     ) -> Self {
         let host = |lane: &ProgramLane| Host {
@@ -161,7 +163,7 @@ impl<'a> Activity<'a> {
         let mut activity = Activity {
             history,
             hosts: lanes.iter().map(host).collect(),
-            end: inputs.end,
+            end,
             ..Activity::default()
         };
         activity.read_inputs(inputs);
@@ -174,8 +176,8 @@ impl<'a> Activity<'a> {
     }
 
     /// Records the end of the faults, and each host's declaration, starts and exits.
-    fn read_inputs(&mut self, inputs: &RecordedInputs) {
-        for (at, input) in &inputs.inputs {
+    fn read_inputs(&mut self, inputs: &[(Time, ExternalInput)]) {
+        for (at, input) in inputs {
             if matches!(input, ExternalInput::Heal) {
                 self.healed = Some(*at);
             }
@@ -187,6 +189,7 @@ impl<'a> Activity<'a> {
                 ProgramEvent::Host(HostEvent::Declared { program, .. }) => {
                     host.program.clone_from(program)
                 }
+                ProgramEvent::Host(HostEvent::Infers) => self.infers = true,
                 ProgramEvent::Host(HostEvent::HintLevels(levels)) => host.levels.clone_from(levels),
                 &ProgramEvent::Host(HostEvent::Resources {
                     threads,
@@ -311,33 +314,33 @@ impl<'a> Activity<'a> {
         }
     }
 
-    pub(super) fn call(&self, id: CallId) -> Option<&Call<'a>> {
+    pub(crate) fn call(&self, id: CallId) -> Option<&Call<'a>> {
         Some(&self.calls[*self.call_indexes.get(&id)?])
     }
 
-    pub(super) fn nodes(&self) -> impl Iterator<Item = &Node<'a>> + Clone {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node<'a>> + Clone {
         self.nodes.values().flatten()
     }
 
     /// Returns the most recent node at `path`, even if it was removed.
-    pub(super) fn latest_node(&self, path: &str) -> Option<&Node<'a>> {
+    pub(crate) fn latest_node(&self, path: &str) -> Option<&Node<'a>> {
         self.nodes.get(path)?.last()
     }
 
     /// Returns the last node at `path` that was created before `zxid`.
-    pub(super) fn node_before(&self, path: &str, zxid: Zxid) -> Option<&Node<'a>> {
+    pub(crate) fn node_before(&self, path: &str, zxid: Zxid) -> Option<&Node<'a>> {
         let nodes = self.nodes.get(path)?;
         nodes[..nodes.partition_point(|node| node.created < zxid)].last()
     }
 
     /// Whether the session was opened since its program last started.
-    pub(super) fn is_of_last_incarnation(&self, session: &Session) -> bool {
+    pub(crate) fn is_of_last_incarnation(&self, session: &Session) -> bool {
         session.incarnation == self.hosts[session.host].starts.len()
     }
 
     /// Whether the host's program ran without faults for long enough to restore a node or watch
     /// that it lost at the time `loss`.
-    pub(super) fn had_time_to_restore(&self, host: usize, loss: Time) -> bool {
+    pub(crate) fn had_time_to_restore(&self, host: usize, loss: Time) -> bool {
         let host = &self.hosts[host];
         let (Some(healed), Some(&start)) = (self.healed, host.starts.last()) else {
             return false;
@@ -356,7 +359,7 @@ fn parts(txn: &CommittedTxn) -> &[TxnKind] {
 
 /// Replaces each path component that contains a digit with `*`. Such a component is usually a
 /// sequence number, a UUID, an address or the name of a program's copy, and so varies between runs.
-pub(super) fn path_shape(path: &str) -> String {
+pub(crate) fn path_shape(path: &str) -> String {
     let components =
         path.split('/')
             .map(|name| match name.contains(|c: char| c.is_ascii_digit()) {

@@ -1,0 +1,126 @@
+//! The properties that zabsim infers from a fault-free run, and the result of checking them.
+//!
+//! These types are part of a run's recorded inputs. `run/recovery` computes them.
+
+use super::HintLevel;
+use serde::{Deserialize, Serialize};
+use zabsim_types::Time;
+
+/// A kind of evidence that a system works.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Signal {
+    /// Claims have holders.
+    Holder,
+    /// Ephemeral nodes exist, and their sessions are connected.
+    Ephemeral,
+    /// Copies of a program are connected to ZooKeeper.
+    Session,
+    /// Hosts watch a node.
+    Watch,
+    /// Hosts listen on a TCP port.
+    Port,
+    /// Requests succeed regularly.
+    Requests,
+    /// A line is printed regularly.
+    Output,
+    /// Copies of a program have not exited.
+    Process,
+}
+
+impl Signal {
+    /// Every signal. If several are lost, the first is the most telling.
+    pub const ALL: [Signal; 8] = [
+        Signal::Holder,
+        Signal::Ephemeral,
+        Signal::Session,
+        Signal::Watch,
+        Signal::Port,
+        Signal::Requests,
+        Signal::Output,
+        Signal::Process,
+    ];
+
+    /// The name of the signal's check, which is also its key in a program's `hints`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Signal::Holder => "lost-holder",
+            Signal::Ephemeral => "lost-ephemeral",
+            Signal::Session => "lost-session",
+            Signal::Watch => "lost-watch",
+            Signal::Port => "lost-port",
+            Signal::Requests => "stalled-requests",
+            Signal::Output => "stalled-output",
+            Signal::Process => "early-exit",
+        }
+    }
+
+    /// Returns the signal of a name such as `lost-port` or `lost-port:8080`, if it has one.
+    pub fn of(name: &str) -> Option<Signal> {
+        let kind = name.split_once(':').map_or(name, |(kind, _)| kind);
+        Signal::ALL.into_iter().find(|it| it.name() == kind)
+    }
+}
+
+/// Something that holds without faults, and so must hold again after them.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct InferredProperty {
+    /// The kind of evidence.
+    pub signal: Signal,
+    /// The claim, path, port, program, request or line. A `*` or `#` replaces each varying part.
+    pub subject: String,
+    /// The number of claims, nodes or hosts that show the signal concurrently.
+    pub count: u32,
+    /// The longest time for which fewer showed it, in microseconds.
+    pub gap_us: u64,
+    /// How long a host counts after each of its requests, in microseconds.
+    pub spread_us: u64,
+    /// The programs that showed the signal.
+    pub programs: Vec<String>,
+    /// The consequence of losing the signal.
+    pub level: HintLevel,
+}
+
+impl InferredProperty {
+    /// Returns the name under which reports list the property, and `hints` sets its level.
+    pub fn name(&self) -> String {
+        format!("{}:{}", self.signal.name(), self.subject)
+    }
+}
+
+/// An inferred property that did not hold again.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Loss {
+    /// The property.
+    pub property: InferredProperty,
+    /// The last time at which it held, or `None` if it never did.
+    pub since: Option<Time>,
+    /// The hosts that no longer show the signal, the most likely culprit first.
+    pub hosts: Vec<String>,
+    /// The number of claims, nodes or hosts that still show it.
+    pub remaining: u32,
+    /// How long the run continued after its faults, in microseconds.
+    pub waited_us: u64,
+}
+
+/// A longer execution of a run, which tells a slow recovery from a missing one.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Continuation {
+    /// The time from which no fault starts, or `None` if all of them do.
+    pub skips_faults_from: Option<Time>,
+    /// The time at which the programs were stopped.
+    pub end: Time,
+}
+
+/// What a run inferred, and what it found.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Inference {
+    /// The properties that were checked.
+    pub properties: Vec<InferredProperty>,
+    /// The properties that did not hold again, the most telling first.
+    pub losses: Vec<Loss>,
+    /// The problem that kept the properties from being inferred or checked, if any.
+    pub obstacle: Option<String>,
+    /// Set if the recorded run is a continuation of the run that its seed describes.
+    pub continuation: Option<Continuation>,
+}
