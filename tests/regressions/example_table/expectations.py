@@ -175,6 +175,17 @@ class CampaignFails:
 
 
 @dataclass(frozen=True)
+class CampaignFailsFast:
+    """Some run of a campaign fails, which ends the campaign. A miss is never tolerated."""
+
+    def check(self, runner: Runner, seeds: range) -> str:
+        _, failures = runner.campaign(seeds, "--fail-fast")
+        require(failures, "the campaign missed the flaw: every seed passes")
+        first = min(failures)
+        return f"seed {first} fails with {failures[first]}"
+
+
+@dataclass(frozen=True)
 class CampaignReproduces:
     """Every run from a checkpoint is the same without the checkpoint."""
 

@@ -97,7 +97,10 @@ class Runner:
         return reports
 
     def campaign(self, seeds: range, *options: str) -> tuple[Process, dict[int, str]]:
-        """Return a complete campaign's process, and the violated check of each failing seed."""
+        """Return a campaign's process, and the violated check of each failing seed.
+
+        Every seed must run, unless `--fail-fast` stops the campaign at a failure.
+        """
         shutil.rmtree(self.out, ignore_errors=True)
         done = self.execute(
             "campaign", seeds_option(seeds), "--no-shrink", f"--out={self.out}", *options)
@@ -105,7 +108,8 @@ class Runner:
         lines = (self.out / "campaign.jsonl").read_bytes().splitlines()
         runs = [entry["run"] for entry in map(json.loads, lines) if "run" in entry]
         failures = {seed_of(run): run["failure"]["check"] for run in runs if run.get("failure")}
-        require(len(runs) == len(seeds) and (failures or not done.returncode),
+        is_complete = len(runs) == len(seeds) or (failures and "--fail-fast" in options)
+        require(is_complete and (failures or not done.returncode),
                 f"{len(runs)} of {len(seeds)} runs: {self.describe(done)}{done.stdout}")
         return done, dict(sorted(failures.items()))
 

@@ -101,6 +101,10 @@ def applications(twin: str) -> None:
              f"-ldflags=-X=main.twin={twin}", ".")
 
 
+def recovery_java(part: str) -> None:
+    build_jar(f"recovery/{part}.jar", f"tests/recovery/{part}")
+
+
 def classic_races(language: str) -> None:
     sources, out = ROOT / "tests/races/classic", RACES / "classic" / language
     out.mkdir(parents=True, exist_ok=True)
@@ -141,6 +145,8 @@ SETUPS: dict[str, Callable[..., None]] = {
     "etcd": etcd,
     "sdk": sdk,
     "applications": applications,
+    "recovery-go": partial(build_go, "tests/recovery", f"{BUILT}/recovery/", "-trimpath", "./..."),
+    "recovery-java": recovery_java,
     "classic-races": classic_races,
     "public-race": public_race,
 }

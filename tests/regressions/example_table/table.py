@@ -10,6 +10,7 @@ from . import evidence, scenarios
 from . import expectations as expect
 from .databases import database, etcd, postgresql, redis
 from .expectations import Fails, FailsWith, Known, NoHints, Passes, PassesAnywhere, PassesTwice
+from .recovery import RECOVERY
 from .rows import Fixed, Row, Search, Seeds, Suite
 from .runner import Scenario
 from .scenarios import hint_twin, system
@@ -296,3 +297,5 @@ def correct_examples() -> list[Row]:
 SUITES["correct-examples"] = Suite(
     "Look for false alarms in 20 seeds of each correct example, and 5 of each gallery entry.",
     correct_examples())
+# This suite is not among the correct examples, so that running them reveals no held-out result.
+SUITES["recovery"] = RECOVERY

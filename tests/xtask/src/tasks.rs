@@ -176,6 +176,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Measure how well default faults find applications' bugs",
             ),
             task(
+                "recovery",
+                EXAMPLE_TABLE,
+                "Measure how well default checks find failures to recover",
+            ),
+            task(
                 "races",
                 EXAMPLE_TABLE,
                 "Measure how well zabsim finds thread races",
