@@ -13,7 +13,8 @@ use observations::Observations;
 use starter::{COPIES, DURATION};
 use std::path::{Path, PathBuf};
 use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::{Finished, run_scenario, shell_word};
+use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
+use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::{ProgramSpec, machine};
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::quoted;
@@ -127,6 +128,10 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     for fact in seen.facts() {
         output.print(&format!("{:<9}  {fact}\n", std::mem::take(&mut label)));
     }
+    let mut label = "Inferred";
+    for property in seen.inferred() {
+        output.print(&format!("{:<9}  {property}\n", std::mem::take(&mut label)));
+    }
     let file = shell_word(&file);
     output.print(&format!("Wrote      {file}\n"));
     for it in &configurations {
@@ -183,7 +188,11 @@ fn run_trial(name: &str, program: &str, files: &[Configuration]) -> Result<Finis
     let trial = trial + &String::from_iter(files.iter().map(Configuration::inline_entry));
     let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
     trial.check_resolved(|it| ProgramSpec::check_all(&it.programs))?;
-    let finished = run_scenario(&trial, name, 1, false);
+    let settings = RunSettings {
+        basis: Basis::Itself,
+        ..RunSettings::default()
+    };
+    let finished = run_as(&trial, name, 1, settings);
     match machine::problem_of(&finished.report) {
         Some(problem) => Err(problem.into()),
         None => Ok(finished),

@@ -26,6 +26,7 @@ use zabsim_runner::internal::version::build;
 use zabsim_runner::internal::{divergence, saved_recording};
 use zabsim_simulator::internal::PICTURE;
 use zabsim_simulator::internal::RunContext;
+use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::limits::{
     Capture, Captured, HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, StepWindow,
 };
@@ -211,6 +212,7 @@ impl SavedRun {
             input: options.input.or_else(recorded),
             is_unmasked: !self.is_from_this_build()
                 && self.inputs.as_ref().is_some_and(|it| !it.masks_secrets()),
+            basis: (self.inputs.as_ref()).map_or(Basis::Control, Basis::of_saved),
             ..options
         };
         // Pinning examines the executables, which a replay of recorded input does not need.

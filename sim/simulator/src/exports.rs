@@ -41,6 +41,7 @@ pub use crate::run::programs::{
     NOT_EXERCISED, ProgramRun, check_required_holders, fault_free_period, run_with_programs,
 };
 pub use crate::run::properties::{PropertyCheck, check_properties, property_checks};
+pub use crate::run::recovery;
 pub use crate::run::{RunOptions, RunOutcome, Runtime, Trace, run};
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use crate::simulator::hosts::{

@@ -26,6 +26,7 @@ mod lost_ensembles;
 pub mod machine;
 pub(crate) mod programs;
 pub(crate) mod properties;
+pub mod recovery;
 mod report;
 mod start_date_hint;
 mod verdict;
@@ -82,6 +83,21 @@ pub struct RunOptions {
     pub record: bool,
     /// The resources of this execution.
     pub context: RunContext,
+}
+
+impl RunOptions {
+    /// Returns the same options without the debugger and the checkpoints, which serve one execution.
+    fn for_another_execution(&self) -> RunOptions {
+        let context = RunContext {
+            capture: self.context.capture.clone(),
+            debugger: None,
+            starting_tree: self.context.starting_tree.clone(),
+            secrets: self.context.secrets.clone(),
+            machine_problem: self.context.machine_problem.clone(),
+            checkpoints: None,
+        };
+        RunOptions { context, ..*self }
+    }
 }
 
 /// The results of a run.

@@ -15,13 +15,13 @@ use std::time::Duration;
 use zabsim_driver::internal::Variables;
 use zabsim_driver::internal::cargo::Execution;
 use zabsim_simulator::internal::account::check_restarts;
+use zabsim_simulator::internal::recovery::{Basis, Clients, check_recovery, run_for_comparison};
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
 use zabsim_simulator::internal::spec::secrets::Secrets;
 use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{
     COPIES_MAX, ClaimSpec, Lapse, ProgramRun, ProgramSpec, RunContext, RunOptions, RunOutcome,
-    ambient, check_properties, check_required_holders, run_with_programs, validate_host_targets,
-    validate_programs,
+    ambient, check_properties, check_required_holders, validate_host_targets, validate_programs,
 };
 use zabsim_types::Time;
 use zabsim_types::internal::run::Verdict;
@@ -383,10 +383,14 @@ impl Programs {
             aimed,
             may_end_early: true,
         };
-        let mut outcome = run_with_programs(&plan, seed, Vec::new(), options, run);
+        let clients: (_, Clients<'_>) = (Vec::new(), &|_| (Vec::new(), Box::new(())));
+        let (mut outcome, comparison) =
+            run_for_comparison(&plan, seed, clients, options, run, Basis::Control);
         check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);
         check_properties(&self.specs, &mut outcome);
         check_required_holders(&self.specs, &self.setup.held, &mut outcome);
+        let has_passed = outcome.report.verdict == Verdict::Pass;
+        check_recovery(comparison.filter(|_| has_passed), &mut outcome);
         outcome.report.as_expected &= outcome.report.verdict == Verdict::Pass;
         outcome
     }

@@ -169,7 +169,7 @@ pub fn run_as(
         replacements: run_options.instead,
         input,
         context: ambient::context(),
-        is_unmasked: false,
+        ..Default::default()
     };
     engine::run_as(&scenario.to_engine(), named, seed, settings).into()
 }

@@ -10,6 +10,7 @@ pub(crate) mod expectations;
 mod fingerprint_tests;
 pub mod inputs;
 pub(crate) mod queue_duplicates;
+mod recovery;
 pub mod subjects;
 pub(crate) mod unmet_expectations;
 pub mod znodes;
@@ -32,6 +33,7 @@ use zabsim_model::Options;
 use zabsim_model::internal::{Start, write_history};
 use zabsim_reports::internal::{SaveError, Saved, save_with};
 use zabsim_simulator::internal::account::check_restarts;
+use zabsim_simulator::internal::recovery::{Basis, run_for_comparison};
 use zabsim_simulator::internal::seed_text;
 use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
@@ -171,6 +173,8 @@ pub struct RunSettings<'a> {
     pub context: RunContext,
     /// Whether to record secrets as they are, which reproduces a run of an earlier release.
     pub is_unmasked: bool,
+    /// Where a run that executes programs gets its inferred properties.
+    pub basis: Basis,
 }
 
 /// Like [`run_scenario`], with options.
@@ -191,6 +195,7 @@ pub fn run_as(
         mut input,
         mut context,
         is_unmasked,
+        basis,
     } = run_options;
     let mut generated = match corpus {
         Some(corpus) => scenario.generate_with_corpus(corpus, seed),
@@ -238,6 +243,12 @@ pub fn run_as(
         context,
     };
     let plan = &resolved.plan;
+    let new_clients = |plan: &Plan| {
+        let (workloads, claims) = (&generated.workloads, &generated.op_claims);
+        let (clients, script) = workload::scripted_programs(workloads, &holds, plan, claims);
+        (clients, Box::new(script) as _)
+    };
+    let mut comparison = None;
     let mut outcome = match input {
         None | Some(InputSource::Programs) if generated.programs.is_empty() => {
             zabsim_simulator::internal::run(plan, seed, clients, options)
@@ -250,7 +261,10 @@ pub fn run_as(
                 // A scenario that expects a failure may also expect what follows it.
                 may_end_early: scenario.expect.verdict == Verdict::Pass,
             };
-            zabsim_simulator::internal::run_with_programs(plan, seed, clients, options, run)
+            let outcome;
+            (outcome, comparison) =
+                run_for_comparison(plan, seed, (clients, &new_clients), options, run, basis);
+            outcome
         }
         Some(InputSource::Recorded(inputs)) => {
             zabsim_simulator::internal::run_recorded(plan, seed, clients, options, inputs)
@@ -259,10 +273,13 @@ pub fn run_as(
             zabsim_simulator::internal::run_live(plan, seed, clients, options, settings, drive)
         }
     };
-    check_restarts(&generated.programs, plan, scenario.strict, &mut outcome);
-    if machine::problem_of(&outcome.report).is_none() {
-        expectations::evaluate(scenario, resolved, &script, &mut outcome);
+    if !recovery::is_continuation(&outcome) {
+        check_restarts(&generated.programs, plan, scenario.strict, &mut outcome);
+        if machine::problem_of(&outcome.report).is_none() {
+            expectations::evaluate(scenario, resolved, &script, &mut outcome);
+        }
     }
+    recovery::evaluate(scenario.expect.verdict, comparison, &mut outcome);
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();

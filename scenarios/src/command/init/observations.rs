@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use zabsim_model::TxnKind;
 use zabsim_reports::internal::{reason, visible};
 use zabsim_runner::internal::run::Finished;
+use zabsim_simulator::internal::spec::{HintLevel, InferredProperty};
 use zabsim_simulator::internal::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent};
 use zabsim_types::text::{quoted, short};
 use zabsim_types::{Time, parent_of};
@@ -47,15 +48,19 @@ pub(super) struct Observations<'a> {
     lock_parents: BTreeSet<Option<&'a str>>,
     /// The simulator's warnings about the program.
     warnings: Vec<String>,
+    /// What must hold again after faults.
+    properties: &'a [InferredProperty],
 }
 
 impl<'a> Observations<'a> {
     pub(super) fn of(finished: &'a Finished, copies: usize) -> Self {
         let report = &finished.report;
+        let inference = finished.inputs.as_ref().and_then(|it| it.inference());
         let mut seen = Observations {
             copies,
             failure: report.violation.as_ref().map(|_| reason(report)),
             has_operations: report.client_ops.ok + report.client_ops.failed > 0,
+            properties: inference.map_or(&[], |it| &it.properties),
             ..Observations::default()
         };
         for (at, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
@@ -71,6 +76,21 @@ impl<'a> Observations<'a> {
         seen.ephemerals
             .retain(|path| !seen.lock_parents.contains(&parent_of(path)));
         seen
+    }
+
+    /// Describes each inferred property in one line.
+    pub(super) fn inferred(&self) -> impl Iterator<Item = String> {
+        self.properties.iter().map(|it| {
+            let remark = match it.level {
+                HintLevel::Error => "",
+                _ => " (warning only)",
+            };
+            visible(&format!(
+                "{}{remark}: {}",
+                quoted(&it.name()),
+                it.evidence()
+            ))
+        })
     }
 
     /// Whether the program works and creates ephemeral nodes, which suggests that it runs as several

@@ -44,6 +44,11 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
     for fact in seen.facts() {
         text += &format!("# - {fact}\n");
     }
+    let inferred = String::from_iter(seen.inferred().map(|it| format!("# - {it}\n")));
+    if !inferred.is_empty() {
+        text += "# After faults, each of these must hold again, unless `hints` turns it off:\n";
+        text += &inferred;
+    }
     let has_failed = seen.failure.is_some();
     // Keep the servers if the program failed, because it may have stopped before it could connect.
     let needs_servers = seen.uses_zookeeper || has_failed || program.contains("{servers}");

@@ -15,8 +15,8 @@
 
 use super::host_event::{HostEvent, HostOrder};
 use crate::spec::Action;
-use crate::spec::Aim;
 use crate::spec::programs::Lapse;
+use crate::spec::{Aim, Inference};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -218,6 +218,19 @@ impl RecordedInputs {
     /// Whether the run aimed its random faults. The runs of earlier releases did not.
     pub fn aims_faults(&self) -> bool {
         (self.host_events()).any(|(_, event)| *event == HostEvent::AimsFaults)
+    }
+
+    /// Whether the run was to be compared with a fault-free run. Those of earlier releases were not.
+    pub(crate) fn infers(&self) -> bool {
+        (self.host_events()).any(|(_, event)| *event == HostEvent::Infers)
+    }
+
+    /// Returns the result of that comparison, or `None` if there was none.
+    pub fn inference(&self) -> Option<&Inference> {
+        match self.inputs.last()? {
+            (_, ExternalInput::Program(_, ProgramEvent::Host(HostEvent::Inferred(it)))) => Some(it),
+            _ => None,
+        }
     }
 
     /// Whether the run had secrets, and kept them out of these inputs. The runs of earlier releases

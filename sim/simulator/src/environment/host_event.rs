@@ -138,8 +138,6 @@ pub enum HostEvent {
     Infers,
     /// The result of that comparison. It is the run's last input.
     Inferred(Box<Inference>),
-    /// No further fault starts, because it might repair the damage of an earlier one.
-    SkipsFaults,
 }
 
 /// The details of a claim that are not in the run's history of client operations.

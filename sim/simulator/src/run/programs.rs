@@ -53,11 +53,31 @@ pub struct ProgramRun<'a> {
     pub may_end_early: bool,
 }
 
+/// Lets `run/recovery` observe a run, and change its end.
+pub(super) struct Monitor {
+    /// The time at which the faults end, if that is earlier than planned.
+    pub(super) heals_at: Option<Time>,
+    /// Whether the check commands run, and the programs must meet their goals.
+    pub(super) is_complete: bool,
+    /// Is called after the recovery period, and may continue the run.
+    pub(super) after_recovery: Box<dyn FnOnce(&mut Live<'_>) + Send>,
+}
+
 /// Like [`run`](crate::run), but also runs unmodified programs.
 ///
 /// # Panics
 /// Panics under the same conditions as [`run`](crate::run), or if [`validate_programs`] fails.
 pub fn run_with_programs(
+    plan: &Plan,
+    seed: u64,
+    clients: Vec<Program>,
+    options: RunOptions,
+    run: ProgramRun<'_>,
+) -> RunOutcome {
+    run_monitored(plan, seed, clients, options, run, None)
+}
+
+pub(super) fn run_monitored(
     plan: &Plan,
     seed: u64,
     clients: Vec<Program>,
@@ -68,6 +88,7 @@ pub fn run_with_programs(
         aimed,
         may_end_early,
     }: ProgramRun<'_>,
+    monitor: Option<Monitor>,
 ) -> RunOutcome {
     if let Err(error) = validate_programs(&programs) {
         panic!("{error}");
@@ -88,6 +109,7 @@ pub fn run_with_programs(
             aimed,
             recovery_us,
             watch,
+            monitor,
         )
     };
     let external = ExternalClients {
@@ -105,6 +127,7 @@ fn run_phases(
     aimed: Option<FaultSelection>,
     recovery_us: u64,
     mut watch: Option<FailureWatch>,
+    monitor: Option<Monitor>,
 ) {
     declare(live, &programs);
     if live.simulator.control.limitation().is_some() {
@@ -112,6 +135,10 @@ fn run_phases(
     }
     if aimed.is_some() {
         let event = HostEvent::AimsFaults.into();
+        live.input(Time::ZERO, ExternalInput::Program(ProgramId(1), event));
+    }
+    if monitor.is_some() {
+        let event = HostEvent::Infers.into();
         live.input(Time::ZERO, ExternalInput::Program(ProgramId(1), event));
     }
     if !live.simulator.recorder.redaction.mask().is_empty() {
@@ -158,25 +185,33 @@ fn run_phases(
                 .is_some_and(|it| it.should_end(live.simulator));
         !is_cut_short && !live.is_over()
     };
+    let is_complete = monitor.as_ref().is_none_or(|it| it.is_complete);
     if let Some(begin) = live.simulator.faults.origin() {
-        run_faults(live, begin, &mut may_continue);
+        let limit = monitor.as_ref().and_then(|it| it.heals_at);
+        run_faults(live, (begin, limit), &mut may_continue);
     }
     if may_continue(live) {
-        run_recovery(live, recovery_us, examines_tree, &mut may_continue);
+        run_recovery(live, recovery_us, examines_tree, monitor, &mut may_continue);
     }
     if is_cut_short {
         let event = HostEvent::EndedEarly.into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), event));
     }
-    live.simulator.finish_programs(is_cut_short);
+    live.simulator.finish_programs(is_cut_short || !is_complete);
     live.simulator.end_checkpoints();
     // Handle the events that are still due at the current time, because a replay handles them too.
     live.advance(live.now());
 }
 
-/// Advances to the end of the faults that began at `begin`. An aimed fault can postpone that end.
-fn run_faults(live: &mut Live<'_>, begin: Time, may_continue: &mut dyn FnMut(&Live<'_>) -> bool) {
-    let end = |live: &Live<'_>| begin.plus(live.simulator.plan.safety_us);
+/// Advances to the end of the faults that began at `begin`. An aimed fault can postpone that end,
+/// but not beyond `limit`.
+fn run_faults(
+    live: &mut Live<'_>,
+    (begin, limit): (Time, Option<Time>),
+    may_continue: &mut dyn FnMut(&Live<'_>) -> bool,
+) {
+    let limit = limit.unwrap_or(Time(u64::MAX));
+    let end = |live: &Live<'_>| limit.min(begin.plus(live.simulator.plan.safety_us));
     live.advance(live.now());
     while may_continue(live) && live.now() < end(live) {
         let next = live
@@ -196,6 +231,7 @@ fn run_recovery(
     live: &mut Live<'_>,
     recovery_us: u64,
     examines_tree: bool,
+    monitor: Option<Monitor>,
     may_continue: &mut dyn FnMut(&Live<'_>) -> bool,
 ) -> Option<()> {
     live.heal();
@@ -228,6 +264,10 @@ fn run_recovery(
     live.simulator.supervise(Input::EndRecovery);
     let deadline = live.simulator.supervisor().overdue_deadline(live.now());
     continue_while(live, deadline, Supervisor::has_restarting_services)?;
+    if let Some(monitor) = monitor {
+        (monitor.after_recovery)(live);
+        monitor.is_complete.then_some(())?;
+    }
     live.simulator.supervise(Input::StartChecks);
     let deadline = live.simulator.supervisor().check_deadline(live.now());
     continue_while(live, deadline, Supervisor::has_running_checks)
@@ -298,7 +338,11 @@ fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
 }
 
 /// Advances to one event time after another while `condition` holds, but not beyond `end`.
-fn advance_while(live: &mut Live<'_>, end: Time, mut condition: impl FnMut(&mut Live<'_>) -> bool) {
+pub(super) fn advance_while(
+    live: &mut Live<'_>,
+    end: Time,
+    mut condition: impl FnMut(&mut Live<'_>) -> bool,
+) {
     while !live.is_over() && condition(live) && live.now() < end {
         let limit = end.min(live.now().plus(IDLE_STEP_US));
         live.advance(live.next_at().map_or(end, |next| next.min(limit)));

@@ -22,6 +22,8 @@ pub enum Signal {
     Port,
     /// Requests succeed regularly.
     Requests,
+    /// Copies of a program have exited with code 0.
+    Completion,
     /// A line is printed regularly.
     Output,
     /// Copies of a program have not exited.
@@ -30,13 +32,14 @@ pub enum Signal {
 
 impl Signal {
     /// Every signal. If several are lost, the first is the most telling.
-    pub const ALL: [Signal; 8] = [
+    pub const ALL: [Signal; 9] = [
         Signal::Holder,
         Signal::Ephemeral,
         Signal::Session,
         Signal::Watch,
         Signal::Port,
         Signal::Requests,
+        Signal::Completion,
         Signal::Output,
         Signal::Process,
     ];
@@ -50,6 +53,7 @@ impl Signal {
             Signal::Watch => "lost-watch",
             Signal::Port => "lost-port",
             Signal::Requests => "stalled-requests",
+            Signal::Completion => "unfinished-job",
             Signal::Output => "stalled-output",
             Signal::Process => "early-exit",
         }
@@ -71,7 +75,8 @@ pub struct InferredProperty {
     pub subject: String,
     /// The number of claims, nodes or hosts that show the signal concurrently.
     pub count: u32,
-    /// The longest time for which fewer showed it, in microseconds.
+    /// The longest time for which fewer showed it, in microseconds. For [`Signal::Completion`], that
+    /// is the time until the programs finished.
     pub gap_us: u64,
     /// How long a host counts after each of its requests, in microseconds.
     pub spread_us: u64,
@@ -95,6 +100,8 @@ pub struct Loss {
     pub property: InferredProperty,
     /// The last time at which it held, or `None` if it never did.
     pub since: Option<Time>,
+    /// A time by which a healthy system would have restored it.
+    pub due: Time,
     /// The hosts that no longer show the signal, the most likely culprit first.
     pub hosts: Vec<String>,
     /// The number of claims, nodes or hosts that still show it.

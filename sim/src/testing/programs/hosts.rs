@@ -5,7 +5,8 @@
 use super::Programs;
 use std::time::Duration;
 use zabsim_simulator::internal::spec::{
-    Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness, RestartPolicy, Trigger,
+    Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness, RestartPolicy, Signal,
+    Trigger,
 };
 use zabsim_simulator::plan::Action;
 use zabsim_types::Time;
@@ -82,6 +83,26 @@ impl Programs {
     /// hint prints a warning. `hints(Hint::ALL, HintLevel::Error)` fails the test on any hint.
     pub fn hints(self, hints: &[Hint], level: HintLevel) -> Programs {
         self.host(|host| host.hints.extend(hints.iter().map(|hint| (*hint, level))))
+    }
+
+    /// Sets the level of a property that zabsim infers from a fault-free run, such as
+    /// `lost-port:8080`, or of all properties of a signal, such as `lost-port`.
+    ///
+    /// # Panics
+    /// Panics if `name` does not start with the name of a signal.
+    pub fn inferred(self, name: &str, level: HintLevel) -> Programs {
+        assert!(
+            Signal::of(name).is_some(),
+            "invalid inferred property {name:?}\nhint: the signals are {}",
+            Signal::ALL.map(Signal::name).join(", ")
+        );
+        match Hint::ALL.iter().find(|it| it.name() == name) {
+            Some(hint) => self.hints(&[*hint], level),
+            None => self.host(|host| {
+                host.inferred_levels.retain(|it| it.0 != name);
+                host.inferred_levels.push((name.into(), level));
+            }),
+        }
     }
 
     /// Runs the programs without any ZooKeeper server.

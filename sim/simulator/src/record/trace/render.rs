@@ -99,7 +99,6 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::MasksSecrets => "has masked output".into(),
         HostEvent::Infers => "is compared with a fault-free run".into(),
         HostEvent::Inferred(it) => format!("has {} inferred properties", it.properties.len()),
-        HostEvent::SkipsFaults => "later faults are skipped, because they hid the damage".into(),
         HostEvent::AimsFaults => "gets aimed faults".into(),
         HostEvent::Aimed(aim) => format!("gets an aimed fault: {}", aim.kind),
         HostEvent::Resources {

@@ -4,8 +4,8 @@
 use super::events::RunEvents;
 use crate::environment::external::{ProgramEvent, RecordedInputs};
 use crate::run::properties::property_checks;
-use crate::spec::Plan;
 use crate::spec::programs::ProgramSpec;
+use crate::spec::{InferredProperty, Plan};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::internal::run::RunReport;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
@@ -20,6 +20,8 @@ pub struct Activity {
     /// The number of items that each property examined, by the name of its check. The entry
     /// `claims` counts the claims.
     pub(super) examined: BTreeMap<String, u64>,
+    /// The names of the inferred properties that the run checked.
+    pub(super) inferred: BTreeSet<String>,
     /// Whether a copy of a tested program ended by itself.
     pub(super) has_finished: bool,
 }
@@ -60,6 +62,8 @@ impl Activity {
                 *activity.faults.entry(kind).or_default() += 1;
             }
         }
+        let inferred = inputs.inference().into_iter().flat_map(|it| &it.properties);
+        activity.inferred = inferred.map(InferredProperty::name).collect();
         let declared = property_checks(programs);
         for check in &report.checks {
             let is_declared = declared.iter().any(|it| it.name() == check.name);
@@ -76,6 +80,11 @@ impl Activity {
             activity.examined.insert("claims".into(), claims as u64);
         }
         activity
+    }
+
+    pub(super) fn has_claims_or_assertions(&self) -> bool {
+        let counts = ["claims", "assertions"].map(|it| self.examined.get(it));
+        counts.into_iter().flatten().any(|count| *count > 0)
     }
 
     /// Whether any property or claim gave a check something to verify.

@@ -25,6 +25,8 @@ pub enum Severity {
     Error,
     /// The test is probably weaker than its author assumes. The `strict` setting makes it an error.
     Warning,
+    /// The test is valid, but its pass means less than a reader may assume. It is never an error.
+    Note,
 }
 
 /// The settings that decide which gaps are errors.
@@ -54,6 +56,7 @@ impl Gap {
     /// It fails only in a strict test, and only for a gap that other seeds would have too.
     pub fn is_error(&self, rule: Rule, runs: u64) -> bool {
         match runs > 1 || rule.has_all_seeds {
+            _ if self.severity == Severity::Note => false,
             true => rule.is_strict || self.severity == Severity::Error,
             false => rule.is_strict && !self.depends_on_seed,
         }

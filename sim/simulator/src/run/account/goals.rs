@@ -6,11 +6,14 @@ use crate::environment::external::RecordedInputs;
 use crate::record::unclaimed::Unclaimed;
 use crate::run::properties::{PropertyCheck, property_checks};
 use crate::spec::programs::{ClaimSpec, ProgramSpec};
-use crate::spec::{ClaimOptions, Plan, ProgramKind};
+use crate::spec::{ClaimOptions, Expectation, Plan, ProgramKind};
 use std::collections::BTreeSet;
 use zabsim_types::HistoryEvent;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::RunReport;
+
+const NO_SAFETY_PROPERTY: &str =
+    "no safety property was checked, only that the programs did not crash or stay broken";
 
 /// The parts of a test that determine its goals.
 #[derive(Clone, Copy)]
@@ -49,6 +52,8 @@ enum Kind {
     Connection,
     /// A program claims something, or evaluates an assertion of an SDK.
     AnyProperty,
+    /// Like `AnyProperty`, for a test that requires only progress.
+    SafetyProperty,
     /// A fault hits a running program.
     Fault,
 }
@@ -97,6 +102,7 @@ impl TestSetup<'_> {
                 hint: hint.to_string(),
                 severity: match kind {
                     Kind::Progress => Severity::Error,
+                    Kind::SafetyProperty => Severity::Note,
                     _ => Severity::Warning,
                 },
                 depends_on_seed: matches!(kind, Kind::Fault),
@@ -122,11 +128,12 @@ impl TestSetup<'_> {
                 "use the connection string that zabsim provides, or test without servers",
             );
         }
-        if !self.has_requirements && !self.programs.iter().any(declares_property) {
+        let has_property = self.has_requirements || self.programs.iter().any(declares_property);
+        if !has_property {
             add(
                 Kind::AnyProperty,
                 "no-property",
-                "no property of the programs was checked, only that they did not crash",
+                NO_SAFETY_PROPERTY,
                 "add a claim or an expectation (docs/guides/properties.md), or make them jobs",
             );
         }
@@ -136,6 +143,15 @@ impl TestSetup<'_> {
                 "no-fault",
                 "no fault was injected while the tested programs were running",
                 "keep them running longer, add faults, or choose the fault profile \"calm\"",
+            );
+        }
+        let has_safety = self.has_requirements || self.programs.iter().any(declares_safety);
+        if has_property && !has_safety && !self.is_calm {
+            add(
+                Kind::SafetyProperty,
+                "no-safety-property",
+                NO_SAFETY_PROPERTY,
+                "add a claim, a history or a check command (docs/guides/properties.md)",
             );
         }
         goals
@@ -173,6 +189,16 @@ fn declares_property(program: &ProgramSpec) -> bool {
         || claims_of(program).any(|(_, options)| !options.framework)
 }
 
+/// Whether the program has a property that a wrong result would violate, and not only a missing one.
+fn declares_safety(program: &ProgramSpec) -> bool {
+    let host = &program.host;
+    let is_progress = |it: &_| matches!(it, Expectation::Prints { .. } | Expectation::Znode { .. });
+    matches!(host.kind, Some(ProgramKind::Job | ProgramKind::Check))
+        || host.history.is_some()
+        || !host.expectations.iter().all(is_progress)
+        || claims_of(program).any(|(_, options)| !options.framework)
+}
+
 /// Returns the `goals` that a run missed. Only the implied goals need its `activity`.
 pub fn missed_goals<'a>(
     goals: impl Iterator<Item = &'a Goal> + Clone,
@@ -193,6 +219,7 @@ pub fn missed_goals<'a>(
         }
         (Kind::Connection, Some(seen)) => seen.connected.is_empty(),
         (Kind::AnyProperty, Some(seen)) => !seen.has_examined(),
+        (Kind::SafetyProperty, Some(seen)) => !seen.has_claims_or_assertions(),
         (Kind::Fault, Some(seen)) => seen.faults.is_empty(),
     };
     goals.filter(is_missed).collect()

@@ -47,6 +47,9 @@ pub struct Account {
     marks: BTreeMap<String, u64>,
     #[serde(default)]
     coverage: FaultCoverage,
+    /// The names of the inferred properties.
+    #[serde(default)]
+    inferred: BTreeSet<String>,
 }
 
 impl Account {
@@ -63,6 +66,7 @@ impl Account {
             account.connected = Some(activity.connected.clone());
             account.faults = activity.faults.clone();
             account.examined = activity.examined.clone();
+            account.inferred = activity.inferred.clone();
             let marks = report.reached.iter();
             account.marks = marks.map(|it| (it.mark.clone(), it.count)).collect();
         }
@@ -84,6 +88,7 @@ impl Account {
         }
         self.runs += other.runs;
         self.coverage.merge(other.coverage);
+        self.inferred.extend(other.inferred);
         self.has_failed |= other.has_failed;
         if let Some(connected) = other.connected {
             self.connected.get_or_insert_default().extend(connected);
@@ -133,11 +138,13 @@ impl Account {
             list(counts.iter().map(|(name, count)| format!("{name} {count}")))
         };
         let coverage = self.coverage.summary();
+        let inferred = (!self.inferred.is_empty()).then(|| list(self.inferred.iter().cloned()));
         Some(format!(
-            "Connected  {}\nFaults     {}\nExamined   {}\n{}",
+            "Connected  {}\nFaults     {}\nExamined   {}\n{}{}",
             list(self.connected.as_ref()?.iter().cloned()),
             counted(&self.faults),
             counted(&self.examined),
+            inferred.map_or(String::new(), |it| format!("Inferred   {it}\n")),
             coverage.map_or(String::new(), |it| format!("Coverage   {it}\n"))
         ))
     }

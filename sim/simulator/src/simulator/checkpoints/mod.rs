@@ -88,6 +88,18 @@ impl Checkpoints {
         }
     }
 
+    /// Like [`Checkpoints::until_matched`], for a simulation that only supports the current run.
+    pub(crate) fn aside<T>(&self, run: impl FnMut() -> T) -> T {
+        let (current, hits) = {
+            let cache = &mut *lock(&self.0);
+            (std::mem::take(&mut cache.run), cache.hits)
+        };
+        let result = self.until_matched(run);
+        let cache = &mut *lock(&self.0);
+        (cache.run, cache.hits) = (current, hits);
+        result
+    }
+
     /// Drops all checkpoints.
     pub(crate) fn clear(&self) {
         let cache = &mut *lock(&self.0);

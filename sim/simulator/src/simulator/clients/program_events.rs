@@ -260,10 +260,6 @@ impl Simulator {
             }
             // These events are not in the trace, so that listing the faults keeps its hash.
             HostEvent::AimsFaults | HostEvent::Infers | HostEvent::Inferred(_) => return,
-            HostEvent::SkipsFaults => {
-                self.faults.skip_later();
-                return self.log_text(Topic::Phase, "", summary);
-            }
             HostEvent::Aimed(aim) => return self.add_aimed_faults(id.0 as usize - 1, &aim),
             HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
             HostEvent::Assertion(_) | HostEvent::Operation(_) | HostEvent::Claim(_) => {}

@@ -166,7 +166,7 @@ impl Simulator {
     /// Fires the fault at this index in the plan, or schedules a retry if it has no target. `ends`
     /// has the sender and receiver of the triggering event.
     pub(crate) fn fire_fault(&mut self, fault: usize, ends: Ends) {
-        if self.faults.may_fire() && self.apply_fault(fault, ends).is_none() {
+        if !self.faults.are_healed() && self.apply_fault(fault, ends).is_none() {
             self.faults
                 .awaiting_target_since
                 .entry(fault)

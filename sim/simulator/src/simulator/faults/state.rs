@@ -37,8 +37,6 @@ pub(crate) struct Faults {
     pub(super) upgrades: std::collections::BTreeMap<usize, super::upgrade::ServerUpgrade>,
     /// The time at which faults stopped firing, or `None` during the safety phase.
     healed_at: Option<Time>,
-    /// Whether the remaining faults of the safety phase are skipped.
-    skips_later: bool,
 }
 
 fn new_damage_budget(plan: &Plan) -> DamageBudget {
@@ -60,7 +58,6 @@ impl Faults {
             replaced_pods: LookupSet::new(),
             upgrades: Default::default(),
             healed_at: None,
-            skips_later: false,
         }
     }
 
@@ -98,16 +95,6 @@ impl Faults {
     pub(in crate::simulator) fn stop_firing(&mut self, now: Time) {
         self.healed_at = Some(now);
         self.periods.record_end(Period::NoQuorum, now);
-    }
-
-    /// Keeps further faults from firing. The active ones end as planned.
-    pub(in crate::simulator) fn skip_later(&mut self) {
-        self.skips_later = true;
-    }
-
-    /// Whether a fault may still start.
-    pub(crate) fn may_fire(&self) -> bool {
-        !self.are_healed() && !self.skips_later
     }
 
     /// Whether the safety phase is over, so that no more faults fire.

@@ -17,8 +17,7 @@ impl Simulator {
     /// Schedules an aimed fault if one is due. Returns the time of the next call, or `None` if the
     /// run aims no faults. The caller must have handled the events up to now.
     pub(crate) fn aim_timed_fault(&mut self) -> Option<Time> {
-        let origin = self.faults.origin().filter(|_| self.faults.may_fire())?;
-        let now_us = self.now.since(origin);
+        let now_us = self.now.since(self.faults.origin()?);
         if self.hosts().aimer.as_ref()?.due_us() <= now_us
             && let Some(aim) = self.with_situation(|aimer, it| aimer.poll(now_us, it))
         {
@@ -42,7 +41,7 @@ impl Simulator {
             simulator.instance(host).has_site_fault && simulator.programs()[copy].is_crashed()
         };
         let is_running = self.hosts().supervised(host).is_running();
-        let Some(site) = site.filter(|_| is_running && self.faults.may_fire()) else {
+        let Some(site) = site.filter(|_| is_running && !self.faults.are_healed()) else {
             return perform(self);
         };
         if is_crashed(self) {

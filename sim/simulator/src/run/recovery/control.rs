@@ -1,0 +1,138 @@
+//! Executes the fault-free *control runs* of a test, and remembers what they show.
+//!
+//! A control run has a fixed seed, warm-up and length. All runs of a test therefore share it, and
+//! their verdicts do not depend on which of them came first.
+
+use super::execution::{Executor, Schedule};
+use super::observation::Observation;
+use super::steady_state::infer;
+use crate::run::properties::check_properties;
+use crate::run::{RunOutcome, machine};
+use crate::spec::{Action, Branching, Expectation, InferredProperty, Plan, WarmUp};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use zabsim_types::internal::run::Verdict;
+
+/// The seeds of the short and the long control run. Neither has random preemptions. They differ, so
+/// that the long run does not confirm an accident of the short one.
+const SEEDS: [u64; 2] = [1, 5];
+
+/// The length of a control run before its recovery period, in microseconds.
+const DURATION_US: u64 = 60_000_000;
+
+/// The number of control runs that a process remembers.
+const REMEMBERED_MAX: usize = 64;
+
+/// The inferred properties, or the reason why there are none.
+pub(super) type SteadyState = Result<Vec<InferredProperty>, String>;
+
+/// The result of a control run, which is locked while the run executes.
+type Slot = Arc<Mutex<Option<SteadyState>>>;
+
+/// The latest control runs, by the hash of their definitions.
+static REMEMBERED: Mutex<VecDeque<(u128, Slot)>> = Mutex::new(VecDeque::new());
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A control run that may not have been executed yet.
+pub(super) struct Control<'a> {
+    executor: &'a Executor<'a>,
+    plan: Plan,
+    /// The time for which the run continues after its recovery period, in microseconds.
+    extension_us: u64,
+    slot: Slot,
+}
+
+impl<'a> Control<'a> {
+    /// Returns the control of the `executor`'s run. It lasts for `extension_us` longer than that
+    /// run, or for a fixed time if that is zero.
+    pub(super) fn new(executor: &'a Executor<'a>, mut extension_us: u64) -> Control<'a> {
+        let mut plan = executor.plan.clone();
+        // The scripted operations of built-in clients may wait for a fault's label.
+        plan.faults.retain(|it| plan.clients > 0 && !it.generated);
+        for fault in &mut plan.faults {
+            (fault.action, fault.lasts_us) = (Action::Mark, None);
+        }
+        plan.branching = Branching {
+            warm_up: Some(WarmUp {
+                seed: Some(0),
+                duration_us: plan.branching.warm_up.and_then(|it| it.duration_us),
+            }),
+            points: Vec::new(),
+        };
+        // Built-in clients stop at the end of the duration, which can change what programs do.
+        if plan.clients == 0 {
+            if extension_us > 0 {
+                extension_us += plan
+                    .safety_us
+                    .next_multiple_of(DURATION_US)
+                    .max(DURATION_US);
+            }
+            plan.safety_us = DURATION_US;
+        }
+        let definition = format!("{:?}", (&plan, extension_us, executor.definition()));
+        let key = xxhash_rust::xxh3::xxh3_128(definition.as_bytes());
+        let mut remembered = lock(&REMEMBERED);
+        let known = remembered.iter().position(|it| it.0 == key);
+        let entry = known.and_then(|it| remembered.remove(it));
+        let (_, slot) = entry.unwrap_or_default();
+        remembered.truncate(REMEMBERED_MAX - 1);
+        remembered.push_front((key, Arc::clone(&slot)));
+        Control {
+            executor,
+            plan,
+            extension_us,
+            slot,
+        }
+    }
+
+    /// Whether the run has been executed, and has passed.
+    pub(super) fn has_passed(&self) -> bool {
+        lock(&self.slot).as_ref().is_some_and(Result::is_ok)
+    }
+
+    /// Executes the run, unless that has happened before.
+    pub(super) fn steady_state(&self) -> SteadyState {
+        let mut slot = lock(&self.slot);
+        if let Some(known) = &*slot {
+            return known.clone();
+        }
+        let is_long = self.extension_us > 0;
+        let schedule = Schedule::Control {
+            extension_us: self.extension_us,
+        };
+        let seed = SEEDS[usize::from(is_long)];
+        let (mut outcome, seen) = self.executor.execute(&self.plan, seed, schedule);
+        let result = self.evaluate(&mut outcome, seen.as_ref());
+        if machine::problem_of(&outcome.report).is_none() {
+            *slot = Some(result.clone());
+        }
+        result
+    }
+
+    fn evaluate(&self, outcome: &mut RunOutcome, seen: Option<&Observation>) -> SteadyState {
+        // The other properties may depend on the faults, the duration or the check commands.
+        let mut programs = self.executor.programs.to_vec();
+        for host in programs.iter_mut().map(|it| &mut it.host) {
+            (host.expectations).retain(|it| matches!(it, Expectation::NeverPrints(_)));
+            host.history = None;
+        }
+        check_properties(&programs, outcome);
+        let report = &outcome.report;
+        if let Some(seen) = seen.filter(|_| report.verdict == Verdict::Pass) {
+            return Ok(infer(seen, self.extension_us > 0));
+        }
+        let reason = report
+            .violation
+            .as_ref()
+            .map(|it| it.message.lines().next());
+        Err(format!(
+            "recovery was not checked, because a run without faults ends as {} after {} s: {}",
+            report.verdict.word(),
+            report.virtual_ms / 1_000,
+            reason.flatten().unwrap_or("the programs did not start")
+        ))
+    }
+}

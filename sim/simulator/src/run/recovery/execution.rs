@@ -1,0 +1,158 @@
+//! Executes a run's programs again: without faults, or for longer.
+
+use super::observation::Observation;
+use super::suspicion::Suspicion;
+use crate::environment::program::Program;
+use crate::run::context::RunContext;
+use crate::run::live::Live;
+use crate::run::programs::{Monitor, ProgramRun, advance_while, run_monitored};
+use crate::run::{RunOptions, RunOutcome};
+use crate::spec::limits::Capture;
+use crate::spec::programs::{ProgramSpec, RequiredHolder};
+use crate::spec::{Continuation, FaultSelection, HintLevel, Plan, Signal};
+use std::any::Any;
+use std::sync::mpsc;
+
+/// How long a run continues before a loss fails it, in microseconds. That is four times the longest
+/// backoff in common use, which is Kubernetes' five minutes.
+const FAILURE_PATIENCE_US: u64 = 1_200_000_000;
+
+/// How long a run continues before a loss gives a warning, in microseconds.
+const WARNING_PATIENCE_US: u64 = 360_000_000;
+
+/// The time before the second observation of a continued run, in microseconds. Each observation reads
+/// the whole history, so the later intervals double.
+const FIRST_INTERVAL_US: u64 = 4_000_000;
+
+/// Returns how long a run waits for a property with this level, in microseconds.
+pub(super) fn patience_us(level: HintLevel) -> u64 {
+    match level {
+        HintLevel::Error => FAILURE_PATIENCE_US,
+        _ => WARNING_PATIENCE_US,
+    }
+}
+
+/// Creates the programs of a plan's built-in clients, and a value that must outlive their run.
+pub type Clients<'a> = &'a dyn Fn(&Plan) -> (Vec<Program>, Box<dyn Any>);
+
+/// How an execution differs from the ordinary run.
+#[derive(Clone)]
+pub(super) enum Schedule {
+    /// It does not.
+    Ordinary,
+    /// It has no faults, and continues for `extension_us` after the recovery period.
+    Control { extension_us: u64 },
+    /// It continues until the suspected properties hold, but for at most `limit_us`.
+    Continuation { suspicion: Suspicion, limit_us: u64 },
+    /// It repeats a saved continuation.
+    Replay(Continuation),
+}
+
+impl Schedule {
+    /// Returns a monitor that follows the schedule, and the receiver of its last observation.
+    pub(super) fn monitor(self) -> (Monitor, mpsc::Receiver<Observation>) {
+        let (sender, receiver) = mpsc::channel();
+        let monitor = Monitor {
+            heals_at: match &self {
+                Schedule::Continuation { suspicion: it, .. } => it.skips_faults.then_some(it.at),
+                Schedule::Replay(it) => it.skips_faults_from,
+                _ => None,
+            },
+            is_complete: matches!(self, Schedule::Ordinary),
+            after_recovery: Box::new(move |live| _ = sender.send(self.follow(live))),
+        };
+        (monitor, receiver)
+    }
+
+    /// Continues a run whose recovery period has ended.
+    fn follow(self, live: &mut Live<'_>) -> Observation {
+        let observe_at = |live: &mut Live<'_>, at| {
+            advance_while(live, at, |_| true);
+            Observation::of(live.simulator)
+        };
+        let (suspicion, limit_us) = match self {
+            Schedule::Ordinary => return observe_at(live, live.now()),
+            Schedule::Control { extension_us } => {
+                return observe_at(live, live.now().plus(extension_us));
+            }
+            Schedule::Replay(it) => return observe_at(live, it.end),
+            Schedule::Continuation {
+                suspicion,
+                limit_us,
+            } => (suspicion, limit_us),
+        };
+        let (start, mut waited_us) = (live.now(), 0);
+        loop {
+            let seen = observe_at(live, start.plus(waited_us));
+            let losses = seen.losses(&suspicion);
+            // A program that has exited does not come back, and explains the other losses.
+            let has_exited = losses
+                .iter()
+                .any(|it| it.property.signal == Signal::Process);
+            let patience = losses.iter().map(|it| patience_us(it.property.level));
+            let limit_us = patience.max().unwrap_or(0).min(limit_us);
+            if waited_us >= limit_us || has_exited || live.is_over() {
+                return seen;
+            }
+            waited_us = (2 * waited_us).clamp(FIRST_INTERVAL_US.min(limit_us), limit_us);
+        }
+    }
+}
+
+/// Everything that is needed to execute a run again.
+pub(super) struct Executor<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) programs: Vec<ProgramSpec>,
+    pub(super) held: &'a [RequiredHolder],
+    pub(super) aimed: Option<FaultSelection>,
+    pub(super) options: RunOptions,
+    pub(super) clients: Clients<'a>,
+}
+
+impl Executor<'_> {
+    /// Returns the data, other than the plan, on which a fault-free run depends.
+    pub(super) fn definition(&self) -> impl std::fmt::Debug {
+        let context = &self.options.context;
+        let tree = context.starting_tree.as_ref().map(|it| it.tree());
+        let tree = tree.map(|it| (it.zxid(), it.nodes().len()));
+        (&self.programs, tree, context.secrets.is_some())
+    }
+
+    /// Returns the outcome, and the last observation unless the run ended before it.
+    pub(super) fn execute(
+        &self,
+        plan: &Plan,
+        seed: u64,
+        schedule: Schedule,
+    ) -> (RunOutcome, Option<Observation>) {
+        let is_control = matches!(schedule, Schedule::Control { .. });
+        let execute = |checkpoints| {
+            let mut options = self.options.for_another_execution();
+            options.context.checkpoints = checkpoints;
+            if is_control {
+                (options.keep_trace, options.record) = (false, false);
+                options.context.capture = Capture::default();
+            }
+            let run = ProgramRun {
+                programs: self.programs.clone(),
+                held: if is_control { &[] } else { self.held },
+                aimed: self.aimed.clone().filter(|_| !is_control),
+                may_end_early: false,
+            };
+            let (clients, _guard) = (self.clients)(plan);
+            let (monitor, observations) = schedule.clone().monitor();
+            let outcome = run_monitored(plan, seed, clients, options, run, Some(monitor));
+            (outcome, observations.try_recv().ok())
+        };
+        // Only the warm-up of the run itself is worth a place in the cache.
+        let RunContext { checkpoints, .. } = &self.options.context;
+        let shares_start = plan.branching.warm_up == self.plan.branching.warm_up;
+        match checkpoints
+            .as_ref()
+            .filter(|it| shares_start && it.was_used())
+        {
+            Some(it) => it.aside(|| execute(Some(it.clone()))),
+            None => execute(None),
+        }
+    }
+}

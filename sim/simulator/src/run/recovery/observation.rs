@@ -1,0 +1,314 @@
+//! Extracts the signals from a run in progress. A *host* is one copy of a program.
+//!
+//! Subjects hide the parts of names that vary between runs, and never name a host, because roles
+//! move between hosts. A node or watch counts only while its session is connected, so the session
+//! of a crashed process cannot hide a loss until it expires.
+
+use super::series::{Period, Series, Sighting, intersection};
+use super::watches;
+use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use crate::record::activity::{Activity, Call, path_shape};
+use crate::simulator::Simulator;
+use crate::spec::Signal;
+use crate::spec::programs::plain_line;
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_model::{TxnKind, holders};
+use zabsim_types::internal::normalized;
+use zabsim_types::text::short;
+use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time};
+
+/// The member for events of which it does not matter which host causes them.
+const ANY_HOST: usize = usize::MAX;
+
+/// The lowest port that the system assigns dynamically. Such a port changes with each start.
+const FIRST_DYNAMIC_PORT: u16 = 32_768;
+
+/// The maximum number of characters of a line that identify it.
+const LINE_CHARS_MAX: usize = 120;
+
+/// The first words of the subjects of [`Signal::Requests`] that are not writes.
+pub(super) const CLAIM: &str = "claim ";
+pub(super) const READ: &str = "read ";
+pub(super) const ANY_REQUEST: &str = "any request of ";
+
+/// The signals of a run up to some time, and the faults that may have disturbed them.
+#[derive(Default)]
+pub(super) struct Observation {
+    /// The sightings of each subject.
+    pub(super) series: BTreeMap<(Signal, String), Series>,
+    /// The notifications of each subject of [`Signal::Watch`].
+    pub(super) notifications: BTreeMap<String, Series>,
+    /// The subjects of [`Signal::Watch`] with which a host waits for another copy's ephemeral node.
+    pub(super) contended: BTreeSet<String>,
+    /// The name of each host, and that of its program.
+    pub(super) hosts: Vec<(String, String)>,
+    /// The periods in which faults were active.
+    pub(super) faults: Vec<Period>,
+    /// The times at which a program started or opened a session.
+    pub(super) starts: Vec<Time>,
+    /// The longest time that an abandoned session takes to expire, in microseconds.
+    pub(super) expiry_us: u64,
+    /// The time at which the faults began.
+    pub(super) origin: Time,
+    /// The time at which all faults ended.
+    pub(super) healed: Time,
+    /// The time of the observation.
+    pub(super) end: Time,
+    /// The number of each named member.
+    members: BTreeMap<String, usize>,
+}
+
+/// The periods in which each session was connected.
+pub(super) type Connections = BTreeMap<SessionId, Vec<Period>>;
+
+impl Observation {
+    /// Observes a run whose faults have ended.
+    pub(super) fn of(simulator: &mut Simulator) -> Observation {
+        let ports = simulator.hosts.as_mut().map(|it| it.listening_ports());
+        let (inputs, end) = (simulator.clients.inputs(), simulator.now);
+        let activity = Activity::new(
+            simulator.recorder.history(),
+            (None, simulator.servers.log().committed_so_far()),
+            (inputs, end),
+            &simulator.program_lanes(),
+        );
+        let hosts = activity.hosts.iter();
+        let timeouts_us = activity.sessions.values().map(|it| it.timeout_us);
+        let tick_us = u64::from(simulator.plan.ensemble.tick_ms) * 1_000;
+        let mut seen = Observation {
+            hosts: Vec::from_iter(hosts.map(|it| (it.name.clone(), it.program.clone()))),
+            faults: simulator.faults.periods(end),
+            expiry_us: timeouts_us.max().unwrap_or(0) + tick_us,
+            origin: simulator.faults.origin().unwrap_or(end),
+            healed: simulator.faults.healed_at(),
+            end,
+            ..Observation::default()
+        };
+        let connections = seen.add_sessions(&activity);
+        seen.add_processes(inputs);
+        seen.add_claims(&activity);
+        seen.add_ephemerals(&activity, &connections);
+        watches::add_watches(&mut seen, &activity, &connections);
+        for call in &activity.calls {
+            seen.add_call(&activity, call);
+        }
+        for (host, ports) in ports.into_iter().flatten().enumerate() {
+            for port in ports.into_iter().filter(|it| *it < FIRST_DYNAMIC_PORT) {
+                // Only the current ports are known.
+                let subject = (Signal::Port, port.to_string());
+                seen.add(subject, (host, host), (Time::ZERO, end));
+            }
+        }
+        seen
+    }
+
+    /// Adds a sighting of a member on a host.
+    pub(super) fn add(
+        &mut self,
+        subject: (Signal, String),
+        (member, host): (usize, usize),
+        period: Period,
+    ) -> &mut Sighting {
+        let sightings = &mut self.series.entry(subject).or_default().sightings;
+        sightings.push(Sighting {
+            member,
+            host,
+            period,
+            is_substitute: false,
+        });
+        sightings.last_mut().expect("it was just added")
+    }
+
+    /// Returns the number of the member with this name.
+    pub(super) fn member(&mut self, name: String) -> usize {
+        let next = self.members.len();
+        *self.members.entry(name).or_insert(next)
+    }
+
+    /// Returns the subject for `path`. A last component that names one of several hosts becomes
+    /// `*`, like one with a digit.
+    pub(super) fn shape(&self, path: &str) -> String {
+        let is_host = |name| self.hosts.len() > 1 && self.hosts.iter().any(|it| it.0 == name);
+        match path.rsplit_once('/') {
+            Some((parent, name)) if !parent.is_empty() && is_host(name) => {
+                path_shape(parent) + "/*"
+            }
+            _ => path_shape(path),
+        }
+    }
+
+    /// Returns the subject for all requests of the program on `host`.
+    pub(super) fn any_request(&self, host: usize) -> (Signal, String) {
+        let program = &self.hosts[host].1;
+        (Signal::Requests, format!("{ANY_REQUEST}{program}"))
+    }
+
+    fn add_sessions(&mut self, activity: &Activity<'_>) -> Connections {
+        let mut connections = Connections::new();
+        for event in activity.history {
+            let HistoryKind::Session { change } = &event.kind else {
+                continue;
+            };
+            let periods = connections.entry(event.session).or_default();
+            match change {
+                SessionChange::WatchesSet { .. } | SessionChange::WatchesNamed(_) => continue,
+                _ => (periods.last_mut().into_iter()).for_each(|it| it.1 = it.1.min(event.time)),
+            }
+            if let SessionChange::Connected { .. } = change {
+                periods.push((event.time, self.end));
+            }
+        }
+        for (id, session) in &activity.sessions {
+            let (host, periods) = (session.host, connections.entry(*id).or_default());
+            self.starts.extend(periods.first().map(|it| it.0));
+            for period in periods {
+                let subject = (Signal::Session, self.hosts[host].1.clone());
+                self.add(subject, (host, host), *period);
+            }
+        }
+        connections
+    }
+
+    /// Adds the lifetime and the output of each host.
+    fn add_processes(&mut self, inputs: &[(Time, ExternalInput)]) {
+        let mut lifetimes = BTreeMap::new();
+        for (at, input) in inputs {
+            let ExternalInput::Program(id, event) = input else {
+                continue;
+            };
+            let host = id.0 as usize - 1;
+            match event {
+                ProgramEvent::Starts(_) => {
+                    self.starts.push(*at);
+                    lifetimes.entry(host).or_insert((*at, self.end));
+                }
+                ProgramEvent::Ends(end) => {
+                    lifetimes.entry(host).and_modify(|it| it.1 = *at);
+                    if *end == ProgramEnd::Exited(0) {
+                        let subject = (Signal::Completion, self.hosts[host].1.clone());
+                        self.add(subject, (host, host), (*at, self.end));
+                    }
+                }
+                ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => {
+                    let line = short(normalized(&plain_line(line)), LINE_CHARS_MAX);
+                    // A test framework reports its claims with the prefix.
+                    if line.contains(char::is_alphabetic) && !line.contains("zabsim: ") {
+                        self.add((Signal::Output, line), (ANY_HOST, host), (*at, *at));
+                    }
+                }
+                _ => {}
+            }
+        }
+        for (host, period) in lifetimes {
+            let subject = (Signal::Process, self.hosts[host].1.clone());
+            self.add(subject, (host, host), period);
+        }
+    }
+
+    /// Adds the periods in which claims were held, and their starts as requests.
+    fn add_claims(&mut self, activity: &Activity<'_>) {
+        let mut claims = BTreeMap::<&str, Vec<_>>::new();
+        for event in activity.history {
+            if let HistoryKind::Claim(claim) = &event.kind {
+                claims.entry(&claim.what).or_default().push(event.clone());
+            }
+        }
+        for (what, events) in claims {
+            let (shape, member) = (claim_shape(what), self.member(what.into()));
+            for term in holders::terms(&events, what) {
+                let Some(host) = self.hosts.iter().position(|it| it.0 == term.who) else {
+                    continue;
+                };
+                let until = term.until.map_or(self.end, |it| it.min(self.end));
+                let held = (Signal::Holder, shape.clone());
+                self.add(held, (member, host), (term.from, until));
+                let started = (Signal::Requests, format!("{CLAIM}{shape}"));
+                self.add(started, (member, host), (term.from, term.from));
+            }
+        }
+    }
+
+    fn add_ephemerals(&mut self, activity: &Activity<'_>, connections: &Connections) {
+        for (path, host, period) in owned_nodes(activity, connections) {
+            let (shape, member) = (self.shape(path), self.member(path.into()));
+            self.add((Signal::Ephemeral, shape), (member, host), period);
+        }
+    }
+
+    /// Adds a call that a server has answered.
+    fn add_call(&mut self, activity: &Activity<'_>, call: &Call<'_>) {
+        let (at, error) = match call.end.map(|it| (it.time, &it.kind)) {
+            Some((at, HistoryKind::Ok { .. })) => (at, None),
+            Some((at, HistoryKind::Fail { error, .. })) => (at, Some(*error)),
+            _ => return,
+        };
+        let (host, now) = (activity.sessions[&call.session].host, (at, at));
+        if error == Some(ErrorCode::SessionExpired) {
+            return;
+        }
+        // A failed multi has a response without an error.
+        let is_error = |(_, effect): (_, &TxnKind)| matches!(effect, TxnKind::Error { .. });
+        let has_succeeded = error.is_none() && !call.effects().any(is_error);
+        for (op, path) in call.ops().iter().filter_map(|op| Some((op, op.path()?))) {
+            self.add(self.any_request(host), (host, host), now);
+            let shape = self.shape(path);
+            let write = match op {
+                Op::Create { .. } => Some("create"),
+                Op::Delete { .. } => Some("delete"),
+                Op::SetData { .. } => Some("setData"),
+                _ => None,
+            };
+            // Which reads a recipe needs depends on contention, so any request for a node or its
+            // numbered children replaces them.
+            let directory = Some(shape.trim_end_matches("/*")).filter(|it| !it.is_empty());
+            let read = format!("{READ}{}", directory.unwrap_or("/"));
+            let is_read = !op.is_update() && error.is_none_or(|it| it == ErrorCode::NoNode);
+            (self.add((Signal::Requests, read), (ANY_HOST, host), now)).is_substitute = !is_read;
+            if let Some(write) = write.filter(|_| has_succeeded) {
+                // No other host takes over a host's heartbeat.
+                let is_own = path.ends_with(&format!("/{}", self.hosts[host].0))
+                    || activity.latest_node(path).is_some_and(|node| {
+                        let owner = node.owner.and_then(|it| activity.sessions.get(&it));
+                        shape.ends_with('*') && owner.is_some_and(|it| it.host == host)
+                    });
+                let is_heartbeat = is_own && matches!(op, Op::SetData { .. });
+                let member = if is_heartbeat { host } else { ANY_HOST };
+                let subject = (Signal::Requests, format!("{write} {shape}"));
+                self.add(subject, (member, host), now);
+            }
+        }
+    }
+}
+
+/// Returns the path and the host of each ephemeral node, for each period in which it existed and its
+/// session was connected.
+pub(super) fn owned_nodes<'a>(
+    activity: &Activity<'a>,
+    connections: &Connections,
+) -> Vec<(&'a str, usize, Period)> {
+    // The log has no times, so a transaction gets that of the latest request up to it.
+    let calls = activity.calls.iter();
+    let times = BTreeMap::from_iter(calls.filter_map(|call| Some((call.txn?.zxid, call.at))));
+    let time_of = |zxid| (times.range(..=zxid).next_back()).map_or(Time::ZERO, |(_, at)| *at);
+    let mut owned = Vec::new();
+    for node in activity.nodes() {
+        let Some((id, session)) = node
+            .owner
+            .and_then(|it| activity.sessions.get_key_value(&it))
+        else {
+            continue;
+        };
+        let (connected, created) = (&connections[id], time_of(node.created));
+        let is_connected = connected.last().is_some_and(|it| it.1 == activity.end);
+        let deletion = (node.removal).filter(|it| it.what != TxnKind::CloseSession || is_connected);
+        let removed = deletion.map_or(activity.end, |it| time_of(it.zxid).max(created));
+        let periods = (connected.iter()).filter_map(|it| intersection(*it, (created, removed)));
+        owned.extend(periods.map(|period| (node.path, session.host, period)));
+    }
+    owned
+}
+
+/// Replaces each word or path component of a claim's name that contains a digit with `*`.
+pub(super) fn claim_shape(what: &str) -> String {
+    Vec::from_iter(what.split(' ').map(path_shape)).join(" ")
+}

@@ -1,0 +1,229 @@
+//! Adds a run's inferred properties and their losses to its report.
+//!
+//! This module reads only recorded data, so a replay without the programs gives the same result.
+
+use super::observation::{ANY_REQUEST, CLAIM, READ};
+use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::spec::programs::{is_progress_report, readable_line};
+use crate::spec::{HintLevel, Inference, InferredProperty, Loss, Signal};
+use zabsim_types::Time;
+use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::facts::ClaimName;
+use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::text::{quoted, rounded_duration, short};
+use zabsim_types::timeline::TimelineEvent;
+
+/// The page of the manual that has a section for each signal.
+const MANUAL: &str = "docs/reference/hints.md";
+
+/// The maximum number of characters of a host's last line that a message quotes.
+const LINE_CHARS_MAX: usize = 200;
+
+/// Adds a check for each property, and a violation or a warning for the most telling loss. The other
+/// losses usually follow from that one.
+pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &RecordedInputs) {
+    let is_lost =
+        |it: &&InferredProperty| found.losses.iter().any(|l| l.property.name() == it.name());
+    let held = found.properties.iter().filter(|it| !is_lost(it));
+    (report.checks).extend(held.map(|it| check(it.name(), it.evidence())));
+    if let Some(obstacle) = &found.obstacle {
+        warn(report, inputs.end, "", obstacle.clone());
+    }
+    let failure = (found.losses.iter()).find(|it| it.property.level == HintLevel::Error);
+    let Some(loss) = failure.or(found.losses.first()) else {
+        return;
+    };
+    let (property, name) = (&loss.property, loss.property.signal.name());
+    let reference = format!("(see {MANUAL}#{name})");
+    if failure.is_none() {
+        // The text has no time or host, so that a set of runs reports it once.
+        let summary = format!(
+            "{} after the faults; without faults, {} {reference}",
+            property.absence(),
+            property.evidence()
+        );
+        report.checks.push(check(name.into(), summary.clone()));
+        report.noteworthy_checks.push(name.into());
+        return warn(report, inputs.end, "", summary);
+    }
+    // A crash or a violation in the continuation is the better explanation.
+    if report.verdict == Verdict::Pass {
+        let diagnosis = diagnose(loss, found, inputs);
+        report.record_violation_with(name, loss.due, diagnosis, Verdict::Fail);
+    }
+    report.as_expected = false;
+}
+
+fn check(name: String, detail: String) -> CheckReport {
+    CheckReport {
+        name,
+        ok: true,
+        examined: 1,
+        detail,
+        cause: None,
+    }
+}
+
+fn warn(report: &mut RunReport, at: Time, who: &str, summary: String) {
+    let event = TimelineEvent::Warning { summary };
+    let index = report.timeline.partition_point(|line| line.at <= at);
+    let entry = TimelineEntry::new(at, who.into(), Topic::Process, &event);
+    report.timeline.insert(index, entry);
+}
+
+fn minutes(us: u64) -> String {
+    match us / 60_000_000 {
+        0 | 1 => rounded_duration(us),
+        minutes => format!("{minutes} minutes"),
+    }
+}
+
+fn diagnose(loss: &Loss, found: &Inference, inputs: &RecordedInputs) -> Diagnosis {
+    let property = &loss.property;
+    let since = loss
+        .since
+        .map_or(String::new(), |it| format!(" after {it}"));
+    let mut message = format!(
+        "{}{since}, although the faults had been over for {}; without faults, {}",
+        property.absence(),
+        minutes(loss.waited_us),
+        property.evidence()
+    );
+    if let Some(host) = loss.hosts.first() {
+        message += &format!("\nAffected: {}", loss.hosts.join(", "));
+        if let Some((at, line)) = last_line(host, inputs) {
+            message += &format!("; {host} last printed at {at}: {line}");
+        }
+    }
+    if let Some(at) = (found.continuation.as_ref()).and_then(|it| it.skips_faults_from) {
+        message += &format!("\nThe faults end at {at}, because a later one hid the damage");
+    }
+    message += &format!(
+        "\nhint: if this is intended, set hints = {{ {} = \"off\" }} for {}",
+        quoted(&property.name()),
+        property.programs.join(" or ")
+    );
+    let (program, subject) = (property.programs.join(","), &property.subject);
+    let diagnosis = match property.signal {
+        // These are the fingerprints of the released hints.
+        Signal::Ephemeral | Signal::Watch => (Diagnosis::new("misuse", message))
+            .with("path", subject)
+            .about_path(subject.trim_end_matches("/*")),
+        Signal::Holder => (Diagnosis::new("not-recovered", message))
+            .with("subject", subject)
+            .about(ClaimName(subject)),
+        _ => Diagnosis::new("not-recovered", message).with("subject", subject),
+    };
+    let hosts = loss.hosts.iter();
+    hosts.fold(diagnosis.with("program", program), |it, host| {
+        it.about_host(host)
+    })
+}
+
+/// Returns the last line that `host` printed, with its time.
+fn last_line(host: &str, inputs: &RecordedInputs) -> Option<(Time, String)> {
+    let events = inputs.inputs.iter().filter_map(|(at, input)| match input {
+        ExternalInput::Program(id, event) => Some((*at, *id, event)),
+        _ => None,
+    });
+    let is_start = |event: &_| matches!(event, ProgramEvent::Starts(name) if name == host);
+    let (_, own, _) = events.clone().find(|it| is_start(it.2))?;
+    let lines = events.filter_map(|(at, id, event)| match event {
+        ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) if id == own => {
+            Some((at, line))
+        }
+        _ => None,
+    });
+    let mut lines = lines.filter(|it| !it.1.trim().is_empty() && !is_progress_report(it.1));
+    let (at, line) = lines.next_back()?;
+    Some((at, short(readable_line(line), LINE_CHARS_MAX)))
+}
+
+impl InferredProperty {
+    /// Describes what the fault-free run showed.
+    pub fn evidence(&self) -> String {
+        let (subject, count) = (&self.subject, self.count);
+        let hosts = match count {
+            1 => "a host".to_string(),
+            _ => format!("{count} hosts"),
+        };
+        let s = if count == 1 { "s" } else { "" };
+        let what = match (self.signal, count) {
+            (Signal::Holder, 1) => format!("{} has a holder", quoted(subject)),
+            (Signal::Holder, _) => format!("{count} claims {} have holders", quoted(subject)),
+            (Signal::Ephemeral, 1) => format!("the ephemeral node {subject} exists"),
+            (Signal::Ephemeral, _) => format!("{count} ephemeral nodes {subject} exist"),
+            (Signal::Session, 1) => format!("{subject} is connected to ZooKeeper"),
+            (Signal::Session, _) => {
+                format!("{count} copies of {subject} are connected to ZooKeeper")
+            }
+            (Signal::Watch, 1) => format!("{subject} has a watcher"),
+            (Signal::Watch, _) => format!("{subject} has {count} watchers"),
+            (Signal::Port, _) => format!("{hosts} listen{s} on port {subject}"),
+            (Signal::Requests, 1) => format!("a host {}", self.request("s")),
+            (Signal::Requests, _) if subject.starts_with(CLAIM) => {
+                format!("hosts {} with {count} names", self.request(""))
+            }
+            (Signal::Requests, _) => format!("{hosts} {}", self.request("")),
+            (Signal::Completion, 1) => format!("{subject} finishes"),
+            (Signal::Completion, _) => format!("{count} copies of {subject} finish"),
+            (Signal::Output, _) => format!("a host prints {}", quoted(subject)),
+            (Signal::Process, 1) => format!("{subject} keeps running"),
+            (Signal::Process, _) => format!("{count} copies of {subject} keep running"),
+        };
+        // Round up, so that the statement is true.
+        match self.gap_us.max(self.spread_us).div_ceil(1_000_000) {
+            0 => what,
+            seconds if self.signal == Signal::Completion => format!("{what} within {seconds} s"),
+            seconds => format!("{what} at least every {seconds} s"),
+        }
+    }
+
+    /// Describes the loss of the property, in the past tense.
+    fn absence(&self) -> String {
+        let (subject, count) = (&self.subject, self.count);
+        let hosts = match count {
+            1 => "no host".to_string(),
+            _ => format!("fewer than {count} hosts"),
+        };
+        match (self.signal, count) {
+            (Signal::Holder, 1) => format!("{} had no holder", quoted(subject)),
+            (Signal::Holder, _) => format!("one of the claims {} had no holder", quoted(subject)),
+            (Signal::Ephemeral, 1) => format!("the ephemeral node {subject} was not restored"),
+            (Signal::Ephemeral, _) => format!("an ephemeral node {subject} was not restored"),
+            (Signal::Session, 1) => format!("{subject} did not reconnect to ZooKeeper"),
+            (Signal::Session, _) => format!("a copy of {subject} did not reconnect to ZooKeeper"),
+            (Signal::Watch, _) => format!("a watch on {subject} was not set again"),
+            (Signal::Port, _) => format!("{hosts} listened on port {subject}"),
+            (Signal::Requests, 2..) if subject.starts_with(CLAIM) => {
+                format!(
+                    "one of the names of {} was not claimed",
+                    quoted(&subject[CLAIM.len()..])
+                )
+            }
+            (Signal::Requests, _) => format!("{hosts} continued to {}", self.request("")),
+            (Signal::Completion, 1) => format!("{subject} did not finish"),
+            (Signal::Completion, _) => format!("a copy of {subject} did not finish"),
+            (Signal::Output, _) => format!("no host printed {}", quoted(subject)),
+            (Signal::Process, 1) => format!("{subject} exited with code 0, and stayed down"),
+            (Signal::Process, _) => {
+                format!("a copy of {subject} exited with code 0, and stayed down")
+            }
+        }
+    }
+
+    /// Describes the subject of [`Signal::Requests`] as a verb phrase. `s` ends the verb.
+    fn request(&self, s: &str) -> String {
+        let subject = &self.subject;
+        if let Some(program) = subject.strip_prefix(ANY_REQUEST) {
+            format!("send{s} requests from {program}")
+        } else if let Some(what) = subject.strip_prefix(CLAIM) {
+            format!("claim{s} {}", quoted(what))
+        } else if let Some(path) = subject.strip_prefix(READ) {
+            format!("read{s} {path}")
+        } else {
+            let (verb, path) = subject.split_once(' ').unwrap_or_default();
+            format!("{}{s} {path}", verb.replace("setData", "update"))
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Decides which inferred properties apply to a run, and at which level.
+
+use super::observation::{CLAIM, claim_shape};
+use crate::environment::external::{ExternalInput, ProgramEvent};
+use crate::environment::host_event::HostEvent;
+use crate::record::activity::path_shape;
+use crate::run::RunOutcome;
+use crate::spec::programs::{ProgramSpec, RequiredHolder};
+use crate::spec::{Expectation, HintLevel, InferredProperty, Plan, Signal};
+use std::collections::BTreeMap;
+
+/// Whether the run had faults, and all of them have healed.
+pub(super) fn requires_recovery(plan: &Plan, outcome: &RunOutcome) -> bool {
+    let mut upgrades = BTreeMap::new();
+    for (_, input) in outcome.inputs.iter().flat_map(|it| &it.inputs) {
+        if let ExternalInput::Program(id, ProgramEvent::Host(HostEvent::Upgraded(is_new))) = input {
+            upgrades.insert(*id, *is_new);
+        }
+    }
+    !outcome.report.faults.is_empty()
+        && !plan.leave_broken
+        && !plan.data_loss_allowed
+        // Another version of a program has another steady state.
+        && !upgrades.values().any(|is_new| *is_new)
+}
+
+/// Applies the levels that `programs` set. Removes the properties that are off, and those that
+/// `programs` or `held` declare themselves.
+pub(super) fn apply_settings(
+    properties: &mut Vec<InferredProperty>,
+    programs: &[ProgramSpec],
+    held: &[RequiredHolder],
+) {
+    properties.retain_mut(|property| {
+        let owners = programs
+            .iter()
+            .filter(|it| property.programs.contains(&it.name));
+        let levels = owners.filter_map(|it| configured_level(property, it));
+        // If programs share a property and disagree, the lowest level applies.
+        let lowest = levels.min_by_key(|it| (*it != HintLevel::Off, *it == HintLevel::Error));
+        property.level = lowest.unwrap_or(property.level);
+        property.level != HintLevel::Off && !is_declared(property, programs, held)
+    });
+}
+
+/// Returns the level that `program` sets for the property, or else for its signal.
+fn configured_level(property: &InferredProperty, program: &ProgramSpec) -> Option<HintLevel> {
+    let inferred = program.host.inferred_levels.iter();
+    let hints = program.host.hints.iter().map(|it| (it.0.name(), it.1));
+    let levels = hints.chain(inferred.map(|it| (&*it.0, it.1)));
+    let find = |name: &str| levels.clone().rfind(|it| it.0 == name).map(|it| it.1);
+    find(&property.name()).or_else(|| find(property.signal.name()))
+}
+
+/// Whether a declared property sets its own deadline for the same subject.
+fn is_declared(
+    property: &InferredProperty,
+    programs: &[ProgramSpec],
+    held: &[RequiredHolder],
+) -> bool {
+    let subject = &*property.subject;
+    let claim = match property.signal {
+        Signal::Holder => Some(subject),
+        Signal::Requests => subject.strip_prefix(CLAIM),
+        _ => None,
+    };
+    let within = programs.iter().flat_map(ProgramSpec::held);
+    let mut held = held.iter().cloned().chain(within);
+    let declares = |program: &ProgramSpec| {
+        let is_owner = property.programs.contains(&program.name);
+        let shape = |path: &str| {
+            let path = path.replace("{name}", &program.names()[0]);
+            path_shape(&path.replace("{host.index}", "1"))
+        };
+        // A job must finish anyway, and the author of any other test function has waived that.
+        let is_test = program.host.claims.iter().any(|it| it.framework);
+        property.signal == Signal::Completion
+            && is_owner
+            && (is_test || program.host.kind.is_some())
+            || (program.host.expectations.iter()).any(|it| match (property.signal, it) {
+                (Signal::Ephemeral, Expectation::Znode { path, children, .. }) => {
+                    let parent = subject.rsplit_once('/').map(|it| it.0);
+                    shape(path) == subject || children.is_some() && Some(&*shape(path)) == parent
+                }
+                (Signal::Watch, Expectation::View { path, .. }) => {
+                    is_owner && shape(path) == subject
+                }
+                (Signal::Output, Expectation::Prints { every_us, .. }) => {
+                    is_owner && every_us.is_some()
+                }
+                _ => false,
+            })
+    };
+    held.any(|it| Some(&*claim_shape(&it.what)) == claim) || programs.iter().any(declares)
+}

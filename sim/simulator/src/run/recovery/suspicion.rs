@@ -1,0 +1,166 @@
+//! Compares a run with the inferred properties, and finds those that may be lost for good.
+
+use super::observation::Observation;
+use super::series::{Period, Series, covered_us, union};
+use super::steady_state::tolerance_us;
+use crate::spec::{HintLevel, InferredProperty, Loss, Signal};
+use std::cmp::Reverse;
+use zabsim_types::Time;
+
+/// The fault-free time in which a healthy client usually reconnects, in microseconds.
+const RECONNECT_US: u64 = 3_000_000;
+
+/// Properties that a longer execution of the run must show again.
+#[derive(Clone, Debug)]
+pub(super) struct Suspicion {
+    pub(super) properties: Vec<InferredProperty>,
+    /// A time at which the properties do not hold.
+    pub(super) at: Time,
+    /// Whether the faults must end at that time, because a later one may have repaired the damage.
+    pub(super) skips_faults: bool,
+}
+
+impl Suspicion {
+    /// Returns those of `lasting` that require a suspected program to finish. Its work was steady in
+    /// the short control run, but has ended in the long one.
+    pub(super) fn completions(&self, lasting: &[InferredProperty]) -> Vec<InferredProperty> {
+        let has_stalled = |job: &String| {
+            let mut suspects = self.properties.iter();
+            suspects.any(|it| it.signal != Signal::Completion && it.programs.contains(job))
+        };
+        let jobs = lasting.iter().filter(|it| it.signal == Signal::Completion);
+        jobs.filter(|it| has_stalled(&it.subject))
+            .cloned()
+            .collect()
+    }
+
+    /// Requires no more than the properties `lasting`, which the long control run has shown.
+    pub(super) fn restrict_to(&mut self, lasting: &[InferredProperty]) {
+        let completions = self.completions(lasting);
+        self.properties.retain_mut(|suspect| {
+            let Some(other) = lasting.iter().find(|it| it.name() == suspect.name()) else {
+                return false;
+            };
+            suspect.count = suspect.count.min(other.count);
+            suspect.gap_us = suspect.gap_us.max(other.gap_us);
+            suspect.spread_us = suspect.spread_us.max(other.spread_us);
+            if other.level != HintLevel::Error {
+                suspect.level = other.level;
+            }
+            true
+        });
+        self.properties.extend(completions);
+    }
+}
+
+impl Observation {
+    fn series_of(&self, property: &InferredProperty) -> &Series {
+        static EMPTY: Series = Series {
+            sightings: Vec::new(),
+        };
+        let key = (property.signal, property.subject.clone());
+        self.series.get(&key).unwrap_or(&EMPTY)
+    }
+
+    /// Returns the disjoint periods in which `property` held, in order.
+    fn periods_of(&self, property: &InferredProperty) -> Vec<Period> {
+        (self.series_of(property)).at_least(property.count, property.spread_us)
+    }
+
+    /// Returns the time by which `property` would hold again without faults, if it last held at `last`.
+    fn deadline(&self, property: &InferredProperty, last: Option<Time>) -> Time {
+        last.unwrap_or(self.origin).plus(match property.signal {
+            Signal::Completion => property.gap_us,
+            _ => tolerance_us(property.gap_us),
+        })
+    }
+
+    /// Returns the properties that are overdue at the end of the run, if there are any.
+    pub(super) fn final_suspicion(&self, properties: &[InferredProperty]) -> Option<Suspicion> {
+        let is_overdue = |property: &&InferredProperty| {
+            let last = self.periods_of(property).last().map(|it| it.1);
+            last < Some(self.end) && self.deadline(property, last) < self.end
+        };
+        let properties = Vec::from_iter(properties.iter().filter(is_overdue).cloned());
+        (!properties.is_empty()).then_some(Suspicion {
+            properties,
+            at: self.end,
+            skips_faults: false,
+        })
+    }
+
+    /// Returns the earliest damage that outlasted its fault, and that ended only after a later fault
+    /// had restarted a program or replaced a session.
+    pub(super) fn hidden_suspicion(&self, properties: &[InferredProperty]) -> Option<Suspicion> {
+        let faults = union(self.faults.clone());
+        let mut hidden = Vec::new();
+        let can_fail = |it: &&InferredProperty| {
+            it.level == HintLevel::Error && it.signal != Signal::Completion
+        };
+        for property in properties.iter().filter(can_fail) {
+            let tolerance_us = tolerance_us(property.gap_us);
+            let mut lost = self.origin;
+            for (restored, until) in self.periods_of(property) {
+                let hides = |next: &Time| {
+                    let quiet_us = next.since(lost) - covered_us(&faults, (lost, *next));
+                    next.since(lost) >= self.expiry_us + property.gap_us
+                        && quiet_us >= RECONNECT_US.max(tolerance_us)
+                        && self
+                            .starts
+                            .iter()
+                            .any(|it| (next..=&restored).contains(&it))
+                };
+                let later = faults.iter().map(|it| it.0);
+                let next = later.filter(|it| lost < *it && *it < restored).rfind(hides);
+                hidden.extend(next.map(|next| (next, property)));
+                lost = until.max(lost);
+            }
+        }
+        let next = hidden.iter().map(|it| it.0).min()?;
+        let properties = hidden.iter().filter(|it| it.0 == next);
+        Some(Suspicion {
+            properties: properties.map(|it| it.1.clone()).collect(),
+            at: Time(next.0 - 1),
+            skips_faults: true,
+        })
+    }
+
+    /// Returns the suspected properties that have not held since the time of the suspicion.
+    pub(super) fn losses(&self, suspicion: &Suspicion) -> Vec<Loss> {
+        let faults = union(self.faults.clone());
+        let losses = suspicion.properties.iter().filter_map(|property| {
+            let since = self.periods_of(property).last().map(|it| it.1);
+            // A program meets its bug when it reconnects, so the fault at the deadline must be over.
+            let deadline = since.map_or(self.healed, |_| self.deadline(property, since));
+            let fault = faults.iter().rfind(|it| it.0 <= deadline);
+            let due = fault.map_or(deadline, |it| deadline.max(it.1.plus(RECONNECT_US)));
+            (since <= Some(suspicion.at)).then(|| Loss {
+                due: due.min(self.end),
+                property: property.clone(),
+                since: since.map(|it| Time(it.0.saturating_sub(property.spread_us))),
+                hosts: self.culprits(property),
+                remaining: (self.series_of(property)).count_at(self.end, property.spread_us),
+                waited_us: self.end.since(self.healed),
+            })
+        });
+        losses.collect()
+    }
+
+    /// Returns the hosts that have stopped showing a signal, the latest first. Those that never
+    /// showed it come last.
+    fn culprits(&self, property: &InferredProperty) -> Vec<String> {
+        let mut last = vec![None; self.hosts.len()];
+        for sighting in &self.series_of(property).sightings {
+            last[sighting.host] = last[sighting.host].max(Some(sighting.period.1));
+        }
+        let recent_us =
+            property.spread_us + tolerance_us(property.gap_us).min(self.end.since(self.healed) / 2);
+        let mut hosts =
+            Vec::from_iter(self.hosts.iter().zip(last).filter(|((_, program), last)| {
+                property.programs.contains(program)
+                    && last.is_none_or(|it| it.plus(recent_us) < self.end)
+            }));
+        hosts.sort_by_key(|(_, last)| Reverse(*last));
+        hosts.into_iter().map(|(host, _)| host.0.clone()).collect()
+    }
+}

@@ -1,0 +1,208 @@
+"""The checks that are inferred from a fault-free run: each signal, and what must not fail."""
+
+import json
+from textwrap import dedent
+
+import pytest
+from images import KILL, PYTHON, fault
+from raw_scenarios import script
+
+# `run` calls `step` every second, and opens a new session after an error. `fresh` is true until
+# then, so a flawed program does its job only while it is.
+LOOP = """
+import itertools
+name, fresh = socket.gethostname(), True
+def create(zk, path, flags=1):
+    return zk.call(CREATE, path, 0, OPEN_ACL, flags) == 0
+def run(step, backoff=1):
+    global fresh
+    while True:
+        try:
+            zk = Session(server)
+            for second in itertools.count():
+                zk.call(PING)
+                step(zk, second)
+                time.sleep(1)
+        except (OSError, EOFError):
+            fresh = False
+            time.sleep(backoff)
+"""
+EXPIRE = fault({"client_expire": ["app-1"]}, at=5)
+EXPIRE_ALL = fault({"client_expire": ["app"]}, at=5)
+CLAIM = {"what": "job", "from": "^begin", "until": "^end", "holders": 2}
+REGISTER = "run(lambda zk, _: (fresh or {recovers}) and create(zk, '/' + name))"
+
+
+def app(text, **keys):
+    program = script(LOOP + dedent(text), **{"copies": 2} | keys)
+    del program["kind"]
+    return program
+
+
+def run(project, *programs, code=0, faults=(EXPIRE,), **keys):
+    """Save a run, and return its report."""
+    project.scenario(*programs, servers=1, fault=list(faults), preemptions=False, **keys)
+    project.zabsim("run", "app.toml", "--out", "saved", "--force", code=code)
+    return json.loads((project.directory / "saved/run.json").read_text())
+
+
+def warnings(report):
+    return [line for line in map(json.dumps, report["timeline"]) if "warning" in line.lower()]
+
+
+def inferred(report):
+    return {check["name"] for check in report["checks"] if ":" in check["name"]}
+
+
+FAILURES = {
+    "lost-holder:job": (
+        "run(lambda zk, _: (fresh or {recovers}) and print('begin\\nend'))", EXPIRE_ALL),
+    "lost-ephemeral:/*": (REGISTER, EXPIRE),
+    "lost-session:app": (
+        "run(lambda zk, _: zk.call(EXISTS, '/', False), 1 if {recovers} else 9999)", EXPIRE),
+    "lost-watch:/feed": ("""
+        def step(zk, second):
+            create(zk, '/feed', 0) if second == 0 else zk.call(SET, '/feed', 0, -1)
+            if fresh or {recovers}:
+                zk.call(EXISTS, '/feed', True)
+        run(step)""", EXPIRE),
+    "lost-port:8080": ("""
+        listener = socket.create_server(('', 8080))
+        run(lambda zk, _: fresh or {recovers} or listener.close())""", EXPIRE),
+    "stalled-requests:setData /*": ("""
+        def step(zk, second):
+            create(zk, '/' + name, 0)
+            if fresh or {recovers}:
+                zk.call(SET, '/' + name, 0, -1)
+        run(step)""", EXPIRE),
+    "unfinished-job:app": (
+        "run(lambda zk, second: (fresh or {recovers}) and second > 15 and sys.exit())", EXPIRE),
+    "stalled-requests:any request of app": (
+        "run(lambda zk, _: (fresh or {recovers}) and zk.call(EXISTS, '/', False))", EXPIRE),
+}
+
+
+@pytest.mark.parametrize("name", FAILURES)
+def test_each_signal_fails_only_the_program_that_stays_broken(project, name):
+    text, injected = FAILURES[name]
+    report = run(project, app(text.format(recovers=True), claims=CLAIM), faults=[injected])
+    assert name in inferred(report)
+    assert not warnings(report)
+
+    report = run(project, app(text.format(recovers=False), claims=CLAIM), faults=[injected], code=1)
+    assert report["violation"]["check"] == name.partition(":")[0]
+    assert f'hints = {{ "{name}" = "off" }}' in report["violation"]["message"]
+
+
+@pytest.mark.parametrize("signal, text", [
+    ("stalled-output", "run(lambda zk, second: fresh and print('tick', second))"),
+    ("early-exit", "run(lambda zk, _: fresh or sys.exit())"),
+    ("lost-watch", "run(lambda zk, second: fresh and second == 0 and zk.call(EXISTS, '/', True))"),
+])
+def test_a_weak_signal_warns_unless_it_is_raised(project, signal, text):
+    [warning] = warnings(run(project, app(text), faults=[EXPIRE_ALL]))
+    assert signal in warning
+    report = run(project, app(text, hints={signal: "error"}), faults=[EXPIRE_ALL], code=1)
+    assert report["violation"]["check"] == signal
+
+
+CORRECT = {
+    "five-minute backoff": "run(lambda zk, _: create(zk, '/' + name) and print('up'), 300)",
+    "lazy connection": "run(lambda zk, second: second == 0 and zk.call(EXISTS, '/', False), 9999)",
+    "work that the fault completes": """
+        left = 200
+        def step(zk, _):
+            global left
+            if fresh and (left := left - 1) > 0:
+                zk.call(SET, '/', 0, -1)
+                print('left', left)
+        run(step)""",
+    "role that moves": """
+        leads = None
+        def step(zk, _):
+            global leads
+            if leads is zk or create(zk, '/leader'):
+                leads = zk
+                zk.call(SET, '/leader', 0, -1)
+                print(name, 'leads')
+        time.sleep(int(name[-1]))
+        run(step, 15)""",
+    "polling instead of a watch": """
+        def step(zk, second):
+            create(zk, '/feed', 0) if second == 0 else zk.call(SET, '/feed', 0, -1)
+            if fresh or second % 40 == 0:
+                zk.call(EXISTS, '/feed', fresh)
+        run(step)""",
+}
+
+
+@pytest.mark.parametrize("name", CORRECT)
+def test_a_correct_program_passes_without_a_warning(project, name):
+    report = run(project, app(CORRECT[name]))
+    assert inferred(report)
+    assert not warnings(report)
+    # The saved run is the ordinary one, and not a continuation.
+    assert report["virtual_ms"] < 60_000
+
+
+def test_damage_is_found_although_a_later_restart_repairs_it(project):
+    faults = [EXPIRE, fault(KILL | {"crash": "app-1"}, at=30, lasts=1)]
+    program = app(REGISTER.format(recovers=False))
+    report = run(project, program, faults=faults, duration="40s", code=1)
+    assert "a later one hid the damage" in report["violation"]["message"]
+    assert len(report["faults"]) == 1
+    assert "reproduced" in project.zabsim("replay", "saved", "--execute", code=1).lower()
+
+
+def test_a_saved_failure_reproduces_with_and_without_its_programs(project):
+    report = run(project, app(REGISTER.format(recovers=False)), code=1)
+    assert "Affected: app-1\n" in report["violation"]["message"]
+    assert "lost-ephemeral" in project.zabsim("explain", "saved")
+    assert report["trace_hash"] in project.zabsim("replay", "saved", "--execute", code=1)
+
+
+def test_a_verdict_does_not_depend_on_the_other_seeds(project):
+    run(project, app(REGISTER.format(recovers=False)), code=1)
+
+    def hashes(*arguments):
+        lines = project.zabsim("run", "app.toml", "--json", *arguments, code=1).splitlines()
+        return [json.loads(it)["trace_hash"] for it in lines if it.startswith("{")]
+
+    assert hashes("--seeds", "1..3")[2:] == hashes("--seed", "3")
+
+
+@pytest.mark.parametrize("keys", [
+    {"hints": {"lost-ephemeral:/*": "off", "stalled-requests": "off"}},
+    {"hints": {"lost-ephemeral": "off", "stalled-requests": "off"}},
+])
+def test_a_property_can_be_turned_off_alone(project, keys):
+    report = run(project, app(REGISTER.format(recovers=False), **keys))
+    assert inferred(report) == {"lost-session:app", "early-exit:app"}
+
+
+def test_a_declared_property_decides_first(project):
+    program = app(REGISTER.format(recovers=False), expect=[{"znode": "/{name}"}])
+    assert run(project, program, code=1)["violation"]["check"] == "znode:app"
+
+
+def test_a_fault_that_never_heals_requires_no_recovery(project):
+    report = run(project, app(REGISTER.format(recovers=False)), expect={"data_loss": True})
+    assert not inferred(report)
+
+
+def test_nothing_is_inferred_from_a_run_that_fails(project):
+    report = run(project, app("run(lambda zk, second: second < 60 or sys.exit('too old'))"))
+    [warning] = warnings(report)
+    assert "recovery was not checked" in warning
+    assert "too old" in warning
+    assert not inferred(report)
+
+
+def test_init_lists_the_inferred_properties(project):
+    program = app(REGISTER.format(recovers=True))
+    variable = "PYTHONPATH=" + program["environment"]["PYTHONPATH"]
+    project.write("main.py", program["run"][3])
+    command = [str(PYTHON), "main.py", "{servers}"]
+    output = project.zabsim("init", "--name", "app", "--env", variable, "--", *command)
+    assert '"lost-ephemeral:/*": 3 ephemeral nodes /* exist' in output
+    assert '"lost-ephemeral:/*"' in (project.directory / "app.toml").read_text()
