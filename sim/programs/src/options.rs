@@ -98,6 +98,10 @@ pub struct Options {
     /// The commands that run alongside the program. Their streams must be those of tapped files.
     #[doc(hidden)]
     pub probes: Vec<Probe>,
+    /// The pause between the health checks that follow the first success. With `None`, that success
+    /// ends them.
+    #[doc(hidden)]
+    pub health_interval_ns: Option<u64>,
     /// The name that the program sees for its host, if that is not `Launch::host`.
     #[doc(hidden)]
     pub hostname: Option<String>,

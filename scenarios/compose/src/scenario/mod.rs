@@ -202,6 +202,7 @@ impl<'a> Builder<'a> {
                 true => program.set("kind", keys.new_text("job")),
                 false => supervision::health_check(service, inputs, &mut program)?,
             }
+            supervision::ports(service, &mut program);
             supervision::restart(service, is_job, inputs, &mut program)?;
         }
         program.merge(service.extension());

@@ -1,13 +1,15 @@
-//! Translates health checks and restart policies.
+//! Translates health checks, published ports and restart policies.
 
 use super::values::{duration_us, literals, timeout};
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
+use std::num::NonZeroU16;
 
 /// Docker's default for both the interval and the timeout of a health check.
 const DEFAULT_US: u64 = 30_000_000;
-/// The longest interval between probes. A longer one would only delay the faults.
+/// The longest interval between the probes of a starting service. A longer one would only delay the
+/// faults.
 const EVERY_US_MAX: u64 = 5_000_000;
 /// A scenario's default `start_timeout`.
 const START_TIMEOUT_US: u64 = 120_000_000;
@@ -50,25 +52,51 @@ pub fn health_check(service: &Service, inputs: &Inputs, program: &mut Node) -> R
         .unwrap_or(interval_us)
         .min(EVERY_US_MAX);
     let timeout_us = time_us("timeout", image.timeout_us)?.unwrap_or(DEFAULT_US);
-    let ready = [
-        ("run", literals(&command, check)?),
-        ("every", timeout(every_us, check)),
-        ("timeout", timeout(timeout_us, check)),
-    ];
-    program.set("ready", check.new_map(ready));
-    program.set("kind", check.new_text("service"));
     let retries = check.get("retries").map(Node::number).transpose()?;
     let retries = retries
         .into_iter()
         .chain(image.retries)
         .find(|it| *it > 0)
         .unwrap_or(3);
+    let mut ready = check.new_map([
+        ("run", literals(&command, check)?),
+        ("every", timeout(every_us, check)),
+        ("timeout", timeout(timeout_us, check)),
+    ]);
+    // A command from `x-zabsim` may succeed only once, and only a service must stay healthy.
+    let extension = service.extension();
+    let is_other_kind = |(key, it): (&str, &Node)| key == "kind" && it.as_str() != Some("service");
+    if extension.find("ready.run").is_none() && !extension.entries().any(is_other_kind) {
+        ready.set("retries", check.new_plain(retries));
+        ready.set("interval", timeout(interval_us, check));
+    }
+    program.set("ready", ready);
+    program.set("kind", check.new_text("service"));
     let start_us = time_us("start_period", image.start_period_us)?.unwrap_or(0);
     let start_us = start_us.saturating_add(interval_us.saturating_mul(retries.into()));
     if start_us > START_TIMEOUT_US {
         program.set("start_timeout", timeout(start_us, check));
     }
     Ok(())
+}
+
+/// Sets `ports` to the container's published TCP ports.
+pub fn ports(service: &Service, program: &mut Node) {
+    for entry in service.keys.items_of("ports") {
+        if let Some(port) = tcp_port(entry) {
+            program.add("ports", entry.new_list([entry.new_plain(port)]));
+        }
+    }
+}
+
+/// Returns the container's port in an entry such as `127.0.0.1:8080:80/tcp`, or the first of its
+/// range. Returns `None` for another protocol or an invalid entry.
+fn tcp_port(entry: &Node) -> Option<NonZeroU16> {
+    let text = entry.text("target").or(entry.as_str())?;
+    let default = entry.text("protocol").unwrap_or("tcp");
+    let (mapping, protocol) = text.split_once('/').unwrap_or((text, default));
+    let port = mapping.rsplit(':').next()?.split('-').next()?.parse().ok();
+    port.filter(|_| protocol.eq_ignore_ascii_case("tcp"))
 }
 
 /// Sets `restart`. A job restarts only after a failure, because it could not finish otherwise.

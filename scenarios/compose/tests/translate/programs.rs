@@ -15,7 +15,8 @@ services:
         compose,
         &[],
         "program = [
-        { ready.run = ['/bin/sh', '-c', 'ok'], ready.every = '5s', start_timeout = '270500ms' },
+        { ready.run = ['/bin/sh', '-c', 'ok'], ready.every = '5s', start_timeout = '270500ms',
+          ready.retries = 3, ready.interval = '90s' },
         { after = ['db'], kind = 'job', restart = '1s', restart_on = 'absent' },
         { after = ['init'], kind = 'service', ready = { run = ['probe'], every = '2s' } },
         { after = ['init'], host = 'built' },

@@ -29,8 +29,11 @@ pub enum Input {
     Prepared(UnitId),
     /// The command of an [`Effect::Launch`] has started.
     Launched(UnitId),
-    /// The unit has shown a sign of readiness. It counts only while the program is running.
+    /// The unit has shown a sign of readiness, such as a successful health check. It counts only
+    /// while the program is running.
     Ready(UnitId),
+    /// The unit's health check has failed.
+    CheckFailed(UnitId),
     /// The unit's sign of readiness has disappeared.
     Unready(UnitId),
     /// The unit's command has ended, or could not start.
@@ -55,7 +58,8 @@ pub enum Input {
     /// Keeps the failures before this time from counting toward a crash loop. A restarted service
     /// may refuse to run until its previous session has expired, as Kafka does.
     ExcuseFailuresUntil(Time),
-    /// The time allowed for recovery has passed, so the services that are not ready are overdue.
+    /// The time allowed for recovery has passed, so the services that are not ready are overdue, as
+    /// are the units whose last health check failed.
     EndRecovery,
     /// Starts the checks.
     StartChecks,
@@ -77,6 +81,10 @@ pub enum Effect {
     SetUp,
     /// The unit has become ready by an [`Input::Ready`].
     Ready,
+    /// The health check of a ready unit has failed as often in a row as its policy allows.
+    Unhealthy,
+    /// The health check of an unhealthy unit has succeeded.
+    Healthy,
     /// All units have been ready, so the faults can begin.
     AllReady,
     /// The unit has failed to become ready, so the faults can never begin.

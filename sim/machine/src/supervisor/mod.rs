@@ -1,5 +1,5 @@
-//! Supervises programs: start order, setup, readiness, exits, restarts and graceful stops. Each
-//! copy of a program is a *unit*, and has a [`Policy`].
+//! Supervises programs: start order, setup, readiness, health, exits, restarts and graceful stops.
+//! Each copy of a program is a *unit*, and has a [`Policy`].
 //!
 //! This is a state machine without I/O. The caller has these duties:
 //!
@@ -9,6 +9,7 @@
 //! 3. Pass [`Input::Timer`] when [`Unit::next_at`] is due. A unit's deadline can change with each
 //!    of its own inputs, and with [`Effect::SetTimer`] and [`Effect::Terminate`].
 
+mod health;
 mod messages;
 mod policy;
 mod recovery;
@@ -98,7 +99,11 @@ impl Supervisor {
                 };
             }
             Input::Launched(id) => self.observe(at, id, ReadyWhen::Started),
-            Input::Ready(id) => self.observe(at, id, ReadyWhen::Observed),
+            Input::Ready(id) => {
+                self.pass_check(id);
+                self.observe(at, id, ReadyWhen::Observed);
+            }
+            Input::CheckFailed(id) => self.fail_check(id),
             Input::Unready(id) => self.units[id].is_ready = false,
             Input::Exited(id, end) => self.exit(at, id, end),
             Input::Crash(id, unsynced) => self.crash(at, id, unsynced),
@@ -223,6 +228,8 @@ impl Supervisor {
         }
         let is_late = at.have_faults_ended && at.now >= self.excused_until;
         unit.late_failures += u32::from(is_late && !has_succeeded);
+        let has_quit = has_succeeded && unit.phase == Phase::Running;
+        unit.late_quits += u32::from(is_late && has_quit);
         if unit.phase == Phase::SettingUp && has_succeeded {
             unit.is_set_up = true;
             self.effects.push((id, Effect::SetUp));
@@ -234,7 +241,7 @@ impl Supervisor {
             unit.phase = Phase::Backoff(at.now.plus(delay_us));
             self.effects.push((id, Effect::Stopped(end)));
         } else {
-            (unit.phase, unit.ready_by) = (Phase::Exited, None);
+            (unit.phase, unit.ready_by, unit.has_succeeded) = (Phase::Exited, None, has_succeeded);
             self.exited += 1;
             self.effects.push((id, Effect::Ended(end)));
             if has_succeeded && unit.policy.ready_when == ReadyWhen::Succeeded {

@@ -16,6 +16,9 @@ pub struct Policy {
     pub has_setup: bool,
     /// The event that makes the unit ready.
     pub ready_when: ReadyWhen,
+    /// The number of consecutive failed health checks that make a ready unit unhealthy, or `None`
+    /// if its checks end once it is ready.
+    pub health_retries: Option<u32>,
     /// `None` if the unit never restarts after it exits by itself.
     pub restart: Option<Restart>,
     /// The time that the unit may take to become ready, or a check to finish, in microseconds.

@@ -31,18 +31,21 @@ impl Supervisor {
 
     pub(super) fn mark_overdue_services(&mut self) {
         for unit in &mut self.units {
-            unit.is_overdue = unit.policy.goal == Some(Goal::Service) && !unit.is_ready;
+            unit.is_overdue = match unit.is_ready {
+                true => unit.failed_checks > 0,
+                false => unit.policy.goal == Some(Goal::Service),
+            };
         }
     }
 
-    /// Returns the time by which the services that became overdue at `now` must be ready.
+    /// Returns the time by which the units that became overdue at `now` must be ready and healthy.
     pub fn overdue_deadline(&self, now: Time) -> Time {
         let overdue = self.units.iter().filter(|it| it.is_overdue);
-        let deadline = |it: &Unit| it.next_at().unwrap_or(now).plus(it.policy.start_timeout_us);
+        let deadline = |it: &Unit| it.next_at().unwrap_or(now).plus(it.overdue_us_max());
         overdue.map(deadline).fold(now, Time::max)
     }
 
-    /// Whether an overdue service may still become ready.
+    /// Whether an overdue service may still become ready and healthy.
     pub fn has_restarting_services(&self) -> bool {
         let mut units = self.units.iter();
         self.has_live_units() && units.any(|it| it.is_overdue && it.phase != Phase::Exited)
@@ -79,7 +82,9 @@ impl Supervisor {
     pub fn unmet_goal(&self, id: UnitId, is_cut_short: bool) -> Option<Goal> {
         let unit = &self.units[id];
         let is_unmet = match unit.policy.goal? {
-            Goal::Service => unit.is_permanently_down() || unit.is_overdue && !is_cut_short,
+            Goal::Service => {
+                unit.is_permanently_down() || unit.is_overdue && !unit.is_ready && !is_cut_short
+            }
             Goal::Job | Goal::Check => unit.phase != Phase::Exited && !is_cut_short,
         };
         unit.policy

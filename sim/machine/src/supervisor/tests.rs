@@ -13,6 +13,7 @@ fn service(program: &str) -> Policy {
         goal: Some(Goal::Service),
         has_setup: false,
         ready_when: ReadyWhen::Observed,
+        health_retries: None,
         restart: Some(Restart {
             delay_us: SECOND,
             after_success: false,

@@ -48,13 +48,19 @@ pub struct Unit {
     /// The number of times that the copy has failed since all faults ended, and after
     /// `Supervisor::excused_until`.
     pub(super) late_failures: u32,
+    /// The number of times that the copy has exited by itself with code 0 in the same period.
+    pub(super) late_quits: u32,
+    /// Whether the copy has exited with code 0, and will not restart.
+    pub(super) has_succeeded: bool,
+    /// The number of consecutive health checks that have failed since the copy became ready.
+    pub(super) failed_checks: u32,
     /// The time of the copy's latest start.
     pub(super) started_at: Time,
     /// The time until which the copy must keep running to show that its last failure does not
     /// recur.
     pub(super) probation_until: Time,
-    /// Whether the copy is a service that has not been ready since the recovery period ended. That
-    /// period is the time allowed for recovery after all faults have ended.
+    /// Whether the copy should have been ready and healthy since the recovery period ended, but has
+    /// not been. That period is the time allowed for recovery after all faults have ended.
     pub(super) is_overdue: bool,
 }
 
@@ -68,6 +74,9 @@ impl Unit {
             has_been_ready: false,
             ready_by: None,
             late_failures: 0,
+            late_quits: 0,
+            has_succeeded: false,
+            failed_checks: 0,
             started_at: Time::ZERO,
             probation_until: Time::ZERO,
             is_overdue: false,
@@ -134,6 +143,11 @@ impl Unit {
     /// Whether the unit has exited without a restart, or is in a crash loop.
     pub fn is_permanently_down(&self) -> bool {
         self.phase == Phase::Exited || self.is_in_crash_loop()
+    }
+
+    /// Whether the unit has exited with code 0 for good, or keeps doing so after the faults.
+    pub fn has_quit(&self) -> bool {
+        self.has_succeeded || self.late_quits >= CRASH_LOOP_FAILURES
     }
 
     pub(super) fn is_in_crash_loop(&self) -> bool {

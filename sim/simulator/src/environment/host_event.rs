@@ -140,6 +140,16 @@ pub enum HostEvent {
     Inferred(Box<Inference>),
     /// No further fault starts, because it might repair the damage of an earlier one.
     SkipsFaults,
+    /// The health check has failed as often in a row as the program allows. The text is the end of
+    /// its last output.
+    Unhealthy(String),
+    /// The health check of an unhealthy program has succeeded.
+    Healthy,
+    /// The program was running at the end of the run, but had not become healthy again. The text is
+    /// the end of its health check's last output.
+    StaysUnhealthy(String),
+    /// The program publishes this TCP port, but has quit without ever listening on any port.
+    NeverListened(u16),
 }
 
 /// The details of a claim that are not in the run's history of client operations.

@@ -46,6 +46,18 @@ pub struct HostOptions {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inferred_levels: Vec<(String, HintLevel)>,
+    /// The number of consecutive failures of a [`Readiness::Command`] that make a ready program
+    /// unhealthy. A program that stays unhealthy fails the run. With 0, the command is not repeated
+    /// after its first success.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub health_retries: u32,
+    /// The pause between those repetitions, in microseconds. `None` means the command's `every_us`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health_every_us: Option<u64>,
+    /// The TCP ports that the program publishes. If it has any and is not a job, it must not quit
+    /// without ever listening.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<u16>,
     /// The user and group ID that the program sees. `None` means 1000.
     pub user: Option<u32>,
     /// The memory that one process may use, in MiB. `None` means 4,096.
@@ -80,6 +92,10 @@ pub struct HostOptions {
     /// The program whose machines this one shares, copy by copy. `None` gives each copy its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shared_with: Option<String>,
+}
+
+fn is_zero(number: &u32) -> bool {
+    *number == 0
 }
 
 /// The condition that shows that a program has finished starting.
@@ -162,6 +178,17 @@ impl HostOptions {
             .map(|poll| poll.command())
             .chain(health_check)
             .collect()
+    }
+
+    /// Returns the pause between the health checks of a ready program, in microseconds, or `None`
+    /// if it has none.
+    pub(crate) fn health_interval_us(&self) -> Option<u64> {
+        match self.ready {
+            Some(Readiness::Command { every_us, .. }) if self.health_retries > 0 => {
+                Some(self.health_every_us.unwrap_or(every_us))
+            }
+            _ => None,
+        }
     }
 
     /// Whether the host has a startup phase that faults must wait for.

@@ -47,6 +47,10 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
             "a check starts last\nhint: remove `ready` and `after`".into(),
         ));
     }
+    if host.health_retries > 0 && host.health_interval_us().is_none() {
+        let message = "`health_retries` requires a health check\nhint: set `ready` to a command";
+        return Err(("ready", message.into()));
+    }
     if let Some(history) = &host.history {
         Model::new(history).map_err(|fault| ("history", fault.what))?;
     }

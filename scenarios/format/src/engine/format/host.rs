@@ -46,10 +46,12 @@ pub(super) fn read(
     let mut host = HostOptions::default();
     host.setup = strings("setup")?;
     host.after = strings("after")?;
-    host.ready = table
-        .get("ready")
-        .map(|value| read_ready(&value, budget))
-        .transpose()?;
+    if let Some(ready) = table.get("ready") {
+        host.ready = Some(read_ready(&ready, &mut host, budget)?);
+    }
+    for port in super::optional_list(table, "ports")? {
+        host.ports.push(port.int(1, u16::MAX.into())?);
+    }
     host.start_timeout_us = timeout("start_timeout")?;
     host.stop_timeout_us = timeout("stop_timeout")?;
     if let Some(policy) = table.get("restart_on") {
@@ -113,8 +115,13 @@ fn read_timeout(key: &str, value: &Value<'_>) -> Result<u64, FormatError> {
     }
 }
 
-/// Reads `ready`, the condition under which a program counts as started.
-fn read_ready(value: &Value<'_>, budget: &mut PatternBudget) -> Result<Readiness, FormatError> {
+/// Reads `ready`, the condition under which a program counts as started. The keys that keep a
+/// health check running go to `host`.
+fn read_ready(
+    value: &Value<'_>,
+    host: &mut HostOptions,
+    budget: &mut PatternBudget,
+) -> Result<Readiness, FormatError> {
     let table = value.table("`ready`")?;
     if let Some(run) = table.get("run") {
         let time = |key, default_us| {
@@ -123,7 +130,15 @@ fn read_ready(value: &Value<'_>, budget: &mut PatternBudget) -> Result<Readiness
                 .map_or(Ok(default_us), |it| read_timeout(key, &it))
         };
         let (every_us, timeout_us) = (time("every", 1_000_000)?, time("timeout", 30_000_000)?);
+        let (retries, interval) = (table.get("retries"), table.get("interval"));
         table.finish()?;
+        if let Some(interval) = interval {
+            if retries.is_none() {
+                return Err(interval.error("`interval` requires `retries`\nhint: add retries = 3"));
+            }
+            host.health_every_us = Some(read_timeout("interval", &interval)?);
+        }
+        host.health_retries = retries.map_or(Ok(0), |it| it.int(0, u32::MAX.into()))?;
         return read_run(&run).map(|run| Readiness::Command {
             run,
             every_us,
@@ -160,7 +175,11 @@ pub(super) fn write(host: &HostOptions) -> String {
     let keys = [
         ("setup", list(&host.setup)),
         ("after", list(&host.after)),
-        ("ready", host.ready.as_ref().map(write_ready)),
+        ("ready", host.ready.as_ref().map(|it| write_ready(it, host))),
+        (
+            "ports",
+            host.ports.first().map(|_| format!("{:?}", host.ports)),
+        ),
         ("start_timeout", time(host.start_timeout_us)),
         ("stop_timeout", time(host.stop_timeout_us)),
         ("restart_on", policy.map(|(word, _)| quoted(word))),
@@ -192,7 +211,7 @@ pub(super) fn write(host: &HostOptions) -> String {
     String::from_iter(lines) + &write_files(&host.files)
 }
 
-fn write_ready(ready: &Readiness) -> String {
+fn write_ready(ready: &Readiness, host: &HostOptions) -> String {
     match ready {
         Readiness::Port(port) => format!("{{ port = {port} }}"),
         Readiness::Command {
@@ -201,10 +220,17 @@ fn write_ready(ready: &Readiness) -> String {
             timeout_us,
         } => {
             let [every, timeout] = [*every_us, *timeout_us].map(|us| quoted(&duration_text(us)));
-            format!(
-                "{{ run = {}, every = {every}, timeout = {timeout} }}",
+            let mut keys = format!(
+                "run = {}, every = {every}, timeout = {timeout}",
                 write_list(run)
-            )
+            );
+            if host.health_retries > 0 || host.health_every_us.is_some() {
+                keys += &format!(", retries = {}", host.health_retries);
+            }
+            if let Some(us) = host.health_every_us {
+                keys += &format!(", interval = {}", quoted(&duration_text(us)));
+            }
+            format!("{{ {keys} }}")
         }
         Readiness::Sdk => "{ sdk = true }".to_string(),
         Readiness::Line(pattern) => format!("{{ line = {} }}", quoted(pattern)),
@@ -232,6 +258,8 @@ mod tests {
         [[program]]
         name = "fragile"
         run = ["fragile"]
+        ready = { run = ["check"], retries = 3, interval = "30s" }
+        ports = [80, 443]
 
         [[program]]
         name = "leader"

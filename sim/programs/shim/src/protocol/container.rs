@@ -9,6 +9,10 @@ pub const STUB_PREFIX: &str = "/dev/null/z";
 /// The line that ends the result of a [`Probe`]: an ASCII record separator.
 pub const END_OF_PROBE: &str = "\x1e";
 
+/// The line that ends the output of a failed health check: an ASCII unit separator.
+#[doc(hidden)]
+pub const END_OF_FAILED_CHECK: &str = "\x1f";
+
 /// A private copy-on-write root file system. Paths have no trailing slash.
 #[derive(Clone, Debug, Default)]
 pub struct Root {
@@ -38,8 +42,8 @@ pub struct Probe {
     /// The pause after each execution.
     pub every_ns: u64,
     /// `Some` makes this a health check with that time limit. A health check reports the output of
-    /// each failure, and ends with [`END_OF_PROBE`] at its first success. Any other probe reports
-    /// its stdout if it succeeds, and then always [`END_OF_PROBE`].
+    /// each failure with `END_OF_FAILED_CHECK`, and only [`END_OF_PROBE`] for a success. Any other
+    /// probe reports its stdout if it succeeds, and then always [`END_OF_PROBE`].
     pub timeout_ns: Option<u64>,
 }
 encode_struct!(Probe { command stream every_ns timeout_ns });

@@ -76,6 +76,9 @@ pub struct Setup {
     pub changes: Option<Vec<u8>>,
     /// The commands that run alongside the program.
     pub probes: Vec<Probe>,
+    /// The pause between the health checks that follow the first success. With `None`, that success
+    /// ends them.
+    pub health_interval_ns: Option<u64>,
     /// Whether *neighbors*, which are separately started programs, have the same IP address. Local
     /// traffic without a receiver then goes to the simulator.
     pub has_neighbors: bool,
@@ -86,7 +89,7 @@ encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
-    has_neighbors initial_time_s
+    health_interval_ns has_neighbors initial_time_s
 });
 
 impl Setup {

@@ -29,7 +29,7 @@ pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
 #[cfg(not(preloaded))]
 pub use compat::{Report, Request, Resume, Setup};
-pub use container::{END_OF_PROBE, Probe, Root, STUB_PREFIX};
+pub use container::{END_OF_FAILED_CHECK, END_OF_PROBE, Probe, Root, STUB_PREFIX};
 pub use files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
 pub use frames::{DiskSetup, Mount};
 pub use host::{Boot, Epoch, IpFamily, ipv6_address};

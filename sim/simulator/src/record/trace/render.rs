@@ -120,6 +120,22 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::NeverReady => "never became ready".into(),
         HostEvent::NotRunning => "is a service, but is not running steadily at the end".into(),
         HostEvent::NotFinished => "has not finished at the end".into(),
+        HostEvent::Unhealthy(output) => format!("is unhealthy; {}", failed_check(output)),
+        HostEvent::Healthy => "is healthy again".into(),
+        HostEvent::StaysUnhealthy(output) => {
+            format!("stays unhealthy until the end; {}", failed_check(output))
+        }
+        HostEvent::NeverListened(port) => {
+            format!("publishes port {port}, but quit without ever listening")
+        }
+    }
+}
+
+/// Renders the last output of a failed health check.
+fn failed_check(output: &str) -> String {
+    match short(readable_line(output), LINE_MAX) {
+        output if output.is_empty() => "its health check last failed without output".into(),
+        output => format!("its health check last printed: {output}"),
     }
 }
 

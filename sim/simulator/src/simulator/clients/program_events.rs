@@ -42,6 +42,10 @@ pub(crate) struct ProgramProcess {
     /// The program's first `Deadlocked`, `NeverReady`, `NotRunning` or `NotFinished` event, with
     /// its time.
     unmet_requirement: Option<(Time, HostEvent)>,
+    /// The program's `StaysUnhealthy` or `NeverListened` event, if any.
+    outage: Option<HostEvent>,
+    /// The time at which the program last started or became unhealthy.
+    unhealthy_since: Time,
     /// When and how the program ended permanently, or `None` if it has not.
     end: Option<Exit>,
     /// When and how the program last failed. A restart clears this, unless `failures_since_heal`
@@ -146,6 +150,7 @@ impl Simulator {
             ProgramEvent::Host(_) => unreachable!("`host_event` handles host events"),
             ProgramEvent::Starts(_) => {
                 program.has_started = true;
+                program.unhealthy_since = now;
                 program.output = LastOutput::default();
                 if program.failures_since_heal < FAILURES_MAX {
                     program.last_failure = None;
@@ -252,6 +257,16 @@ impl Simulator {
             }
             HostEvent::Deadlocked { .. } => {
                 program.unmet_requirement.get_or_insert((now, event));
+                let event = TimelineEvent::ProgramFailed { summary };
+                return self.log_event(Topic::Process, name, &event);
+            }
+            HostEvent::Unhealthy(_) => {
+                program.unhealthy_since = now;
+                return self.log_text(Topic::Process, name, summary);
+            }
+            HostEvent::Healthy => return self.log_text(Topic::Process, name, summary),
+            HostEvent::StaysUnhealthy(_) | HostEvent::NeverListened(_) => {
+                program.outage.get_or_insert(event);
                 let event = TimelineEvent::ProgramFailed { summary };
                 return self.log_event(Topic::Process, name, &event);
             }

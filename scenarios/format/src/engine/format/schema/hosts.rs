@@ -63,11 +63,11 @@ fn expectation() -> Value {
 
 pub(super) fn program() -> Value {
     let ready = keys([
-        ("port", integer()),
+        ("port retries", integer()),
         ("line", text()),
         ("sdk", flag()),
         ("run", list(text())),
-        ("every timeout", duration()),
+        ("every timeout interval", duration()),
     ]);
     let history = keys([("model initial", text()), ("permits", integer())]);
     let level = || keyword(&hints::LEVELS);
@@ -82,6 +82,7 @@ pub(super) fn program() -> Value {
             ("copies memory_mib", integer()),
             ("restart start_timeout stop_timeout", duration()),
             ("setup after logs", list(text())),
+            ("ports", list(integer())),
             ("protected copy_on_write", flag()),
             ("claims", one_or_more(claim())),
             ("expect", one_or_more(expectation())),

@@ -5,7 +5,7 @@
 
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
-use crate::protocol::{END_OF_PROBE, Probe};
+use crate::protocol::{END_OF_FAILED_CHECK, END_OF_PROBE, Probe};
 use std::mem::{ManuallyDrop, take};
 
 /// The name of a probe's process.
@@ -51,6 +51,7 @@ fn detach(task: &mut Task, pid: Pid) {
 
 fn repeat(task: &mut Task, probe: &Probe) -> ! {
     let is_health_check = probe.timeout_ns.is_some();
+    let mut pause_ns = probe.every_ns;
     loop {
         let mut bytes = Vec::new();
         let has_succeeded = execute(task, probe, &mut bytes) == Ok(0);
@@ -59,19 +60,28 @@ fn repeat(task: &mut Task, probe: &Probe) -> ! {
         }
         while bytes.pop_if(|byte| *byte == b'\n').is_some() {}
         bytes.push(b'\n');
-        if has_succeeded || !is_health_check {
-            bytes.extend(END_OF_PROBE.bytes().chain([b'\n']));
-        }
+        let end = match is_health_check && !has_succeeded {
+            true => END_OF_FAILED_CHECK,
+            false => END_OF_PROBE,
+        };
+        bytes.extend(end.bytes().chain([b'\n']));
         task.queue_output(Output::Text {
             stream: probe.stream,
             bytes,
         });
         if has_succeeded && is_health_check {
-            exit(task, 0);
+            match task.setup.health_interval_ns {
+                Some(interval_ns) => pause_ns = interval_ns,
+                None => exit(task, 0),
+            }
         }
-        let pause = [probe.every_ns / SECOND, probe.every_ns % SECOND];
-        let _ = call(task, nr::nanosleep, [pause.as_ptr() as usize, 0, 0]);
+        sleep(task, pause_ns);
     }
+}
+
+fn sleep(task: &mut Task, duration_ns: u64) {
+    let duration = [duration_ns / SECOND, duration_ns % SECOND];
+    let _ = call(task, nr::nanosleep, [duration.as_ptr() as usize, 0, 0]);
 }
 
 /// Executes the probe's command once, and returns its wait status.
@@ -85,7 +95,7 @@ fn execute(task: &mut Task, probe: &Probe, output: &mut Vec<u8>) -> SysResult<i3
         exit(task, 127);
     }
     call(task, nr::close, [writer, 0, 0])?;
-    let deadline = probe.timeout_ns.map(|ns| task.now + ns);
+    let mut deadline = probe.timeout_ns.map(|ns| task.now + ns);
     let mut buffer = [0u8; 4096];
     while let Ok(child) = child {
         let timeout_ms = deadline.map_or(u64::MAX, |at| at.saturating_sub(task.now) / MILLISECOND);
@@ -97,8 +107,8 @@ fn execute(task: &mut Task, probe: &Probe, output: &mut Vec<u8>) -> SysResult<i3
         )? == 0
             || timeout_ms == 0
         {
-            output.extend(b"\ntimed out");
-            let _ = call(task, nr::kill, [child.wrapping_neg(), SIGKILL as usize, 0]);
+            time_out(task, child, output);
+            deadline = None;
             break;
         }
         match call(
@@ -112,9 +122,39 @@ fn execute(task: &mut Task, probe: &Probe, output: &mut Vec<u8>) -> SysResult<i3
         }
     }
     call(task, nr::close, [reader, 0, 0])?;
-    let mut status = 0;
-    call(task, nr::wait4, [child?, &raw mut status as usize, 0])?;
+    // Saved runs whose checks end at the first success depend on a single blocking wait.
+    let deadline = deadline.filter(|_| task.setup.health_interval_ns.is_some());
+    await_exit(task, child?, deadline, output)
+}
+
+/// Returns the wait status of `child`, and kills it at `deadline`. A command that redirects its
+/// output can outlast its pipe.
+fn await_exit(
+    task: &mut Task,
+    child: usize,
+    deadline: Option<u64>,
+    output: &mut Vec<u8>,
+) -> SysResult<i32> {
+    let (mut status, mut pause_ns) = (0, MILLISECOND);
+    while let Some(deadline) = deadline {
+        if call(task, nr::wait4, [child, &raw mut status as usize, WNOHANG])? != 0 {
+            return Ok(status);
+        }
+        if task.now >= deadline {
+            time_out(task, child, output);
+            break;
+        }
+        sleep(task, pause_ns.min(deadline - task.now));
+        pause_ns = SECOND.min(2 * pause_ns);
+    }
+    call(task, nr::wait4, [child, &raw mut status as usize, 0])?;
     Ok(status)
+}
+
+/// Kills the process group of `child`, and notes the reason in its `output`.
+fn time_out(task: &mut Task, child: usize, output: &mut Vec<u8>) {
+    output.extend(b"\ntimed out");
+    let _ = call(task, nr::kill, [child.wrapping_neg(), SIGKILL as usize, 0]);
 }
 
 /// Executes the probe's command with `pipe` as its output. Returns only on failure.

@@ -94,7 +94,8 @@ impl Simulator {
         let failures = exit.into_iter().chain(self.crash_loops());
         let first = failures.min_by_key(|(_, (failure, _))| failure.at_ms);
         let first = first.filter(|(_, (failure, _))| !self.has_deadlock_by(failure.at_ms));
-        first.or_else(|| self.unmet_program())
+        let first = first.or_else(|| self.unmet_program());
+        first.or_else(|| self.outages().min_by_key(|(_, (it, _))| it.at_ms))
     }
 
     /// Returns the programs' failed exits and crash loops, and the first deadlock. Other unmet
@@ -105,6 +106,9 @@ impl Simulator {
             .unmet_program()
             .filter(|(_, (_, cause))| all.is_empty() || cause.code == "deadlock");
         all.extend(unmet);
+        if all.is_empty() {
+            all.extend(self.outages());
+        }
         all.into_iter()
             .map(|(_, finding)| diagnosed(finding))
             .collect()
@@ -157,11 +161,43 @@ impl Simulator {
         if let (HostEvent::NotFinished, Some(line)) = (event, program.output.last_line()) {
             violation.message += &format!(", and last printed: {line}");
         }
+        if let (HostEvent::NotRunning, Some(outage)) = (event, &program.outage) {
+            let outage = describe_program_event(&outage.clone().into());
+            violation.message += &format!(": it {outage}");
+        }
         let mut cause = Cause::new(code).with("program", &program.program);
         cause
             .context
             .insert("process".into(), program.name.to_string());
         Some((verdict, (violation, cause)))
+    }
+
+    /// Returns the verdict and violation for each program that stayed unhealthy or never listened.
+    fn outages(&self) -> impl Iterator<Item = (Verdict, Finding)> {
+        self.programs().iter().filter_map(|program| {
+            let event = program.outage.as_ref()?;
+            let problem = describe_program_event(&event.clone().into());
+            let mut message = format!("{} {problem}", program.name);
+            let (code, at) = if let HostEvent::NeverListened(_) = event {
+                let looping = program.crash_loop.as_ref().map(|it| &it.first);
+                let exit = program.end.as_ref().or(looping);
+                let reason = exit.and_then(|it| it.reason.as_ref());
+                message.extend(reason.map(|it| format!(": {it}")));
+                message += "\nhint: if it is meant to finish, set its `kind` to \"job\"";
+                ("never-listened", exit.map_or(self.now, |it| it.at))
+            } else {
+                ("unhealthy", program.unhealthy_since)
+            };
+            let found = Diagnosis::new(code, String::new())
+                .with("program", &program.program)
+                .with_context("process", &program.name);
+            let violation = Violation {
+                check: PROGRAM_CHECK.to_string(),
+                at_ms: at.as_ms(),
+                message,
+            };
+            Some((Verdict::Crashed, (violation, found.cause)))
+        })
     }
 
     /// Whether a program had deadlocked by the millisecond `at_ms`. A failure at that time may be a

@@ -9,8 +9,12 @@ use zabsim_machine::internal::{HostId, supervisor};
 impl Simulator {
     /// Handles a write to an output stream.
     pub(super) fn program_writes(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
-        let is_tapped = Tap::of(stream, &self.instance(host).options).is_some();
-        if is_tapped && let Some(limitation) = self.instance(host).count_tapped_text(bytes) {
+        let tap = Tap::of(stream, &self.instance(host).options);
+        let is_tapped = tap.is_some();
+        // The results of health checks are not kept, so they need no limit.
+        if tap.is_some_and(|it| it != Tap::Health)
+            && let Some(limitation) = self.instance(host).count_tapped_text(bytes)
+        {
             return self.report(host, limitation);
         }
         // The first line may continue an earlier write, and the last one may be unfinished.

@@ -88,6 +88,7 @@ impl Simulator {
             Report::Line(line) => self.observe_line_landmark(host, &line),
             Report::Site(site) => self.at_site(host, Some(site), |_| ()),
             Report::Ready => self.supervise(supervisor::Input::Ready(copy)),
+            Report::CheckFailed => self.supervise(supervisor::Input::CheckFailed(copy)),
             Report::Unready => self.supervise(supervisor::Input::Unready(copy)),
         }
     }

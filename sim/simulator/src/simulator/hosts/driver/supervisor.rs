@@ -45,6 +45,11 @@ impl Simulator {
                     self.report(host, HostEvent::SetUp);
                 }
                 Effect::Ready => self.report(host, HostEvent::Ready),
+                Effect::Unhealthy => {
+                    let output = self.instance(host).health.last_failure();
+                    self.report(host, HostEvent::Unhealthy(output));
+                }
+                Effect::Healthy => self.report(host, HostEvent::Healthy),
                 Effect::AllReady => self.report(host, HostEvent::AllReady),
                 Effect::NeverReady => {
                     self.report(host, HostEvent::NeverReady);

@@ -3,7 +3,8 @@
 use super::{Instance, Programs, Report};
 use crate::environment::host_event::HostEvent;
 use crate::simulator::hosts::{Hosts, shared_files};
-use crate::spec::Readiness;
+use crate::spec::programs::ProgramSpec;
+use crate::spec::{ProgramKind, Readiness};
 use zabsim_machine::internal::HostId;
 use zabsim_machine::internal::supervisor::Goal;
 use zabsim_types::Time;
@@ -14,7 +15,7 @@ impl Instance {
         Some(Report::Warning(match self.options.ready.as_ref()? {
             Readiness::Port(port) => format!("nothing listened on port {port}"),
             Readiness::Command { .. } => {
-                let output = zabsim_types::text::quoted(&self.health_output);
+                let output = zabsim_types::text::quoted(&self.health.last_failure());
                 format!("its health check never succeeded, and last printed {output}")
             }
             _ => return None,
@@ -48,6 +49,7 @@ impl Hosts {
             .unmet_goal(host - self.servers, is_cut_short);
         let has_process = self.supervised(host).has_process();
         let has_had_time = !is_cut_short || self.supervised(host).is_permanently_down();
+        let outage = self.outage(host).filter(|_| !is_cut_short);
         let (resources, instance) = (self.resources(host), self.instance(host));
         let mut reports = instance.finish_output(now, has_process);
         reports.extend(instance.confirm_deadlock(now));
@@ -57,11 +59,30 @@ impl Hosts {
             Goal::Service => HostEvent::NotRunning.into(),
             Goal::Job | Goal::Check => HostEvent::NotFinished.into(),
         }));
+        reports.extend(outage.map(Report::from));
         if has_had_time {
             reports.extend(instance.traffic.warnings().into_iter().map(Report::Warning));
         }
         reports.extend(instance.late_warnings.drain(..).map(Report::Warning));
         reports
+    }
+
+    /// Returns an event if the program stays unhealthy, or publishes a port and has quit although
+    /// nothing on its machine ever listened.
+    fn outage(&self, host: HostId) -> Option<HostEvent> {
+        let (unit, programs) = (self.supervised(host), &self.programs);
+        let copy = host - self.servers;
+        let instance = &programs.instances[copy];
+        if unit.stays_unhealthy() {
+            return Some(HostEvent::StaysUnhealthy(instance.health.last_failure()));
+        }
+        let must_serve = matches!(instance.options.kind, None | Some(ProgramKind::Service));
+        let port = instance.options.ports.first();
+        let port = *port.filter(|_| must_serve && unit.has_quit())?;
+        let machines = ProgramSpec::machines(&programs.specs);
+        let mut all = programs.instances.iter().zip(&machines);
+        all.all(|(it, machine)| *machine != machines[copy] || it.traffic.ports.is_empty())
+            .then_some(HostEvent::NeverListened(port))
     }
 
     /// Warns about programs that share a file outside their volumes, because their accesses race.

@@ -6,6 +6,7 @@ mod connections;
 mod deadlocks;
 mod ending;
 mod gateways;
+mod health;
 mod launch;
 mod line_buffers;
 mod observation;
@@ -73,8 +74,7 @@ pub(crate) struct Instance {
     pub(crate) options: Arc<HostOptions>,
     /// The copy's settings, followed by those after an upgrade if there is one.
     versions: Vec<ProcessSettings>,
-    /// The last line that a failed health check printed.
-    health_output: String,
+    pub(crate) health: health::HealthReader,
     /// Whether the host has changed its address since its files were rendered.
     pub(crate) has_moved: bool,
     /// The delay between a start and the first instruction, in microseconds.
@@ -144,7 +144,7 @@ impl Programs {
                         index,
                         options: options.clone(),
                         versions: spec.versions(index),
-                        health_output: String::new(),
+                        health: health::HealthReader::default(),
                         has_moved: false,
                         stagger_us: slot * STAGGER_US + stream.below(STAGGER_US / 2),
                         triggered: Vec::new(),

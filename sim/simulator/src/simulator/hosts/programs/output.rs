@@ -131,7 +131,7 @@ impl Instance {
 
     /// Reads a line of SDK output or of a probe's result, or a write to the history.
     fn read_tapped_text(&mut self, tap: Tap, bytes: &[u8], is_starting: bool) -> Vec<Report> {
-        self.tapped.0 += 1;
+        self.tapped.0 += usize::from(tap != Tap::Health);
         let line = String::from_utf8_lossy(bytes)
             .trim_end_matches(['\n', '\r'])
             .to_string();
@@ -145,11 +145,7 @@ impl Instance {
                 reports
             }
             Tap::History => vec![HostEvent::Operation(decode_history(bytes)).into()],
-            Tap::Health if line == zabsim_programs::END_OF_PROBE => vec![Report::Ready],
-            Tap::Health => {
-                self.health_output = line;
-                Vec::new()
-            }
+            Tap::Health => Vec::from_iter(self.health.read(&line)),
             Tap::Poll(claim) => {
                 let events = self.claims.read_polled(claim, &line);
                 events.into_iter().map(Report::from).collect()

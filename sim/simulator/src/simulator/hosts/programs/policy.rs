@@ -40,6 +40,7 @@ fn policy(spec: &ProgramSpec, is_awaited: bool, shares_machine: bool) -> Policy 
             (None, Some(ProgramKind::Job)) if is_awaited => ReadyWhen::Succeeded,
             (None, _) => ReadyWhen::Started,
         },
+        health_retries: options.health_interval_us().map(|_| options.health_retries),
         restart: spec.restart_us.map(|delay_us| Restart {
             delay_us,
             after_success: matches!(options.restart_on, Always | Success),

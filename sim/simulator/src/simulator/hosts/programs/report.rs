@@ -24,6 +24,8 @@ pub(crate) enum Report {
     Site(Site),
     /// The program shows its sign of readiness.
     Ready,
+    /// The program's health check has failed.
+    CheckFailed,
     /// The program no longer shows its sign of readiness.
     Unready,
 }

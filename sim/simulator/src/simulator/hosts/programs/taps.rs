@@ -112,6 +112,7 @@ pub(crate) fn add_probes(
         }) => Some((HEALTH, run.clone(), *every_us, Some(timeout_us * 1_000))),
         _ => None,
     };
+    host.options.health_interval_ns = options.health_interval_us().map(|us| us * 1_000);
     for (tap, argv, every_us, timeout_ns) in polls.chain(health_check) {
         let argv = host_command(settings, &argv, placeholders);
         let mut command = Vec::from_iter(argv.into_iter().map(String::into_bytes));
