@@ -22,6 +22,8 @@ pub(super) struct RunEvents<'a> {
 /// A connection or another event of one copy of a program.
 pub(super) struct CopyEvent<'a> {
     pub(super) at: Time,
+    /// The position among the run's inputs.
+    pub(super) position: usize,
     /// The index of the copy among those of all programs.
     pub(super) index: usize,
     pub(super) name: &'a str,
@@ -51,7 +53,8 @@ impl<'a> RunEvents<'a> {
 
     /// Iterates over the events of all copies, in time order.
     pub(super) fn of_copies(&self) -> impl Iterator<Item = CopyEvent<'_>> {
-        self.inputs.inputs.iter().filter_map(|(at, input)| {
+        let inputs = self.inputs.inputs.iter().enumerate();
+        inputs.filter_map(|(position, (at, input))| {
             let (id, event) = match input {
                 ExternalInput::Connect(id, _) => (id, None),
                 ExternalInput::Program(id, event) => (id, Some(event)),
@@ -61,6 +64,7 @@ impl<'a> RunEvents<'a> {
             let (name, program) = self.copies.get(index)?;
             Some(CopyEvent {
                 at,
+                position,
                 index,
                 name,
                 program,
