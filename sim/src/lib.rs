@@ -72,9 +72,9 @@ pub mod types {
 /// The faults that [`Sim::fault`] can inject, and the settings of hosts.
 pub mod plan {
     pub use zabsim_simulator::plan::{
-        Action, ClaimOptions, Expectation, FileSource, FileSystem, Hint, HintLevel, HistorySpec,
-        HostOptions, HostTarget, Poll, PollSource, ProgramKind, Readiness, RestartPolicy, Target,
-        ViewedPart,
+        Action, ClaimOptions, DeliberateExit, Expectation, FileSource, FileSystem, Hint, HintLevel,
+        HistorySpec, HostOptions, HostTarget, Poll, PollSource, ProgramKind, Readiness,
+        RestartPolicy, Target, ViewedPart,
     };
 
     #[doc(hidden)]

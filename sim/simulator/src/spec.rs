@@ -12,6 +12,7 @@ mod aim;
 mod branching;
 mod client_options;
 mod date;
+mod deliberate_exit;
 mod deployment;
 pub mod fields;
 mod hints;
@@ -36,6 +37,7 @@ pub use aim::{ALL_SERVERS, Aim, FaultGoal, FaultSelection, NameFilter, aims_faul
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
 pub use date::Date;
+pub use deliberate_exit::DeliberateExit;
 pub(crate) use deployment::CLIENT_PORT;
 pub use deployment::{Deployment, IpVersions, Platform};
 pub use hints::{Hint, HintLevel, hint_warnings};

@@ -31,10 +31,11 @@ pub mod plan {
     pub use super::plan_type::Plan;
     pub use super::target::Target;
     pub use crate::spec::{
-        BranchPoint, Branching, ClaimOptions, ClientOptions, Expectation, FileSource, FileSystem,
-        Hint, HintLevel, HistorySpec, HostOptions, HostTarget, Poll, PollSource, ProgramFault,
-        ProgramKind, Readiness, Requirement, RestartPolicy, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP,
-        STAGES, SecuritySettings, ServerProgram, Unsynced, ViewedPart, WarmUp, limits,
+        BranchPoint, Branching, ClaimOptions, ClientOptions, DeliberateExit, Expectation,
+        FileSource, FileSystem, Hint, HintLevel, HistorySpec, HostOptions, HostTarget, Poll,
+        PollSource, ProgramFault, ProgramKind, Readiness, Requirement, RestartPolicy,
+        SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, STAGES, SecuritySettings, ServerProgram, Unsynced,
+        ViewedPart, WarmUp, limits,
     };
 
     #[doc(hidden)]

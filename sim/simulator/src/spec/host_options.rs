@@ -2,6 +2,7 @@
 //! volumes.
 
 use super::FileSystem;
+use super::deliberate_exit::DeliberateExit;
 use super::hints::{Hint, HintLevel};
 use super::process::{FileSource, Layers};
 use serde::{Deserialize, Serialize};
@@ -58,6 +59,9 @@ pub struct HostOptions {
     /// without ever listening.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ports: Vec<u16>,
+    /// The exits that are not failures if a restart follows them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub deliberate_exits: Vec<DeliberateExit>,
     /// The user and group ID that the program sees. `None` means 1000.
     pub user: Option<u32>,
     /// The memory that one process may use, in MiB. `None` means 4,096.

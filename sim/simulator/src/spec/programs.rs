@@ -283,6 +283,10 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
             let message = "`restart_on` requires a restart delay\nhint: add restart = \"1s\"";
             return Err(invalid("restart_on", message.into()));
         }
+        if !host.deliberate_exits.is_empty() && program.restart_us.is_none() {
+            let message = "`deliberate_exits` requires a restart delay\nhint: add restart = \"1s\"";
+            return Err(invalid("deliberate_exits", message.into()));
+        }
         let repeats = matches!(
             host.restart_on,
             RestartPolicy::Always | RestartPolicy::Success

@@ -7,7 +7,7 @@ use zabsim_properties::history::Model;
 use zabsim_properties::{ClaimOptions, Expectation, TOKEN};
 use zabsim_types::text::quoted;
 
-/// Maximum number of expectations, and of log files, of one program.
+/// Maximum number of expectations, of log files, and of deliberate exits of one program.
 const ENTRIES_MAX: usize = 100;
 
 /// The allowed deadlines and poll intervals, in microseconds.
@@ -22,6 +22,7 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
     for (key, count) in [
         ("expect", host.expectations.len()),
         ("logs", host.logs.len()),
+        ("deliberate_exits", host.deliberate_exits.len()),
     ] {
         if count > ENTRIES_MAX {
             return Err((
@@ -50,6 +51,10 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
     if host.health_retries > 0 && host.health_interval_us().is_none() {
         let message = "`health_retries` requires a health check\nhint: set `ready` to a command";
         return Err(("ready", message.into()));
+    }
+    for exit in &host.deliberate_exits {
+        exit.validate(budget)
+            .map_err(|problem| ("deliberate_exits", problem))?;
     }
     if let Some(history) = &host.history {
         Model::new(history).map_err(|fault| ("history", fault.what))?;

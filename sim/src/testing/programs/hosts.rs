@@ -5,7 +5,8 @@
 use super::Programs;
 use std::time::Duration;
 use zabsim_simulator::internal::spec::{
-    Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness, RestartPolicy, Trigger,
+    DeliberateExit, Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness,
+    RestartPolicy, Trigger,
 };
 use zabsim_simulator::plan::Action;
 use zabsim_types::Time;
@@ -55,6 +56,31 @@ impl Programs {
     /// Selects the kinds of exit after which [`restart`](Self::restart) restarts the program.
     pub fn restart_on(self, policy: RestartPolicy) -> Programs {
         self.host(|host| host.restart_on = policy)
+    }
+
+    /// Declares an exit as deliberate, so that it is not a failure if a [`restart`](Self::restart)
+    /// follows. The exit must have this `code`, and the program's last output must have a line that
+    /// matches the pattern `prints`. Either can be `None`. See [`DeliberateExit`].
+    ///
+    /// ```no_run
+    /// zabsim::programs()
+    ///     .start("worker", 2, ["target/debug/worker", "{servers}"])
+    ///     .restart(std::time::Duration::from_secs(1))
+    ///     .deliberate_exit(Some(1), Some("session expired"))
+    ///     .strict()
+    ///     .run();
+    /// ```
+    ///
+    /// # Panics
+    /// If the pattern is invalid, or the patterns of this test exceed the limits on their size.
+    pub fn deliberate_exit(mut self, code: Option<u8>, prints: Option<&str>) -> Programs {
+        if let Some(Err(problem)) = prints.map(|it| self.patterns.admit(it)) {
+            panic!("invalid pattern for a deliberate exit: {problem}");
+        }
+        self.host(|host| {
+            host.deliberate_exits
+                .push(DeliberateExit::new(code, prints))
+        })
     }
 
     /// Requires the program to be running and ready at the end of the run.

@@ -5,6 +5,7 @@ use crate::run_page::READY;
 use std::time::Duration;
 use zabsim_tests::browser::Browser;
 use zabsim_tests::{Ran, zabsim};
+use zabsim_types::run::Verdict;
 
 const STRICT: &str = "strict = true\n";
 /// Opens a connection without speaking ZooKeeper's protocol.
@@ -232,4 +233,17 @@ fn a_strict_cargo_test_must_not_hide_a_failure() {
         .restart(Duration::from_secs(1))
         .strict()
         .run();
+}
+
+#[test]
+fn a_cargo_test_can_declare_an_exit() {
+    let script = "test -e once || { touch once; echo expired; exit 3; }";
+    let verdict = |code| {
+        let test = cargo_test().start("app", 1, ["sh", "-c", script]).job();
+        let test = test.without_zookeeper().restart(Duration::from_secs(1));
+        let test = test.deliberate_exit(Some(code), Some("^expired$")).strict();
+        test.outcome(1).report.verdict
+    };
+    assert_eq!(verdict(3), Verdict::Pass);
+    assert_eq!(verdict(4), Verdict::Crashed);
 }

@@ -7,7 +7,7 @@ use super::reader::{FormatError, Table, Value};
 use super::{duration_text, hints, properties, quoted};
 use zabsim_simulator::internal::spec::limits::PatternBudget;
 use zabsim_simulator::internal::spec::{
-    FileSystem, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
+    DeliberateExit, FileSystem, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
 };
 
 /// The keywords of `restart_on`. The first is the default.
@@ -56,6 +56,9 @@ pub(super) fn read(
     host.stop_timeout_us = timeout("stop_timeout")?;
     if let Some(policy) = table.get("restart_on") {
         host.restart_on = policy.word(&POLICIES)?;
+    }
+    if let Some(exits) = table.get("deliberate_exits") {
+        host.deliberate_exits = exits.one_or_more(read_exit)?;
     }
     host.kind = table
         .get("kind")
@@ -113,6 +116,14 @@ fn read_timeout(key: &str, value: &Value<'_>) -> Result<u64, FormatError> {
         us @ 1_000..=3_600_000_000 => Ok(us),
         _ => Err(value.error(format!("`{key}` must be between 1ms and 1h"))),
     }
+}
+
+fn read_exit(value: &Value<'_>) -> Result<DeliberateExit, FormatError> {
+    let table = value.table("`deliberate_exits`")?;
+    let code = table.get("code").map(|it| it.int(1, 255)).transpose()?;
+    let prints = table.get("prints").map(|it| it.str()).transpose()?;
+    table.finish()?;
+    Ok(DeliberateExit::new(code, prints))
 }
 
 /// Reads `ready`, the condition under which a program counts as started. The keys that keep a
@@ -183,6 +194,7 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("start_timeout", time(host.start_timeout_us)),
         ("stop_timeout", time(host.stop_timeout_us)),
         ("restart_on", policy.map(|(word, _)| quoted(word))),
+        ("deliberate_exits", write_exits(&host.deliberate_exits)),
         ("kind", kind.map(|(word, _)| quoted(word))),
         ("volumes", list(&host.volumes)),
         ("copy_on_write", flag(host.copy_on_write)),
@@ -209,6 +221,18 @@ pub(super) fn write(host: &HostOptions) -> String {
         .into_iter()
         .filter_map(|(key, value)| Some(format!("{key} = {}\n", value?)));
     String::from_iter(lines) + &write_files(&host.files)
+}
+
+fn write_exits(exits: &[DeliberateExit]) -> Option<String> {
+    let tables = exits.iter().map(|exit| {
+        let code = exit.code.map(|it| format!("code = {it}"));
+        let prints = (exit.prints.as_ref()).map(|it| format!("prints = {}", quoted(it)));
+        format!(
+            "{{ {} }}",
+            Vec::from_iter(code.into_iter().chain(prints)).join(", ")
+        )
+    });
+    (!exits.is_empty()).then(|| format!("[{}]", Vec::from_iter(tables).join(", ")))
 }
 
 fn write_ready(ready: &Readiness, host: &HostOptions) -> String {
@@ -273,6 +297,7 @@ mod tests {
         stop_timeout = "1s"
         restart = "1s"
         restart_on = "always"
+        deliberate_exits = [{ code = 3 }, { code = 1, prints = '^lost "\d"' }]
         kind = "service"
         volumes = ["shared"]
         directory_sync = true

@@ -11,6 +11,7 @@ mod activity;
 mod events;
 mod gap;
 mod goals;
+mod programming_error;
 mod restarts;
 pub(crate) mod startup;
 mod warnings;

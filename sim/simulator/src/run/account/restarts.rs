@@ -1,19 +1,23 @@
 //! Finds the failures of programs that a restart hid.
 //!
-//! An exit is not a failure if a fault ordered it: a kill, a SIGTERM, or a disk error on the
-//! program's host. A service may also exit by design after it loses its session or a peer. Such an
-//! exit cannot be told from a bug, so it gives a warning even in a strict test.
+//! An exit is not a failure if the scenario declares it. Otherwise, a programming error or a fatal
+//! signal is one at any time. Any other exit is not a failure if a fault ordered it: a kill, a
+//! SIGTERM, or a disk error on the program's host. A service may also exit by design after it loses
+//! its session or a peer, so an exit soon after a fault gives only a warning even in a strict test.
 
 use super::events::{FaultPeriod, RunEvents};
+use super::programming_error::{self, Line, ProgrammingError, SIGNAL_BASE, fatal_signal};
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
+use crate::record::redaction::Redaction;
 use crate::run::RunOutcome;
-use crate::spec::programs::ProgramSpec;
-use crate::spec::programs::is_progress_report;
-use crate::spec::{Action, HostTarget, Plan, ProgramFault, ProgramKind, Target};
+use crate::spec::programs::{ProgramSpec, is_progress_report, plain_line, regex};
+use crate::spec::{Action, DeliberateExit, HostTarget, Plan, ProgramFault, ProgramKind, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::{Diagnosis, LastOutput};
+use zabsim_types::internal::normalized;
 use zabsim_types::internal::run::{TimelineEntry, Topic, Verdict};
+use zabsim_types::text::short;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Time, diagnosis};
 
@@ -23,6 +27,24 @@ const SIGKILL: i32 = 9;
 /// covers a client library's read timeout and its delay before reconnecting.
 const REACTION_US: u64 = 20_000_000;
 
+/// The period before a program's last line in which its output can explain its exit, in
+/// microseconds.
+const LAST_OUTPUT_US: u64 = 10_000_000;
+
+/// The maximum length of a quoted error, in characters.
+const ERROR_CHARS_MAX: usize = 300;
+
+/// What an exit shows about the program.
+#[derive(PartialEq)]
+enum Blame {
+    /// A programming error or a fatal signal. The text names it, and has no secrets.
+    Bug(String),
+    /// No fault explains the exit.
+    Unexplained,
+    /// The program is a service that a fault may have disconnected.
+    MayBeIntended,
+}
+
 /// A failure after which a program was restarted.
 struct Failure<'a> {
     at: Time,
@@ -31,12 +53,13 @@ struct Failure<'a> {
     program: &'a str,
     /// How the copy ended, as in `exit code 1`.
     how: String,
+    /// The exit code, or 128 plus the signal.
+    status: i32,
     /// The error that the copy printed, in normalized form.
     error: String,
     /// The error as the copy printed it, if any.
     reason: Option<String>,
-    /// Whether the program is a service that a fault may have disconnected.
-    may_be_intended: bool,
+    blame: Blame,
 }
 
 impl Failure<'_> {
@@ -51,22 +74,69 @@ impl Failure<'_> {
         let context = &mut found.cause.context;
         context.insert("process".into(), name.clone());
         context.insert("reason".into(), reason.clone().unwrap_or_default());
+        let reason = reason.as_deref();
+        let bug = (self.bug()).filter(|bug| reason.is_none_or(|it| !it.contains(bug)));
+        let named = bug.or(reason);
+        found.message.extend(named.map(|it| format!(": {it}")));
+        found.message += &format!("\nhint: {}", self.declaration_hint());
         found
-            .message
-            .extend(reason.iter().map(|it| format!(": {it}")));
-        found
+    }
+
+    /// Explains how to declare this exit.
+    fn declaration_hint(&self) -> String {
+        let needs_pattern = self.reason.is_some() && fatal_signal(self.status).is_none();
+        let prints = if needs_pattern {
+            ", prints = 'PATTERN'"
+        } else {
+            ""
+        };
+        format!(
+            "if this exit is deliberate, add `deliberate_exits = [{{ code = {}{prints} }}]` to the \
+             program, or call `deliberate_exit` in Rust",
+            self.status
+        )
+    }
+
+    /// Returns a warning that is the same for the same error in every run.
+    fn warning(&self) -> String {
+        let Failure { program, how, .. } = self;
+        let (kind, advice) = match self.blame {
+            Blame::Bug(_) => ("programming error", "set `strict` to fail the run"),
+            Blame::Unexplained => (
+                "failure",
+                "set `strict` to fail the run, or list the exit in `deliberate_exits`",
+            ),
+            Blame::MayBeIntended => (
+                "failure",
+                "if it exits by design after a fault, list the exit in `deliberate_exits`",
+            ),
+        };
+        let bug = self.bug().map(normalized);
+        let error = bug.filter(|it| !self.error.contains(it));
+        let error = short(error.unwrap_or_else(|| self.error.clone()), ERROR_CHARS_MAX);
+        let separator = if error.is_empty() { "" } else { ": " };
+        format!("a restart hid a {kind} of {program} with {how}{separator}{error}; {advice}")
+    }
+
+    fn bug(&self) -> Option<&str> {
+        match &self.blame {
+            Blame::Bug(text) => Some(text),
+            _ => None,
+        }
     }
 }
 
 /// The state of a copy since its latest start.
 #[derive(Default)]
-struct Incarnation {
+struct Incarnation<'a> {
     output: LastOutput,
+    /// The lines of stdout and stderr, in which secrets are not masked.
+    lines: Vec<(Time, &'a str)>,
     is_terminating: bool,
 }
 
-/// Adds a warning to the report for each copy of `programs` whose failure a restart hid. In a
-/// strict test, the first such failure fails the run instead. `plan` has the generated faults.
+/// Adds a warning to the report for each distinct failure of a copy of `programs` that a restart
+/// hid. In a strict test, such failures fail the run instead. `plan` has the generated faults.
 pub fn check_restarts(
     programs: &[ProgramSpec],
     plan: &Plan,
@@ -82,10 +152,10 @@ pub fn check_restarts(
         return;
     }
     let events = RunEvents::of(programs, plan, report, inputs);
-    let failures = hidden_failures(&events);
+    let failures = hidden_failures(&events, &outcome.redaction);
     let mut fatal = failures
         .iter()
-        .filter(|it| is_strict && !it.may_be_intended);
+        .filter(|it| is_strict && it.blame != Blame::MayBeIntended);
     if let Some(first) = fatal.next() {
         report.record_violation_with("program", first.at, first.diagnosis(), Verdict::Crashed);
         report.set_failures(fatal.map(|it| ("program".into(), it.diagnosis())).collect());
@@ -94,15 +164,10 @@ pub fn check_restarts(
     }
     let mut warned = BTreeSet::new();
     for failure in failures {
-        if !warned.insert((failure.name.clone(), failure.may_be_intended)) {
+        let summary = failure.warning();
+        if !warned.insert((failure.name.clone(), summary.clone())) {
             continue;
         }
-        let Failure { program, how, .. } = &failure;
-        let advice = match failure.may_be_intended {
-            true => "check that it exits by design when a fault disconnects it",
-            false => "remove `restart` or set `strict` to fail the run",
-        };
-        let summary = format!("a restart hid a failure of {program} with {how}; {advice}");
         let event = TimelineEvent::Warning { summary };
         let entry = TimelineEntry::new(failure.at, failure.name, Topic::Process, &event);
         let index = report.timeline.partition_point(|line| line.at <= entry.at);
@@ -110,8 +175,8 @@ pub fn check_restarts(
     }
 }
 
-/// Returns the failures that a restart followed and no fault ordered, in time order.
-fn hidden_failures<'a>(events: &'a RunEvents<'_>) -> Vec<Failure<'a>> {
+/// Returns the failures that a restart followed, in time order.
+fn hidden_failures<'a>(events: &'a RunEvents<'_>, redaction: &'a Redaction) -> Vec<Failure<'a>> {
     let mut incarnations: BTreeMap<usize, Incarnation> = BTreeMap::new();
     let mut connected = BTreeSet::new();
     // The fsync errors that have explained an exit, as indices of a fault and a copy.
@@ -122,17 +187,19 @@ fn hidden_failures<'a>(events: &'a RunEvents<'_>) -> Vec<Failure<'a>> {
         if copy.is_connection() {
             connected.insert(index);
         }
-        let Some(event) = copy.event else {
+        let Some(event) = copy.event.filter(|_| program.restart_us.is_some()) else {
             continue;
         };
         let current = incarnations.entry(index).or_default();
-        let how = match event {
+        let (how, status) = match event {
             ProgramEvent::Stops(ProgramEnd::Exited(code)) if *code != 0 => {
-                format!("exit code {code}")
+                (format!("exit code {code}"), *code)
             }
-            ProgramEvent::Stops(ProgramEnd::Killed(signal)) => format!("signal {signal}"),
+            ProgramEvent::Stops(ProgramEnd::Killed(signal)) => {
+                (format!("signal {signal}"), SIGNAL_BASE + signal)
+            }
             event => {
-                current.observe(at, event);
+                current.observe(at, event, redaction.original(copy.position));
                 continue;
             }
         };
@@ -152,26 +219,64 @@ fn hidden_failures<'a>(events: &'a RunEvents<'_>) -> Vec<Failure<'a>> {
                 _ => false,
             })
         };
-        if program.restart_us.is_none() || current.is_terminating || is_killed || has_disk_error() {
+        let is_ordered = current.is_terminating || is_killed || has_disk_error();
+        let lines = current.last_lines();
+        let bug = programming_error::find(status, at, &lines);
+        let mut declared = program.host.deliberate_exits.iter();
+        if declared.any(|it| is_declared(it, status, &lines, bug.as_ref())) {
             continue;
         }
+        let may_be_intended = program.host.kind == Some(ProgramKind::Service)
+            && connected.contains(&index)
+            && earlier().any(|(_, it)| is_recent(it) && may_disconnect(&it.fault.action));
+        let blame = match bug.filter(|it| !is_ordered || !it.may_be_ordered()) {
+            Some(ProgrammingError::Printed(text) | ProgrammingError::Signal(text)) => {
+                Blame::Bug(short(redaction.mask().apply(text).into(), ERROR_CHARS_MAX))
+            }
+            None if is_ordered => continue,
+            None if may_be_intended => Blame::MayBeIntended,
+            None => Blame::Unexplained,
+        };
         failures.push(Failure {
             at,
             name: name.into(),
             program: &program.name,
             how,
+            status,
             error: current.output.error(at),
             reason: current.output.reason(at),
-            may_be_intended: program.host.kind == Some(ProgramKind::Service)
-                && connected.contains(&index)
-                && earlier().any(|(_, it)| is_recent(it) && may_disconnect(&it.fault.action)),
+            blame,
         });
     }
     failures
 }
 
-impl Incarnation {
-    fn observe(&mut self, at: Time, event: &ProgramEvent) {
+/// Whether `exit` declares an exit with this `status`, last `lines` and `bug`. A bug must be
+/// declared explicitly, because it usually shares its exit code with the deliberate exits.
+fn is_declared(
+    exit: &DeliberateExit,
+    status: i32,
+    lines: &[Line],
+    bug: Option<&ProgrammingError<'_>>,
+) -> bool {
+    let pattern = exit.prints.as_deref().map(regex);
+    exit.code.is_none_or(|code| i32::from(code) == status)
+        && match bug {
+            Some(ProgrammingError::Printed(line)) => pattern.is_some_and(|it| it.is_match(line)),
+            Some(ProgrammingError::Signal(_)) if exit.code.is_none() => false,
+            _ => pattern.is_none_or(|it| lines.iter().any(|(_, line)| it.is_match(line))),
+        }
+}
+
+impl<'a> Incarnation<'a> {
+    /// `original` is the event before masking, if that changed it.
+    fn observe(&mut self, at: Time, event: &'a ProgramEvent, original: Option<&'a ProgramEvent>) {
+        if let ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) =
+            original.unwrap_or(event)
+            && !line.trim().is_empty()
+        {
+            self.lines.push((at, line));
+        }
         match event {
             ProgramEvent::Starts(_) => *self = Incarnation::default(),
             ProgramEvent::Prints(line) if !is_progress_report(line) => self.output.stdout(at, line),
@@ -181,6 +286,14 @@ impl Incarnation {
             }
             _ => {}
         }
+    }
+
+    /// Returns the lines of the last `LAST_OUTPUT_US` in which the copy printed anything.
+    fn last_lines(&self) -> Vec<Line> {
+        let end = self.lines.last().map_or(Time::ZERO, |it| it.0);
+        let start = (self.lines).partition_point(|it| it.0.plus(LAST_OUTPUT_US) < end);
+        let lines = self.lines[start..].iter();
+        Vec::from_iter(lines.map(|(at, line)| (*at, plain_line(line).into_owned())))
     }
 }
 

@@ -69,6 +69,7 @@ pub(super) fn program() -> Value {
         ("run", list(text())),
         ("every timeout interval", duration()),
     ]);
+    let exit = keys([("code", integer()), ("prints", text())]);
     let history = keys([("model initial", text()), ("permits", integer())]);
     let level = || keyword(&hints::LEVELS);
     let names = Hint::ALL.iter().map(|hint| hint.name());
@@ -86,6 +87,7 @@ pub(super) fn program() -> Value {
             ("protected copy_on_write", flag()),
             ("claims", one_or_more(claim())),
             ("expect", one_or_more(expectation())),
+            ("deliberate_exits", one_or_more(table(&[], exit))),
             ("ready", table(&[], ready)),
             ("history", table(&["model"], history)),
             ("restart_on", keyword(&host::POLICIES)),
