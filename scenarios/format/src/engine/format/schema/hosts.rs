@@ -63,12 +63,13 @@ fn expectation() -> Value {
 
 pub(super) fn program() -> Value {
     let ready = keys([
-        ("port", integer()),
+        ("port retries", integer()),
         ("line", text()),
         ("sdk", flag()),
         ("run", list(text())),
-        ("every timeout", duration()),
+        ("every timeout interval", duration()),
     ]);
+    let exit = keys([("code", integer()), ("prints", text())]);
     let history = keys([("model initial", text()), ("permits", integer())]);
     let level = || keyword(&hints::LEVELS);
     let names = Hint::ALL.iter().map(|hint| hint.name());
@@ -82,9 +83,11 @@ pub(super) fn program() -> Value {
             ("copies memory_mib", integer()),
             ("restart start_timeout stop_timeout", duration()),
             ("setup after logs", list(text())),
+            ("ports", list(integer())),
             ("protected copy_on_write", flag()),
             ("claims", one_or_more(claim())),
             ("expect", one_or_more(expectation())),
+            ("deliberate_exits", one_or_more(table(&[], exit))),
             ("ready", table(&[], ready)),
             ("history", table(&["model"], history)),
             ("restart_on", keyword(&host::POLICIES)),
