@@ -4,7 +4,7 @@ import json
 from textwrap import dedent
 
 import pytest
-from images import KILL, PYTHON, fault
+from images import HERE, KILL, PYTHON, fault
 from raw_scenarios import script
 
 # `run` calls `step` every second, and opens a new session after an error. `fresh` is true until
@@ -62,7 +62,8 @@ FAILURES = {
         "run(lambda zk, _: zk.call(EXISTS, '/', False), 1 if {recovers} else 9999)", EXPIRE),
     "lost-watch:/feed": ("""
         def step(zk, second):
-            create(zk, '/feed', 0) if second == 0 else zk.call(SET, '/feed', 0, -1)
+            if name == 'app-2' and second % 15 == 0:
+                create(zk, '/feed', 0) or zk.call(SET, '/feed', 0, -1)
             if fresh or {recovers}:
                 zk.call(EXISTS, '/feed', True)
         run(step)""", EXPIRE),
@@ -151,24 +152,32 @@ def test_damage_is_found_although_a_later_restart_repairs_it(project):
     report = run(project, program, faults=faults, duration="40s", code=1)
     assert "a later one hid the damage" in report["violation"]["message"]
     assert len(report["faults"]) == 1
-    assert "reproduced" in project.zabsim("replay", "saved", "--execute", code=1).lower()
+    assert "reproduced" in project.zabsim("replay", "saved", code=1).lower()
 
 
 def test_a_saved_failure_reproduces_with_and_without_its_programs(project):
     report = run(project, app(REGISTER.format(recovers=False)), code=1)
     assert "Affected: app-1\n" in report["violation"]["message"]
     assert "lost-ephemeral" in project.zabsim("explain", "saved")
-    assert report["trace_hash"] in project.zabsim("replay", "saved", "--execute", code=1)
+    assert report["trace_hash"] in project.zabsim("replay", "saved", code=1)
 
 
 def test_a_verdict_does_not_depend_on_the_other_seeds(project):
-    run(project, app(REGISTER.format(recovers=False)), code=1)
+    project.scenario(app(REGISTER.format(recovers=False)), servers=1, fault=[EXPIRE])
 
     def hashes(*arguments):
         lines = project.zabsim("run", "app.toml", "--json", *arguments, code=1).splitlines()
         return [json.loads(it)["trace_hash"] for it in lines if it.startswith("{")]
 
-    assert hashes("--seeds", "1..3")[2:] == hashes("--seed", "3")
+    assert hashes("--seeds", "1..2")[1:] == hashes("--seed", "2") != []
+
+
+def test_the_workers_of_a_campaign_share_one_control_run(project, real_directory):
+    counter = real_directory(HERE) / "starts"
+    program = app(f"open({str(counter)!r}, 'a').write('.')\nrun(lambda *_: None)", copies=1)
+    project.scenario(program, servers=1, fault=[EXPIRE_ALL])
+    project.zabsim("campaign", "app.toml", "--seeds", "1..4", "--jobs", "2", "--recheck", "0%")
+    assert counter.read_text() == "." * 5
 
 
 @pytest.mark.parametrize("keys", [

@@ -32,6 +32,7 @@
 
 mod baseline;
 mod compat;
+mod control_file;
 mod cpu_wait;
 mod evaluation;
 mod execution;

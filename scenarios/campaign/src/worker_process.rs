@@ -1,6 +1,7 @@
 //! The supervisor's handle to one worker process: starts it, exchanges requests with it under a
 //! watchdog, and diagnoses its exit.
 
+use super::control_file;
 use super::cpu_wait::CpuWait;
 use super::spec::CampaignScenario;
 use super::stop::Stop;
@@ -171,6 +172,9 @@ impl Worker {
         let mut command = Command::new(executable().map_err(describe_error)?);
         command.arg("worker");
         command.args(["--memory-mib", &config.memory_mib.to_string()]);
+        if let Some(path) = control_file::path() {
+            command.args(["--controls", &path]);
+        }
         // Reserved address space counts toward the worker's limit. By default, mimalloc reserves
         // 1 GiB before `main`, and glibc reserves 64 MiB for each thread.
         command.envs([

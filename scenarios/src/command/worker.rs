@@ -2,13 +2,18 @@
 
 use super::Output;
 use std::io::BufReader;
+use std::path::PathBuf;
 use zabsim_campaign::{TestFailure, serve};
+use zabsim_simulator::internal::recovery::share_controls;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     /// Limit the address space to this number of MiB
     #[arg(long)]
     memory_mib: Option<u64>,
+    /// Share the results of fault-free runs with other workers through this file
+    #[arg(long)]
+    controls: Option<PathBuf>,
     /// Inject a worker failure (for zabsim's own tests)
     #[arg(long)]
     plant: Vec<TestFailure>,
@@ -18,6 +23,11 @@ pub(super) fn worker(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     if let Some(mib) = arguments.memory_mib {
         limit_memory(mib)?;
     }
+    arguments
+        .controls
+        .clone()
+        .into_iter()
+        .for_each(share_controls);
     let requests = BufReader::new(std::io::stdin());
     serve(requests, output.out, &arguments.plant)?;
     Ok(0)

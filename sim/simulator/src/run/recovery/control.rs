@@ -5,10 +5,11 @@
 
 use super::execution::{Executor, Schedule};
 use super::observation::Observation;
-use super::steady_state::infer;
+use super::shared_controls::SharedControls;
+use super::steady_state::{SteadyState, infer};
 use crate::run::properties::check_properties;
 use crate::run::{RunOutcome, machine};
-use crate::spec::{Action, Branching, Expectation, InferredProperty, Plan, WarmUp};
+use crate::spec::{Action, Branching, Expectation, Plan, WarmUp};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use zabsim_types::internal::run::Verdict;
@@ -22,9 +23,6 @@ const DURATION_US: u64 = 60_000_000;
 
 /// The number of control runs that a process remembers.
 const REMEMBERED_MAX: usize = 64;
-
-/// The inferred properties, or the reason why there are none.
-pub(super) type SteadyState = Result<Vec<InferredProperty>, String>;
 
 /// The result of a control run, which is locked while the run executes.
 type Slot = Arc<Mutex<Option<SteadyState>>>;
@@ -42,6 +40,8 @@ pub(super) struct Control<'a> {
     plan: Plan,
     /// The time for which the run continues after its recovery period, in microseconds.
     extension_us: u64,
+    /// The hash of the run's definition.
+    key: u128,
     slot: Slot,
 }
 
@@ -55,10 +55,13 @@ impl<'a> Control<'a> {
         for fault in &mut plan.faults {
             (fault.action, fault.lasts_us) = (Action::Mark, None);
         }
+        // A campaign adds a warm-up if faults wait for programs, but omits it for some seeds.
+        let has_startup = executor.programs.iter().any(|it| it.host.delays_faults());
+        let warm_up = (plan.branching.warm_up).or(has_startup.then(WarmUp::default));
         plan.branching = Branching {
-            warm_up: Some(WarmUp {
+            warm_up: warm_up.map(|it| WarmUp {
                 seed: Some(0),
-                duration_us: plan.branching.warm_up.and_then(|it| it.duration_us),
+                ..it
             }),
             points: Vec::new(),
         };
@@ -84,6 +87,7 @@ impl<'a> Control<'a> {
             executor,
             plan,
             extension_us,
+            key,
             slot,
         }
     }
@@ -99,6 +103,10 @@ impl<'a> Control<'a> {
         if let Some(known) = &*slot {
             return known.clone();
         }
+        let mut shared = SharedControls::lock();
+        if let Some(known) = shared.as_mut().and_then(|it| it.find(self.key)) {
+            return slot.insert(known).clone();
+        }
         let is_long = self.extension_us > 0;
         let schedule = Schedule::Control {
             extension_us: self.extension_us,
@@ -107,6 +115,7 @@ impl<'a> Control<'a> {
         let (mut outcome, seen) = self.executor.execute(&self.plan, seed, schedule);
         let result = self.evaluate(&mut outcome, seen.as_ref());
         if machine::problem_of(&outcome.report).is_none() {
+            shared.iter_mut().for_each(|it| it.add(self.key, &result));
             *slot = Some(result.clone());
         }
         result

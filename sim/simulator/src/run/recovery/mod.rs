@@ -18,11 +18,13 @@ mod observation;
 mod report;
 mod requirements;
 mod series;
+mod shared_controls;
 mod steady_state;
 mod suspicion;
 mod watches;
 
 pub use execution::Clients;
+pub use shared_controls::share_controls;
 
 use crate::environment::external::{ExternalInput, RecordedInputs};
 use crate::environment::host_event::HostEvent;

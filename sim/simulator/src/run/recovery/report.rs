@@ -19,6 +19,9 @@ const MANUAL: &str = "docs/reference/hints.md";
 /// The maximum number of characters of a host's last line that a message quotes.
 const LINE_CHARS_MAX: usize = 200;
 
+/// A gap in a lasting signal that is too short to mention, in microseconds.
+const HANDOVER_US: u64 = 100_000;
+
 /// Adds a check for each property, and a violation or a warning for the most telling loss. The other
 /// losses usually follow from that one.
 pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &RecordedInputs) {
@@ -172,8 +175,9 @@ impl InferredProperty {
             (Signal::Process, _) => format!("{count} copies of {subject} keep running"),
         };
         // Round up, so that the statement is true.
-        match self.gap_us.max(self.spread_us).div_ceil(1_000_000) {
-            0 => what,
+        let gap_us = self.gap_us.max(self.spread_us);
+        match gap_us.div_ceil(1_000_000) {
+            _ if gap_us < HANDOVER_US && self.signal < Signal::Requests => what,
             seconds if self.signal == Signal::Completion => format!("{what} within {seconds} s"),
             seconds => format!("{what} at least every {seconds} s"),
         }

@@ -18,6 +18,9 @@ const JITTER_US: u64 = 2_000_000;
 /// The most properties of one signal. Those with the shortest gaps are kept.
 const PROPERTIES_MAX: usize = 32;
 
+/// The inferred properties, or the reason why there are none.
+pub(super) type SteadyState = Result<Vec<InferredProperty>, String>;
+
 /// Returns how long a signal may be absent if its longest fault-free gap is `gap_us`.
 pub(super) fn tolerance_us(gap_us: u64) -> u64 {
     2 * gap_us + JITTER_US

@@ -1,0 +1,45 @@
+//! Lets the worker processes of a campaign execute each control run only once.
+//!
+//! They share a file with one JSON line for each result. A worker that lacks a result locks the file
+//! until it has added that result. The file is only a cache, so a worker ignores its errors.
+
+use super::steady_state::SteadyState;
+use std::fs::File;
+use std::io::{Read, Write};
+use std::path::PathBuf;
+use std::sync::OnceLock;
+
+static PATH: OnceLock<PathBuf> = OnceLock::new();
+
+/// Makes this process share its control runs through the existing file at `path`. All processes that
+/// use the file must be the same build, and see the same programs.
+pub fn share_controls(path: PathBuf) {
+    _ = PATH.set(path);
+}
+
+/// The shared file, which is locked until this value is dropped.
+pub(super) struct SharedControls(File);
+
+impl SharedControls {
+    /// Waits for the lock. Returns `None` if this process shares nothing.
+    pub(super) fn lock() -> Option<SharedControls> {
+        let file = File::options().read(true).append(true).open(PATH.get()?);
+        let file = file.ok()?;
+        file.lock().ok()?;
+        Some(SharedControls(file))
+    }
+
+    /// Returns the result of the control run with this key, if a worker has added it.
+    pub(super) fn find(&mut self, key: u128) -> Option<SteadyState> {
+        let (mut text, prefix) = (String::new(), format!("{key:x} "));
+        self.0.read_to_string(&mut text).ok()?;
+        let mut results = text.lines().filter_map(|it| it.strip_prefix(&prefix));
+        results.find_map(|it| serde_json::from_str(it).ok())
+    }
+
+    pub(super) fn add(&mut self, key: u128, result: &SteadyState) {
+        let json = serde_json::to_string(result).expect("properties contain no maps");
+        // The first newline ends a line that a killed worker left unfinished.
+        _ = self.0.write_all(format!("\n{key:x} {json}\n").as_bytes());
+    }
+}
