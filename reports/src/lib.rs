@@ -24,6 +24,7 @@ mod causes;
 mod chrome;
 mod compat;
 mod detail;
+mod downtime;
 mod explain;
 mod failover;
 mod files;

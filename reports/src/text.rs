@@ -4,7 +4,7 @@ use crate::detail::Detail;
 use crate::numbers::{counted, grouped};
 use crate::reproduce::{seed, typed};
 use crate::violation::{cause, failed_check_command, failed_process, sentence, timed_out, waits};
-use crate::{timeline, visible};
+use crate::{downtime, timeline, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
 use zabsim_types::internal::run::{
@@ -149,9 +149,14 @@ pub(crate) fn wrapped_list(label: &str, items: impl Iterator<Item = String>, out
     }
 }
 
-/// Appends the closing lines: what was checked, the skipped faults and the reproduction command.
-/// The full report adds the ensemble's statistics, the trace hash and the speed.
+/// Appends the closing lines: the downtime, what was checked, the skipped faults and the
+/// reproduction command. The full report adds the ensemble's statistics, the trace hash and the
+/// speed.
 fn write_summary(report: &RunReport, detail: Detail<'_>, shows_hints: bool, out: &mut String) {
+    let mut label = "Downtime";
+    for text in downtime::lines(&report.downtime) {
+        line!(out, "{:<9}  {text}", std::mem::take(&mut label));
+    }
     line!(out, "Checked    {}", check_summary(report, shows_hints));
     for refused in skipped_faults(report) {
         line!(out, "Skipped    {refused}");
@@ -534,6 +539,7 @@ pub(crate) mod tests {
             scenario_toml: String::new(),
             about_parts: None,
             noteworthy_checks: Vec::new(),
+            downtime: Default::default(),
             inferred_cause: None,
         }
     }

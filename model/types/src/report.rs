@@ -6,6 +6,7 @@ pub mod timeline;
 
 use crate::Time;
 use crate::cause::Cause;
+use crate::engine::downtime::Downtime;
 use serde::{Deserialize, Serialize};
 use stored::{StoredEntry, StoredRefusal};
 use timeline::{HoldKind, TimelineEvent};
@@ -139,6 +140,9 @@ pub struct RunReport {
     /// The names of the passed checks whose detail is a finding, such as a hint's warning.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub noteworthy_checks: Vec<String>,
+    /// The time in which the ensemble, the claims and the services were unavailable.
+    #[serde(default, skip_serializing_if = "Downtime::is_empty")]
+    pub downtime: Downtime,
     /// The cause that was inferred on loading, if the report was stored before violations had
     /// codes. It serves only for display: it is never stored, and fingerprints ignore it.
     #[serde(skip)]

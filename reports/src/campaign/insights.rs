@@ -1,24 +1,56 @@
-//! Describes the downtime of a campaign's programs, and the progress of its search.
+//! Describes the downtime of a campaign's servers and programs, and the progress of its search.
 
 use super::charts::{Unit, histogram};
-use crate::numbers::grouped;
+use crate::numbers::{counted, grouped};
 use crate::visible;
 use maud::{Markup, html};
+use zabsim_types::campaign::Spread;
+use zabsim_types::internal::downtime::Subject;
 use zabsim_types::internal::insights::Insights;
-use zabsim_types::text::quoted;
 
 /// Returns the lines of the text summary, each with its label.
 pub(super) fn lines(insights: &Insights) -> Vec<(&'static str, String)> {
-    let downtime = insights.downtime_ms.iter().map(|(what, spread)| {
-        let [longest, median] =
-            [100, 50].map(|it| Unit::Ms.format(spread.percentile(it).unwrap_or(0)));
-        let what = quoted(what);
-        (
-            "Downtime",
-            format!("{what} had no holder for up to {longest}, and {median} in the median run"),
-        )
-    });
+    let mut label = "Downtime";
+    let downtime = downtime_lines(insights).into_iter();
+    let downtime = downtime.map(|text| (std::mem::take(&mut label), text));
     downtime.chain(search_lines(insights)).collect()
+}
+
+/// Returns the largest value and the median.
+fn largest_and_median(spread: &Spread) -> [u64; 2] {
+    [100, 50].map(|percent| spread.percentile(percent).unwrap_or(0))
+}
+
+/// Iterates over the subjects that were unavailable in some run, with each run's longest gap.
+fn subjects(insights: &Insights) -> impl Iterator<Item = (Subject<'_>, &Spread)> {
+    let claims = (insights.downtime_ms.iter()).map(|(name, it)| (Subject::Claim(name), it));
+    let services = insights.service_downtime_ms.iter();
+    std::iter::once((Subject::Ensemble, &insights.leaderless_ms))
+        .chain(claims)
+        .chain(services.map(|(name, it)| (Subject::Service(name), it)))
+        .filter(|(_, spread)| spread.percentile(100) > Some(0))
+}
+
+fn downtime_lines(insights: &Insights) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (subject, spread) in subjects(insights) {
+        let [longest, median] = largest_and_median(spread).map(|ms| Unit::Ms.format(ms));
+        let mut text = format!("{subject} for up to {longest}, and {median} in the median run");
+        if let Subject::Claim(name) = subject
+            && let Some(&runs) = insights.unheld_at_end.get(name)
+        {
+            text += &format!("; until the end in {}", counted(runs, "run"));
+        }
+        lines.push(text);
+    }
+    let [most, median] = largest_and_median(&insights.expired_sessions);
+    if most > 0 {
+        let (most, median) = (counted(most, "session"), grouped(median));
+        lines.push(format!(
+            "up to {most} expired, and {median} in the median run"
+        ));
+    }
+    lines
 }
 
 fn search_lines(insights: &Insights) -> Vec<(&'static str, String)> {
@@ -48,12 +80,13 @@ fn search_lines(insights: &Insights) -> Vec<(&'static str, String)> {
 
 /// Renders the sections of the HTML report, if there is data for them.
 pub(super) fn sections(insights: &Insights) -> Markup {
-    let search = search_lines(insights);
+    let (downtime, search) = (downtime_lines(insights), search_lines(insights));
     html! {
-        @if !insights.downtime_ms.is_empty() {
+        @if !downtime.is_empty() {
             h2 { "Downtime" }
-            div.charts { @for (what, spread) in &insights.downtime_ms { figure {
-                figcaption.theirs { (visible(what)) small { "each run's longest time between two holders" } }
+            ul { @for text in downtime { li.theirs { (visible(&text)) } } }
+            div.charts { @for (subject, spread) in subjects(insights) { figure {
+                figcaption.theirs { (visible(&subject.to_string())) small { "each run's longest gap" } }
                 (histogram(spread, Unit::Ms))
             } } }
         }

@@ -2,7 +2,7 @@
 
 use super::findings::program_key;
 use super::record::{FailureRecord, RunRecord, SKIPPED, shortened};
-use super::run_metrics::{downtime_ms, measure};
+use super::run_metrics::measure;
 use zabsim_driver::internal::{Failure, Outcome, RunResult};
 use zabsim_reports::internal::failed_check_command;
 use zabsim_runner::internal::run::Finished;
@@ -55,7 +55,7 @@ pub(super) fn record(
         }
     }
     record.missed = checklist.missed(finished);
-    record.downtime_ms = downtime_ms(finished);
+    record.downtime.clone_from(&report.downtime);
     record.new.warnings.clone_from(&result.warnings);
     for (program, sites) in std::mem::take(&mut finished.captured.fault_coverage.0) {
         let key = program_key(&program, &report.scenario);

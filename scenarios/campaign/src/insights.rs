@@ -1,8 +1,8 @@
 //! Aggregates the states, strategies and downtime of runs.
 
 use super::record::RunRecord;
-use super::run_metrics::CLAIMS_MAX;
 use std::collections::BTreeMap;
+use zabsim_types::internal::downtime::{Downtime, SUBJECTS_MAX};
 use zabsim_types::internal::insights::Insights;
 
 /// The totals, which do not depend on the order of the runs.
@@ -22,24 +22,45 @@ impl InsightTotals {
             let first_ms = self.first_reached_ms.entry(*state).or_insert(u64::MAX);
             *first_ms = line.at_ms.min(*first_ms);
         }
-        let Insights {
-            strategies,
-            downtime_ms,
-            ..
-        } = &mut self.partial;
         if let Some(derived) = line.derived {
-            let (runs, failed) = strategies
+            let (runs, failed) = self
+                .partial
+                .strategies
                 .entry(derived.strategy.name().into())
                 .or_default();
             *runs += 1;
             *failed += u64::from(line.failure.is_some());
         }
-        for (what, ms) in &line.downtime_ms {
-            downtime_ms.entry(what.clone()).or_default().add(*ms);
-            if downtime_ms.len() > CLAIMS_MAX {
-                downtime_ms.pop_last();
+        self.add_downtime(&line.downtime);
+    }
+
+    fn add_downtime(&mut self, downtime: &Downtime) {
+        let all = &mut self.partial;
+        // A line without the ensemble's downtime may come from a release that counted no sessions.
+        if downtime.ensemble.is_some() || downtime.expired_sessions > 0 {
+            all.expired_sessions.add(downtime.expired_sessions);
+        }
+        if let Some(gaps) = downtime.ensemble {
+            all.leaderless_ms.add(gaps.longest_ms);
+        }
+        for (spreads, measured) in [
+            (&mut all.downtime_ms, &downtime.claims),
+            (&mut all.service_downtime_ms, &downtime.services),
+        ] {
+            for (name, gaps) in measured {
+                spreads
+                    .entry(name.clone())
+                    .or_default()
+                    .add(gaps.longest_ms);
+                if spreads.len() > SUBJECTS_MAX {
+                    spreads.pop_last();
+                }
             }
         }
+        for (name, _) in downtime.claims.iter().filter(|(_, it)| it.lasts_to_end) {
+            *all.unheld_at_end.entry(name.clone()).or_default() += 1;
+        }
+        (all.unheld_at_end).retain(|name, _| all.downtime_ms.contains_key(name));
     }
 
     /// Returns the insights, without failures and coverage.

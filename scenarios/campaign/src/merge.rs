@@ -321,7 +321,7 @@ fn worse_result(one: RunRecord, other: RunRecord) -> RunRecord {
             marks: discarded.marks,
             measures: discarded.measures,
             missed: discarded.missed,
-            downtime_ms: discarded.downtime_ms,
+            downtime: discarded.downtime,
             ..kept
         };
     }

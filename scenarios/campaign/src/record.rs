@@ -10,6 +10,7 @@ use zabsim_simulator::internal::guide::Strategy;
 use zabsim_simulator::internal::seed_text;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::internal::downtime::Downtime;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// The subdirectory with the scenarios of derived runs that failed or had a new warning.
@@ -66,9 +67,9 @@ pub struct RunRecord {
     /// The origin of a derived run. `None` if the seed alone determines the run.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) derived: Option<Derived>,
-    /// The longest time between two holders of each claimed resource, in milliseconds.
+    /// The time in which the ensemble, the claims and the services were unavailable.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(super) downtime_ms: BTreeMap<String, u64>,
+    pub(super) downtime: Downtime,
     /// The findings that no earlier line of the journal has.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) new: Findings,

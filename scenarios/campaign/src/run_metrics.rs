@@ -4,7 +4,6 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_model::holders::{Term, terms};
 use zabsim_runner::internal::run::Finished;
 use zabsim_types::internal::run::{FaultRecord, TimelineEntry, Topic};
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
@@ -39,39 +38,6 @@ pub fn measure(finished: &Finished) -> Metrics {
         recovery_ms: recovery_times_ms(&report.faults, &finished.history),
         assertions: BTreeMap::new(),
     }
-}
-
-/// The maximum number of claimed resources whose downtime is reported. Their names can be generated.
-pub(super) const CLAIMS_MAX: usize = 20;
-
-/// Returns the longest time between two holders of each resource that programs claim, in
-/// milliseconds.
-pub(super) fn downtime_ms(finished: &Finished) -> BTreeMap<String, u64> {
-    if finished.generated.programs.is_empty() {
-        return BTreeMap::new();
-    }
-    let claimed = finished
-        .history
-        .iter()
-        .filter_map(|event| match &event.kind {
-            HistoryKind::Claim(claim) => Some(&*claim.what),
-            _ => None,
-        });
-    let claimed = BTreeSet::from_iter(claimed).into_iter().take(CLAIMS_MAX);
-    claimed
-        .map(|what| (what.into(), longest_gap_ms(&terms(&finished.history, what))))
-        .collect()
-}
-
-/// Returns the longest time that none of `terms` covers. They must be in order of their start.
-fn longest_gap_ms(terms: &[Term]) -> u64 {
-    let mut held_until = terms.first().map_or(0, |term| term.from.0);
-    let gaps_us = terms.iter().map(|term| {
-        let gap_us = term.from.0.saturating_sub(held_until);
-        held_until = held_until.max(term.until.map_or(u64::MAX, |it| it.0));
-        gap_us
-    });
-    gaps_us.max().unwrap_or(0) / 1_000
 }
 
 /// Computes [`Metrics::election_ms`].
@@ -148,17 +114,6 @@ mod tests {
 
     fn line(ms: u64, who: &str, topic: Topic) -> TimelineEntry {
         TimelineEntry::from_stored_text(Time::from_ms(ms), who.to_string(), topic, String::new())
-    }
-
-    #[test]
-    fn downtime_excludes_the_startup_and_overlapping_terms() {
-        let term = |(from, until): (u64, Option<u64>)| Term {
-            who: String::new(),
-            from: Time::from_ms(from),
-            until: until.map(Time::from_ms),
-        };
-        let terms = [(50, Some(90)), (55, Some(60)), (97, None), (200, None)];
-        assert_eq!(longest_gap_ms(&terms.map(term)), 7);
     }
 
     #[test]

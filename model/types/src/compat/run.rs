@@ -128,6 +128,7 @@ impl Released for RunReport {
             scenario_toml: self.scenario_toml.clone(),
             about_parts: None,
             noteworthy_checks: Vec::new(),
+            downtime: Default::default(),
             inferred_cause: None,
         }
     }

@@ -6,11 +6,23 @@ use crate::campaign::{FailedRun, Failure, Spread, Summary};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The availability of a campaign's programs, and the progress of its search.
+/// The availability of a campaign's servers and programs, and the progress of its search.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Insights {
-    /// For each claimed resource, each run's longest time between two holders, in milliseconds.
+    /// For each claimed resource, each run's longest time without a holder, in milliseconds.
     pub downtime_ms: BTreeMap<String, Spread>,
+    /// For each claimed resource, the number of runs in which that time lasted until the end.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unheld_at_end: BTreeMap<String, u64>,
+    /// For each service, each run's longest time without a ready copy, in milliseconds.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub service_downtime_ms: BTreeMap<String, Spread>,
+    /// Each run's longest time without a leader, in milliseconds.
+    #[serde(default, skip_serializing_if = "is_empty")]
+    pub leaderless_ms: Spread,
+    /// Each run's number of expired sessions.
+    #[serde(default, skip_serializing_if = "is_empty")]
+    pub expired_sessions: Spread,
     /// The numbers of derived runs and of failed ones, by strategy.
     pub strategies: BTreeMap<String, (u64, u64)>,
     /// The number of distinct states that the runs reached. It is 0 unless the campaign is guided.
@@ -23,6 +35,10 @@ pub struct Insights {
     /// The faults that were aimed at programs. They have their own file.
     #[serde(skip)]
     pub coverage: FaultCoverage,
+}
+
+fn is_empty(spread: &Spread) -> bool {
+    spread.0.is_empty()
 }
 
 impl Insights {

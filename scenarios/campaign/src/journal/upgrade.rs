@@ -40,9 +40,22 @@ pub(super) fn move_extras(line: &mut Value) {
             ("other_failures", Some(failure)) => failure.insert("others".into(), value),
             ("failed_at_startup", Some(failure)) => failure.insert("at_startup".into(), value),
             ("new_states", _) => fields.insert("new".into(), json!({ "states": value })),
+            ("downtime_ms", _) => fields.insert("downtime".into(), claim_downtime(value)),
             _ => fields.insert(key, value),
         };
     }
+}
+
+/// Converts the longest gap of each claim, in milliseconds, to a run's `downtime`.
+fn claim_downtime(mut claims: Value) -> Value {
+    for gap in claims
+        .as_object_mut()
+        .into_iter()
+        .flat_map(|it| it.values_mut())
+    {
+        *gap = json!({ "longest_ms": gap.take() });
+    }
+    json!({ "claims": claims })
 }
 
 /// The part of `warnings.json` that cannot be computed from the journal.

@@ -7,11 +7,12 @@
 //! [`Scenario::draw`] resolves the random parts for one seed into a concrete scenario, which can be
 //! written out too.
 
+pub use super::expect::Expect;
 pub use super::scenario::Scenario;
 pub use crate::engine::format::{
-    ACTIONS, Allowed, BYTES_MAX, CLIENTS_MAX, Expect, ExpectedNode, FaultOutcome, FormatError,
-    HoldOutcome, LoadedTree, OPS, OUTCOMES, RequiredHolder, SERVERS_MAX, TARGETS, duration_text,
-    is_expressible, not_toml, parse_time_us, spelling, time_span_us,
+    ACTIONS, Allowed, BYTES_MAX, CLIENTS_MAX, ExpectedNode, FaultOutcome, FormatError, HoldOutcome,
+    LoadedTree, OPS, OUTCOMES, RequiredHolder, SERVERS_MAX, TARGETS, duration_text, is_expressible,
+    not_toml, parse_time_us, spelling, time_span_us,
 };
 
 use crate::engine::format as engine;

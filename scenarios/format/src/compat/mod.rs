@@ -4,6 +4,7 @@
 pub mod corpus;
 pub mod derive;
 pub mod edit;
+mod expect;
 pub mod format;
 pub mod library;
 mod scenario;

@@ -1,8 +1,9 @@
 //! The released [`Scenario`]. It has no field for the `tree` key, so it stores that path in its
 //! plan's `Rules::first_configuration`.
 
+use super::expect::Expect;
 use crate::engine::Family;
-use crate::engine::format::{self as engine, Dialect, Expect, FormatError, LoadedTree};
+use crate::engine::format::{self as engine, Dialect, FormatError, LoadedTree};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use zabsim_simulator::ProgramSpec;
@@ -58,7 +59,7 @@ impl Released for Scenario {
             workloads: self.workloads.clone(),
             holds: self.holds.clone(),
             random: self.random.clone(),
-            expect: self.expect.clone(),
+            expect: self.expect.to_engine(),
             seed: self.seed,
             strict: false,
             variables: Default::default(),
@@ -75,7 +76,7 @@ impl Released for Scenario {
             workloads: engine.workloads.clone(),
             holds: engine.holds.clone(),
             random: engine.random.clone(),
-            expect: engine.expect.clone(),
+            expect: Released::from_engine(&engine.expect),
             seed: engine.seed,
         };
         if let Some(path) = &engine.tree {

@@ -5,6 +5,7 @@ pub mod checklist;
 pub(crate) mod claim_checks;
 pub mod commands;
 pub(crate) mod contradiction;
+mod downtime_limits;
 pub(crate) mod expectations;
 #[cfg(test)]
 mod fingerprint_tests;

@@ -5,6 +5,7 @@ pub(crate) mod claims;
 pub(crate) mod client_timeline;
 pub(crate) mod committed_log;
 pub(crate) mod coverage;
+pub(crate) mod downtime;
 pub(crate) mod hints;
 pub(crate) mod operation_text;
 pub(crate) mod recording;

@@ -7,6 +7,7 @@ use crate::environment::real_time;
 use crate::record::claims;
 use crate::record::client_timeline;
 use crate::record::coverage::history_marks;
+use crate::record::downtime;
 use crate::record::hints;
 use crate::record::violation_writes;
 use crate::simulator::{Ending, Simulator};
@@ -131,12 +132,17 @@ pub(super) fn conclude(
         scenario_toml: String::new(),
         about_parts: None,
         noteworthy_checks: Vec::new(),
+        downtime: Default::default(),
         inferred_cause: None,
     };
     if let Some(cause) = cause {
         report.set_cause(cause);
         report.set_failures(program_failures);
     }
+    report.downtime.ensemble = downtime::of_ensemble(&report, &records.pauses);
+    let teardown = inputs.as_ref().map(|inputs| inputs.end);
+    report.downtime.expired_sessions =
+        downtime::expired_sessions(&records.history, checks.log.as_ref(), teardown);
     if let (Some(log), Some(inputs)) = (&checks.log, &inputs) {
         let nodes = (starting_tree.as_deref(), log);
         hints::add_to_report(&mut report, &records.history, nodes, inputs, &programs);

@@ -32,6 +32,10 @@ pub struct Expect {
     pub tree: BTreeMap<String, ExpectedNode>,
     /// Whether it is a failure if a queue element is processed twice.
     pub worked_on_once: bool,
+    /// The longest allowed gap in microseconds, by the name of a claim or program, or `ensemble`.
+    pub downtime_us: BTreeMap<String, u64>,
+    /// The number of sessions that may expire, or `None` for any number.
+    pub expired_sessions: Option<u64>,
 }
 
 impl Default for Expect {
@@ -47,6 +51,8 @@ impl Default for Expect {
             held: Vec::new(),
             tree: BTreeMap::new(),
             worked_on_once: false,
+            downtime_us: BTreeMap::new(),
+            expired_sessions: None,
         }
     }
 }
@@ -167,6 +173,11 @@ pub(super) fn read(table: Table<'_>, scenario: &mut Scenario) -> Result<(), Form
         worked_on_once: table
             .get_with_alias("processed_once", "worked_on_once")?
             .map_or(Ok(false), |v| v.bool())?,
+        downtime_us: table
+            .get("downtime")
+            .map_or(Ok(BTreeMap::new()), read_downtime)?,
+        expired_sessions: (table.get("expired_sessions").map(|v| v.int(0, i64::MAX)))
+            .transpose()?,
         ..std::mem::take(&mut scenario.expect)
     };
     scenario.plan.data_loss_allowed = flag("data_loss")?;
@@ -190,6 +201,20 @@ fn read_held(value: &Value<'_>) -> Result<RequiredHolder, FormatError> {
     };
     table.finish()?;
     Ok(held)
+}
+
+/// Reads `downtime`, which maps names to durations.
+fn read_downtime(value: Value<'_>) -> Result<BTreeMap<String, u64>, FormatError> {
+    if !value.is_table() {
+        return Err(value.error(
+            "`downtime` must be a table\nhint: name the ensemble, a claim or a program, as in \
+             `downtime = { ensemble = \"10s\" }`",
+        ));
+    }
+    let limits = value.entries()?.into_iter();
+    limits
+        .map(|(name, limit)| Ok((name.into(), limit.duration_us()?)))
+        .collect()
 }
 
 /// Reads `tree`, which maps each path to true (exists), false (absent) or the node's data.
@@ -295,6 +320,16 @@ impl Expect {
             let nodes: Vec<_> = nodes.collect();
             line(format!("tree = {{ {} }}", nodes.join(", ")));
         }
+        if !self.downtime_us.is_empty() {
+            let limit = |(name, us): (&String, &u64)| {
+                format!("{} = \"{}\"", quoted(name), duration_text(*us))
+            };
+            let limits = Vec::from_iter(self.downtime_us.iter().map(limit));
+            line(format!("downtime = {{ {} }}", limits.join(", ")));
+        }
+        if let Some(count) = self.expired_sessions {
+            line(format!("expired_sessions = {count}"));
+        }
         out
     }
 }
@@ -353,6 +388,8 @@ expect = "never"
 held = ["office", { what = "/l", within = "5s" }]
 tree = { "/a b" = "x", "/c" = true, "/d" = false }
 worked_on_once = true
+downtime = { ensemble = "10s", "/l" = "1500ms" }
+expired_sessions = 0
 "#;
         let scenario = parse(text).expect("valid input");
         assert_eq!(scenario.expect.held.len(), 2);

@@ -7,7 +7,7 @@
 use super::claim_checks::RunTiming;
 use super::queue_duplicates::{Processed, processed};
 use super::subjects::{missed_subjects, subjects_of};
-use super::{claim_checks, unmet_expectations};
+use super::{claim_checks, downtime_limits, unmet_expectations};
 use zabsim_format::internal::format::{
     Expect, FaultOutcome, HoldOutcome, Scenario, wrong_outcomes,
 };
@@ -15,11 +15,12 @@ use zabsim_format::internal::library::{BUG_SCRIPTS, LIBRARY};
 use zabsim_model::holders::vacancy;
 use zabsim_simulator::internal::{
     ExternalInput, NOT_EXERCISED, ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome,
-    check_properties, check_required_holders, fault_free_period,
+    add_application_downtime, check_properties, check_required_holders, fault_free_period,
 };
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
+use zabsim_types::internal::downtime::Subject;
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{CheckReport, RunReport, Verdict};
 use zabsim_types::phrases::PROCESSED;
@@ -78,6 +79,9 @@ pub(super) fn evaluate(
     let processed = log.map(|log| processed(&outcome.history, log));
     let processed = processed.unwrap_or_default();
     describe_queues(&processed, &mut outcome.report);
+    let limited = Vec::from_iter(expect.downtime_us.keys().map(String::as_str));
+    let recorded = (&outcome.history[..], outcome.inputs.as_ref());
+    add_application_downtime(&mut outcome.report, recorded, &generated.programs, &limited);
 
     let verdict = outcome.report.verdict;
     if verdict != expect.verdict {
@@ -107,6 +111,7 @@ pub(super) fn evaluate(
         run.check_events(outcome, &mut findings);
         run.check_coverage(outcome, &mut findings);
         run.check_final_state(outcome, ended_early, &processed, &mut findings);
+        run.check_downtime(&outcome.report, ended_early, &mut findings);
         let subjects = subjects_of(scenario);
         let missed = missed_subjects(&subjects, &outcome.report, &outcome.history);
         // Add a note for each part of the scenario that the run did not exercise. Skip the faults,
@@ -369,6 +374,23 @@ impl Run<'_> {
         }
     }
 
+    /// Evaluates `downtime` and `expired_sessions`.
+    fn check_downtime(&self, report: &RunReport, ended_early: bool, findings: &mut Findings) {
+        let (expect, downtime) = (&self.scenario.expect, &report.downtime);
+        (findings.wrong).extend(downtime_limits::exceeded(expect, downtime));
+        if ended_early && (!expect.downtime_us.is_empty() || expect.expired_sessions.is_some()) {
+            return findings.not_evaluated("downtime", "the downtime", ENDED_EARLY);
+        }
+        for name in downtime_limits::unmeasured(expect, downtime) {
+            let reason = match name == Subject::Ensemble.name() {
+                true => "zabsim observed no leader",
+                false => "no program has that name, and no client held such a claim",
+            };
+            let what = format!("the downtime of {}", quoted(name));
+            findings.not_evaluated("downtime", &what, reason);
+        }
+    }
+
     /// Evaluates the expectations that only a complete run can confirm.
     fn check_final_state(
         &self,
@@ -464,6 +486,8 @@ fn configured_kinds(expect: &Expect) -> Vec<&'static str> {
         held,
         tree,
         worked_on_once,
+        downtime_us,
+        expired_sessions,
     } = expect;
     let has_outcomes = outcomes.iter().any(|allowed| !allowed.is_empty());
     let kinds = [
@@ -473,6 +497,8 @@ fn configured_kinds(expect: &Expect) -> Vec<&'static str> {
         ("`held`", !held.is_empty()),
         ("`tree`", !tree.is_empty()),
         ("`processed_once`", *worked_on_once),
+        ("`downtime`", !downtime_us.is_empty()),
+        ("`expired_sessions`", expired_sessions.is_some()),
         ("`expect` of operations", has_outcomes),
         ("`expect` of holds", !holds.is_empty()),
         ("`expect` of faults", !faults.is_empty()),

@@ -41,6 +41,8 @@ pub(super) fn count(scenario: &Scenario) -> usize {
         + expect.holds.len()
         + expect.faults.len()
         + usize::from(expect.worked_on_once)
+        + expect.downtime_us.len()
+        + usize::from(expect.expired_sessions.is_some())
 }
 
 /// Removes the expectations in a range of `0..count(scenario)`.
@@ -57,6 +59,8 @@ pub(super) fn without(scenario: &Scenario, range: Range<usize>) -> Scenario {
     expect.tree.retain(|_, _| keep_next());
     expect.holds.retain(|_, _| keep_next());
     expect.faults.retain(|_, _| keep_next());
-    expect.worked_on_once &= keep_next();
+    expect.worked_on_once = expect.worked_on_once && keep_next();
+    expect.downtime_us.retain(|_, _| keep_next());
+    expect.expired_sessions.take_if(|_| !keep_next());
     out
 }

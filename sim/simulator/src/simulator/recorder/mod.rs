@@ -7,6 +7,7 @@ pub(super) mod landmarks;
 mod overflow;
 pub(super) mod record_size;
 
+use crate::record::downtime::PauseChange;
 use crate::record::recording::Recorder as Diagram;
 use crate::record::redaction::Redaction;
 use crate::record::trace::{Actor, Entry, Trace, TraceLine};
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 use zabsim_client::internal::SharedLog;
 use zabsim_types::internal::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{HistoryEvent, HistoryKind, Time};
+use zabsim_types::{HistoryEvent, HistoryKind, ServerId, Time};
 
 /// The data from which a run's report is built.
 #[derive(Debug, Default)]
@@ -27,6 +28,8 @@ pub(crate) struct Records {
     pub(crate) ops: ClientOps,
     /// The number of times that a leader was established.
     pub(crate) elections: u32,
+    /// The servers' pauses, which the timeline does not have.
+    pub(crate) pauses: Vec<PauseChange>,
     /// The faults that took effect.
     pub(crate) faults: Vec<FaultRecord>,
     /// The faults that were skipped, with the reasons.
@@ -144,6 +147,15 @@ impl Recorder {
 
     pub(super) fn count_election(&mut self) {
         self.records.elections += 1;
+    }
+
+    /// Records that a server was paused or has resumed.
+    pub(super) fn record_pause(&mut self, at: Time, server: ServerId, is_paused: bool) {
+        self.records.pauses.push(PauseChange {
+            at,
+            server,
+            is_paused,
+        });
     }
 
     /// Counts a visit to a coverage mark, which is a named, rarely executed code path.

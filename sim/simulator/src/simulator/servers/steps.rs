@@ -387,6 +387,7 @@ impl Simulator {
         let id = self.servers[server].id;
         self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Pauses));
         self.checks.record_disturbance(self.now);
+        self.recorder.record_pause(self.now, id, true);
         self.check_observation(server, &Observed::Paused(true));
     }
 
@@ -400,6 +401,7 @@ impl Simulator {
         self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Resumes));
         self.checks.record_disturbance(self.now);
         if self.servers[server].pause_count == 0 {
+            self.recorder.record_pause(self.now, id, false);
             self.check_observation(server, &Observed::Paused(false));
         }
         let remaining_effects: VecDeque<Effect> =

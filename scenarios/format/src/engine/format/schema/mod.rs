@@ -138,6 +138,8 @@ fn expectations() -> Value {
         ("examine", list(keyword(&checks()))),
         ("held", one_or_more(either(text(), held))),
         ("tree", map(either(flag(), text()))),
+        ("downtime", map(duration())),
+        ("expired_sessions", integer()),
     ]);
     documented("[expect]", &[], keys)
 }
