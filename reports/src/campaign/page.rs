@@ -47,8 +47,9 @@ pub fn campaign_page_with(
             (head(&html! { (headline(summary)) " – " (visible(page.name)) }, include_str!("page.css")))
             body {
                 main {
-                    (heading(page, warnings))
+                    (heading(page))
                     (failures_section(page, insights))
+                    (warnings_section(warnings))
                     (super::insights::sections(insights))
                     (super::fault_coverage::section(&insights.coverage))
                     (availability_section(summary))
@@ -81,7 +82,7 @@ fn runs_per_second(summary: &Summary) -> f64 {
 }
 
 /// Renders the report's header: the outcome, the scenarios and the totals.
-fn heading(page: &CampaignPage<'_>, warnings: &[String]) -> Markup {
+fn heading(page: &CampaignPage<'_>) -> Markup {
     let summary = page.summary;
     let tone = if summary.failures.is_empty() {
         "good"
@@ -116,11 +117,16 @@ fn heading(page: &CampaignPage<'_>, warnings: &[String]) -> Markup {
             @if let Some(reason) = &summary.cut_short {
                 p.notice.theirs { "Incomplete: " (visible(reason)) }
             }
-            @for warning in warnings {
-                p.notice.theirs { "Warning: " @for line in warning.lines() { (visible(line)) br; } }
-            }
             dl.facts { @for (label, value) in facts { div { dt { (label) } dd { (value) } } } }
             (verdict_bar(summary))
+        }
+    }
+}
+
+fn warnings_section(warnings: &[String]) -> Markup {
+    html! {
+        @for warning in warnings {
+            p.notice.theirs { "Warning: " @for line in warning.lines() { (visible(line)) br; } }
         }
     }
 }

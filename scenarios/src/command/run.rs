@@ -18,7 +18,7 @@ use zabsim_format::internal::library;
 use zabsim_reports::internal::{Detail, overwrite_error, render};
 use zabsim_runner::internal::run::shell_word;
 use zabsim_simulator::internal::account::Conclusion;
-use zabsim_simulator::internal::{parse_seeds, seed_text, unchecked_lock};
+use zabsim_simulator::internal::{declares_claims, parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
@@ -173,6 +173,7 @@ fn run_one(
         // Workloads report their own claims, so they need no such hint.
         if let Some(node) = unchecked_lock(&finished.report, &finished.history)
             && scenario.workloads.is_empty()
+            && !declares_claims(&scenario.programs)
             && finished.report.verdict == Verdict::Pass
         {
             output.print(&format!(

@@ -30,7 +30,7 @@ pub use crate::record::downtime::add_application_downtime;
 pub use crate::record::recording::{PICTURE, recording_of_saved_run};
 pub use crate::record::stored_waits::longest_first;
 pub use crate::record::trace::TraceLine;
-pub use crate::record::unchecked_locks::unchecked_lock;
+pub use crate::record::unchecked_locks::{declares_claims, unchecked_lock};
 pub use crate::record::unclaimed::Unclaimed;
 pub use crate::run::account;
 pub use crate::run::catalog::{checks, marks};

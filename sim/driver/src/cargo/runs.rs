@@ -156,7 +156,7 @@ fn evaluate(case: &Case, goals: &[Goal], outcome: &RunOutcome) -> RunResult {
         result.warnings = warnings_of(report, inputs);
         return result;
     }
-    result.warnings = warnings_of_programs(report, &outcome.history, inputs);
+    result.warnings = warnings_of_programs(case.programs(), report, &outcome.history, inputs);
     let run = (report, &outcome.history[..]);
     let activity = case.setup().activity(&case.variation().plan, run, inputs);
     let missed = missed_goals(goals.iter(), run, activity.as_ref());

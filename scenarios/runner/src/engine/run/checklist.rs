@@ -119,6 +119,11 @@ pub fn warnings(finished: &Finished) -> Vec<Warning> {
     // Workloads report their own claims, so their locks need no warning.
     match finished.generated.programs.is_empty() || !finished.generated.workloads.is_empty() {
         true => warnings_of(report, inputs),
-        false => warnings_of_programs(report, &finished.history, inputs),
+        false => warnings_of_programs(
+            &finished.generated.programs,
+            report,
+            &finished.history,
+            inputs,
+        ),
     }
 }

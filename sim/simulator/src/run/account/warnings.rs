@@ -3,8 +3,10 @@
 
 use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
+use crate::record::activity::path_shape;
 use crate::record::hints::is_hint;
-use crate::record::unchecked_locks::unchecked_lock;
+use crate::record::unchecked_locks::{declares_claims, unchecked_lock};
+use crate::spec::programs::ProgramSpec;
 use crate::spec::{Hint, hint_warnings};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -23,18 +25,26 @@ pub struct Warning {
     hint: Option<Hint>,
     /// The text for the user.
     pub message: String,
+    /// The key that the warning shares with similar ones. `None` means its message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
 }
 
 impl Warning {
     /// Returns the warning that runs are slower because no checkpoint could be taken, for `reason`.
     pub fn of_refused_checkpoint(reason: &str) -> Warning {
+        Warning::of_host(format!(
+            "cannot take a checkpoint: {reason}\n\
+             hint: each run now starts its processes again; pass --cold to a campaign, so that \
+             it also varies their startup"
+        ))
+    }
+
+    /// Returns a warning that a set of runs reports only once for `hint`.
+    pub fn of_hint(hint: Hint, message: String) -> Warning {
         Warning {
-            hint: None,
-            message: format!(
-                "cannot take a checkpoint: {reason}\n\
-                 hint: each run now starts its processes again; pass --cold to a campaign, so that \
-                 it also varies their startup"
-            ),
+            hint: Some(hint),
+            ..Warning::of_host(message)
         }
     }
 
@@ -42,6 +52,7 @@ impl Warning {
         Warning {
             hint: None,
             message,
+            group: None,
         }
     }
 }
@@ -56,10 +67,9 @@ pub fn warnings_of(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<W
             warnings.push(Warning::of_host(message.clone()));
         }
     }
-    warnings.extend(hint_warnings(report).map(|(hint, message)| Warning {
-        hint: Some(hint),
-        message: message.to_string(),
-    }));
+    warnings.extend(
+        hint_warnings(report).map(|(hint, message)| Warning::of_hint(hint, message.into())),
+    );
     // The checks after a run of programs add their warnings only to the timeline.
     let entries = inputs.map_or(&[][..], |_| &report.timeline).iter();
     for entry in entries.filter(|entry| entry.topic == Topic::Process) {
@@ -76,6 +86,7 @@ pub fn warnings_of(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<W
 /// Like [`warnings_of`], for a run of unmodified programs. Adds the notes that otherwise only
 /// the report of a single run shows: skipped faults, and a lock without claims.
 pub fn warnings_of_programs(
+    programs: &[ProgramSpec],
     report: &RunReport,
     history: &[HistoryEvent],
     inputs: Option<&RecordedInputs>,
@@ -87,12 +98,17 @@ pub fn warnings_of_programs(
         warnings.push(Warning::of_host(message));
     }
     if report.verdict == Verdict::Pass
+        && !declares_claims(programs)
         && let Some(node) = unchecked_lock(report, history)
     {
-        warnings.push(Warning::of_host(format!(
+        let message = format!(
             "clients compete for {node}, but mutual exclusion was not checked\n\
-                 hint: add a claim (docs/concepts/claims.md)"
-        )));
+             hint: add a claim (docs/concepts/claims.md)"
+        );
+        warnings.push(Warning {
+            group: Some(format!("unchecked-lock {}", path_shape(&node))),
+            ..Warning::of_host(message)
+        });
     }
     warnings
 }
@@ -110,8 +126,9 @@ impl ReportedWarnings {
         match warning.hint {
             Some(hint) => self.hints.insert(hint),
             None => {
+                let text = warning.group.as_ref().unwrap_or(&warning.message);
                 self.host_messages.len() < HOST_WARNINGS_MAX
-                    && self.host_messages.insert(warning.message.clone())
+                    && self.host_messages.insert(text.clone())
             }
         }
     }
