@@ -125,7 +125,7 @@ pub enum HostEvent {
     EndedEarly,
     /// The run chose a fault. If it has a site, this program has just reached it.
     Aimed(Box<Aim>),
-    /// The totals of the host's processes, at a ZooKeeper handshake or at the end of the run.
+    /// The totals of the host's processes, at a ZooKeeper handshake, after a change or at the end.
     Resources {
         /// The number of threads.
         threads: u32,

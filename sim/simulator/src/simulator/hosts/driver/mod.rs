@@ -84,6 +84,7 @@ impl Simulator {
             self.schedule_hosts();
             if !self.hosts().is_server(host) {
                 self.record_peer_connections();
+                self.record_resources(host);
             }
         }
         is_real_server

@@ -114,6 +114,18 @@ impl Simulator {
         }
     }
 
+    /// Records a change in the host's numbers of threads and descriptors. The rules of
+    /// [`record_peer_connections`](Self::record_peer_connections) apply.
+    pub(super) fn record_resources(&mut self, host: HostId) {
+        let now = self.now;
+        if !self.is_over()
+            && let Some(event) = self.hosts().changed_resources(now, host)
+        {
+            let program = self.hosts().program_id(host);
+            self.external_input(ExternalInput::Program(program, event.into()));
+        }
+    }
+
     /// Handles `Event::DeliverToPrograms`.
     pub(in crate::simulator) fn program_delivery_due(&mut self) {
         self.deliver_to_programs();

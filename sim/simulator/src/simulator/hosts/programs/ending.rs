@@ -48,10 +48,10 @@ impl Hosts {
             .unmet_goal(host - self.servers, is_cut_short);
         let has_process = self.supervised(host).has_process();
         let has_had_time = !is_cut_short || self.supervised(host).is_permanently_down();
-        let (resources, instance) = (self.resources(host), self.instance(host));
+        let (resources, instance) = (self.resources(now, host), self.instance(host));
         let mut reports = instance.finish_output(now, has_process);
         reports.extend(instance.confirm_deadlock(now));
-        reports.extend((!instance.connections.is_empty()).then_some(resources));
+        reports.extend((!instance.connections.is_empty()).then_some(resources.into()));
         reports.extend(instance.traffic.take_summary().map(Report::from));
         reports.extend(unmet.map(|goal| match goal {
             Goal::Service => HostEvent::NotRunning.into(),

@@ -99,7 +99,7 @@ impl Hosts {
         }
         let mut reports = Vec::new();
         if let ExternalOutput::Frame(_, ServerFrame::Connected(_)) = output {
-            reports.push(self.resources(host));
+            reports.push(self.resources(now, host).into());
         }
         reports.extend(self.site_of_frame(host, &output).map(Report::Site));
         if let Some((requested, granted)) = connection.clamped_timeout(&output) {

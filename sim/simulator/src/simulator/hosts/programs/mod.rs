@@ -105,6 +105,8 @@ pub(crate) struct Instance {
     pub(crate) late_warnings: Vec<String>,
     /// The pattern of the output line that signals readiness, or `None` if no line does.
     ready_line: Option<Regex>,
+    /// The last recorded numbers of threads and descriptors, with their time.
+    resources: (Time, (u32, u32)),
 }
 
 impl Programs {
@@ -161,6 +163,7 @@ impl Programs {
                         deadlock: None,
                         late_warnings: Vec::new(),
                         ready_line: ready_line.clone(),
+                        resources: Default::default(),
                     }),
             );
         }

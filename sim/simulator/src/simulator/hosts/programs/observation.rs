@@ -10,6 +10,9 @@ use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
 use zabsim_types::Time;
 use zabsim_types::timeline::ConnectionEnd;
 
+/// The shortest time between two reports of a host's changed resources, in microseconds.
+const RESOURCES_INTERVAL_US: u64 = 500_000;
+
 impl Hosts {
     /// Tracks a program's traffic and listening ports, and reports its warnings.
     pub(crate) fn observe_program_effect(
@@ -157,13 +160,23 @@ impl Hosts {
         ports.collect()
     }
 
-    /// Reports the host's numbers of threads and descriptors, for the hint about leaks.
-    pub(super) fn resources(&mut self, host: HostId) -> Report {
-        let (threads, descriptors) = self.machine(host).resources;
+    /// Reports the host's numbers of threads and descriptors, for the hints about leaks and growth.
+    pub(super) fn resources(&mut self, now: Time, host: HostId) -> HostEvent {
+        let counts @ (threads, descriptors) = self.machine(host).resources;
+        self.instance(host).resources = (now, counts);
         HostEvent::Resources {
             threads,
             descriptors,
         }
-        .into()
+    }
+
+    /// Like [`resources`](Self::resources), if a client of ZooKeeper has changed those numbers and
+    /// they were not reported recently.
+    pub(crate) fn changed_resources(&mut self, now: Time, host: HostId) -> Option<HostEvent> {
+        let counts = self.machines[host].as_ref()?.resources;
+        let instance = self.instance(host);
+        let (reported_at, reported) = instance.resources;
+        let is_due = counts != reported && now.since(reported_at) >= RESOURCES_INTERVAL_US;
+        (is_due && !instance.connections.is_empty()).then(|| self.resources(now, host))
     }
 }
