@@ -1,5 +1,7 @@
 //! Formats counts for display.
 
+pub(crate) use zabsim_types::internal::grouped;
+
 /// Formats a count and pluralizes the first word of `what`, as in `3 changes of role`.
 pub(crate) fn counted(number: u64, what: &str) -> String {
     let (noun, rest) = match what.find(' ') {
@@ -8,17 +10,4 @@ pub(crate) fn counted(number: u64, what: &str) -> String {
     };
     let s = if number == 1 { "" } else { "s" };
     format!("{} {noun}{s}{rest}", grouped(number))
-}
-
-/// Adds thousands separators, as in `1,234,567`.
-pub(crate) fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut out = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            out.push(',');
-        }
-        out.push(digit);
-    }
-    out
 }

@@ -1,6 +1,7 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
 pub use crate::cause::normalization::normalized;
+pub use crate::engine::numbers::grouped;
 pub use crate::engine::{
     access, api_log, committed_log, downtime, facts, fault_coverage, insights, released, symptom,
     write_error,

@@ -155,10 +155,15 @@ fn run_one(
     };
     kept.warnings.iter().for_each(|it| output.warning(it));
     let result = test.checklist.result(seed, &finished, false);
-    let Conclusion { warnings, errors } = match &arguments.account {
+    let Conclusion {
+        mut warnings,
+        errors,
+    } = match &arguments.account {
         Some(file) => account_file::append(&result, file).map(|()| Conclusion::default())?,
         None => result.with_remarks(test.checklist.conclude_run(&finished)),
     };
+    let leaks = test.leaks.warnings(scenario, &finished);
+    warnings.extend(leaks.into_iter().map(|it| it.message));
     if arguments.json {
         output.print_json(&json(&finished)?);
         warnings.iter().for_each(|warning| output.warning(warning));

@@ -6,6 +6,7 @@ use zabsim_driver::internal::{Error, Job, Options, Purpose, RunResult, Test};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::checklist::Checklist;
+use zabsim_runner::internal::run::leak_confirmation::LeakConfirmation;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as};
 use zabsim_runner::internal::{divergence, host_files, saved_recording};
 use zabsim_simulator::internal::{RunContext, machine, on_one_cpu};
@@ -18,6 +19,7 @@ pub(super) struct ScenarioTest {
     /// The library name or path that the user gave.
     pub(super) name: String,
     pub(super) checklist: Checklist,
+    pub(super) leaks: LeakConfirmation,
     pub(super) corpus: Option<Corpus>,
     /// The maximum number of concurrent runs.
     pub(super) threads: usize,
@@ -32,6 +34,7 @@ impl ScenarioTest {
     pub(super) fn new(scenario: Scenario, name: String, threads: usize) -> ScenarioTest {
         ScenarioTest {
             checklist: Checklist::of(&scenario),
+            leaks: LeakConfirmation::default(),
             scenario,
             name,
             corpus: None,
@@ -95,11 +98,13 @@ impl Test for ScenarioTest {
                 Purpose::Search if prefers_one_cpu => on_one_cpu(search),
                 Purpose::Search => search(),
             };
-            (
-                self.checklist
-                    .result(seed, &finished, self.hosts_report_progress),
-                finished,
-            )
+            let mut result = self
+                .checklist
+                .result(seed, &finished, self.hosts_report_progress);
+            result
+                .warnings
+                .extend(self.leaks.warnings(&self.scenario, &finished));
+            (result, finished)
         })
     }
 }

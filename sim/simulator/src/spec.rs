@@ -38,7 +38,7 @@ pub use client_options::ClientOptions;
 pub use date::Date;
 pub(crate) use deployment::CLIENT_PORT;
 pub use deployment::{Deployment, IpVersions, Platform};
-pub use hints::{Hint, HintLevel, hint_warnings};
+pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, hint_warnings};
 pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
 pub use inference::{Continuation, Inference, InferredProperty, Loss, Signal};

@@ -7,6 +7,7 @@ pub mod downtime;
 pub mod facts;
 pub mod fault_coverage;
 pub mod insights;
+pub(crate) mod numbers;
 pub mod released;
 pub mod symptom;
 pub mod write_error;

@@ -10,6 +10,7 @@ pub(crate) mod expectations;
 #[cfg(test)]
 mod fingerprint_tests;
 pub mod inputs;
+pub mod leak_confirmation;
 pub(crate) mod queue_duplicates;
 mod recovery;
 pub mod subjects;

@@ -154,7 +154,9 @@ impl Hint {
     /// Iterates over the hints that a run raised as warnings, each with its first message.
     pub fn warnings(report: &RunReport) -> impl Iterator<Item = (Hint, &str)> {
         report.checks.iter().filter_map(|check| {
-            let hint = *Hint::ALL.iter().find(|hint| hint.name() == check.name)?;
+            let hint = *engine::spec::HINTS
+                .iter()
+                .find(|hint| hint.name() == check.name)?;
             // The released report marks a warning only by replacing the check's usual detail.
             (check.ok && check.detail != hint.unit()).then_some((hint, &*check.detail))
         })

@@ -47,15 +47,14 @@ pub(crate) struct Host {
     starts: Vec<Time>,
     /// Whether the program was running at the end of the run.
     is_running: bool,
-    /// The numbers of threads and descriptors at each handshake, and at the end.
-    pub(crate) resources: BTreeMap<Time, (usize, usize)>,
+    /// The numbers of threads and descriptors at each time that they were recorded.
+    pub(crate) resources: Vec<(Time, u32, u32)>,
 }
 
 impl Host {
-    /// Returns the severity of `hint` for this host. The last matching entry applies.
+    /// Returns the severity of `hint` for this host.
     pub(crate) fn level(&self, hint: Hint) -> HintLevel {
-        let entry = self.levels.iter().rfind(|(known, _)| *known == hint);
-        entry.map_or_else(HintLevel::default, |(_, level)| *level)
+        hint.level(&self.levels)
     }
 }
 
@@ -195,7 +194,7 @@ impl<'a> Activity<'a> {
                     threads,
                     descriptors,
                 }) => {
-                    (host.resources).insert(*at, (threads as usize, descriptors as usize));
+                    host.resources.push((*at, threads, descriptors));
                 }
                 ProgramEvent::Starts(_) => {
                     host.starts.push(*at);

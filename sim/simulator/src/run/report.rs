@@ -89,6 +89,7 @@ pub(super) fn conclude(
     };
     let (plan, seed) = (simulator.plan.clone(), simulator.branches.run_seed);
     let redaction = std::mem::take(&mut simulator.recorder.redaction);
+    let capture = simulator.recorder.trace().capture.clone();
     let (hash, lines) = simulator.finish();
     let wall = started.elapsed();
     let seed = format!("{seed:#018x}");
@@ -145,7 +146,9 @@ pub(super) fn conclude(
         downtime::expired_sessions(&records.history, checks.log.as_ref(), teardown);
     if let (Some(log), Some(inputs)) = (&checks.log, &inputs) {
         let nodes = (starting_tree.as_deref(), log);
-        hints::add_to_report(&mut report, &records.history, nodes, inputs, &programs);
+        let (history, limit) = (&records.history, plan.ensemble.rules.frame_bytes_max);
+        let suspects = hints::add_to_report(&mut report, history, nodes, inputs, &programs, limit);
+        capture.update(|it| it.suspected_leaks = suspects);
     }
     let start = plan.start_date.unwrap_or(Date::DEFAULT);
     start_date_hint::add_to_report(&mut report, start, inputs.as_ref(), &server_logs);

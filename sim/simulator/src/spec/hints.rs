@@ -18,8 +18,12 @@ pub enum Hint {
     LostWatch,
     /// The release of a lock woke many contenders, of which only one can proceed.
     Herd,
-    /// Each reconnection left more threads, descriptors, watches or nodes.
+    /// Reconnections left more and more sessions, threads, descriptors, watches or nodes.
     Leak,
+    /// An amount, such as the size of a node, grew throughout the run. Not in [`Hint::ALL`].
+    Growth,
+    /// A reconnection caused far more requests than usual. Not in [`Hint::ALL`].
+    Burst,
 }
 
 /// The consequence when a [`Hint`] applies to a program.
@@ -36,8 +40,30 @@ pub enum HintLevel {
     Error,
 }
 
+/// Every hint, including those that are not in [`Hint::ALL`].
+pub const HINTS: &[Hint] = &[
+    Hint::RetriedCreate,
+    Hint::DeletedEphemeral,
+    Hint::LostEphemeral,
+    Hint::LostWatch,
+    Hint::Herd,
+    Hint::Leak,
+    Hint::Growth,
+    Hint::Burst,
+];
+
+/// A program whose few reconnections have left something behind.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct SuspectedLeak {
+    /// The program's name.
+    pub program: String,
+    /// Whether only reconnections with a new session did so.
+    pub needs_expiry: bool,
+}
+
 impl Hint {
-    /// Every hint.
+    /// The hints about misuse. A correct program can raise the other hints, so they are errors only
+    /// if you name them. Turning all of these off turns the others off too.
     pub const ALL: &[Hint] = &[
         Hint::RetriedCreate,
         Hint::DeletedEphemeral,
@@ -56,7 +82,18 @@ impl Hint {
             Hint::LostWatch => "lost-watch",
             Hint::Herd => "herd",
             Hint::Leak => "leak",
+            Hint::Growth => "growth",
+            Hint::Burst => "burst",
         }
+    }
+
+    /// Returns the hint's severity for a program that sets `levels`. Its last entry applies.
+    pub(crate) fn level(self, levels: &[(Hint, HintLevel)]) -> HintLevel {
+        let entry = |hint: Hint| Some(levels.iter().rfind(|it| it.0 == hint)?.1);
+        let are_all_off = Hint::ALL
+            .iter()
+            .all(|it| entry(*it) == Some(HintLevel::Off));
+        (entry(self).or(are_all_off.then_some(HintLevel::Off))).unwrap_or_default()
     }
 
     /// Describes the items that the hint's check examines. A report uses this text as the check's
@@ -68,7 +105,8 @@ impl Hint {
             Hint::LostEphemeral => "ephemeral nodes of expired sessions",
             Hint::LostWatch => "watched paths",
             Hint::Herd => "lock releases that woke a contender",
-            Hint::Leak => "reconnections",
+            Hint::Leak | Hint::Burst => "reconnections",
+            Hint::Growth => "processes that ran for long enough",
         }
     }
 }
@@ -76,7 +114,7 @@ impl Hint {
 /// Iterates over the hints that a run raised as warnings, each with its first message.
 pub fn hint_warnings(report: &RunReport) -> impl Iterator<Item = (Hint, &str)> {
     report.checks.iter().filter_map(|check| {
-        let hint = *Hint::ALL.iter().find(|hint| hint.name() == check.name)?;
+        let hint = *HINTS.iter().find(|hint| hint.name() == check.name)?;
         let is_raised = check.ok && report.noteworthy_checks.contains(&check.name);
         is_raised.then_some((hint, &*check.detail))
     })

@@ -80,7 +80,7 @@ impl Programs {
     }
 
     /// Sets the level of the given hints, which flag questionable uses of ZooKeeper. By default, a
-    /// hint prints a warning. `hints(Hint::ALL, HintLevel::Error)` fails the test on any hint.
+    /// hint prints a warning. `hints(Hint::ALL, HintLevel::Error)` fails the test on any misuse.
     pub fn hints(self, hints: &[Hint], level: HintLevel) -> Programs {
         self.host(|host| host.hints.extend(hints.iter().map(|hint| (*hint, level))))
     }

@@ -3,7 +3,7 @@
 //! levels of inferred properties.
 
 use super::reader::{FormatError, Value};
-use zabsim_simulator::internal::spec::{Hint, HintLevel, HostOptions, Signal};
+use zabsim_simulator::internal::spec::{HINTS, Hint, HintLevel, HostOptions, Signal};
 use zabsim_types::text::quoted;
 
 pub(super) const LEVELS: [(&str, HintLevel); 3] = [
@@ -15,7 +15,7 @@ pub(super) const LEVELS: [(&str, HintLevel); 3] = [
 /// Iterates over the names of the signals that are not hints too.
 pub(super) fn signal_names() -> impl Iterator<Item = &'static str> {
     let names = Signal::ALL.into_iter().map(Signal::name);
-    names.filter(|name| Hint::ALL.iter().all(|hint| hint.name() != *name))
+    names.filter(|name| HINTS.iter().all(|hint| hint.name() != *name))
 }
 
 /// Whether `key` names a single inferred property, as in `lost-port:8080`.
@@ -31,7 +31,7 @@ pub(super) fn read(value: &Value<'_>, host: &mut HostOptions) -> Result<(), Form
         return Ok(());
     }
     let table = value.table("`hints`")?;
-    for &hint in Hint::ALL {
+    for &hint in HINTS {
         if let Some(level) = table.get(hint.name()) {
             host.hints.push((hint, level.word(&LEVELS)?));
         }
@@ -46,7 +46,7 @@ pub(super) fn read(value: &Value<'_>, host: &mut HostOptions) -> Result<(), Form
 
 /// Formats the key's value, or returns `None` if no level is set.
 pub(super) fn write(host: &HostOptions) -> Option<String> {
-    let hints = Hint::ALL.iter().filter_map(|hint| {
+    let hints = HINTS.iter().filter_map(|hint| {
         let (_, level) = host.hints.iter().rfind(|(known, _)| known == hint)?;
         Some((hint.name().to_string(), *level))
     });

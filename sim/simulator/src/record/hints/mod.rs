@@ -5,16 +5,21 @@
 //! run. Requests do not reveal a program's intent. A detector therefore reports nothing if a common
 //! correct recipe would produce the same requests.
 
+mod bursts;
 mod ephemerals;
+mod growth;
 mod herd;
 mod leaks;
 mod retried_create;
+mod series;
+mod usage;
 mod watches;
 
 use crate::environment::external::RecordedInputs;
 use crate::record::activity::{Activity, Findings, path_shape};
-use crate::spec::{Hint, HintLevel};
+use crate::spec::{HINTS, Hint, HintLevel, SuspectedLeak};
 use std::collections::BTreeSet;
+use usage::Usage;
 use zabsim_model::{CommittedLog, InitialTree};
 use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::recording::ProgramLane;
@@ -31,31 +36,32 @@ fn reference(hint: Hint) -> String {
 
 /// Whether a warning in the timeline comes from a hint.
 pub(crate) fn is_hint(summary: &str) -> bool {
-    Hint::ALL
-        .iter()
-        .any(|it| summary.ends_with(&reference(*it)))
+    HINTS.iter().any(|it| summary.ends_with(&reference(*it)))
 }
 
 /// Adds a check for each hint to `report`, and at most one warning for each hint and copy of a
 /// program. If the run has passed so far, the earliest hint at the level `Error` fails it. `lanes`
-/// lists the copies of the programs, each with its clients. `tree` precedes `log`.
+/// lists the copies of the programs, each with its clients. `tree` precedes `log`. Returns the
+/// leaks that only a run with more reconnections can confirm.
 pub(crate) fn add_to_report(
     report: &mut RunReport,
     history: &[HistoryEvent],
     (tree, log): (Option<&InitialTree>, &CommittedLog),
     inputs: &RecordedInputs,
     lanes: &[ProgramLane],
-) {
+    frame_bytes_max: usize,
+) -> BTreeSet<SuspectedLeak> {
     if lanes.iter().all(|lane| lane.clients.is_empty()) {
-        return;
+        return BTreeSet::new();
     }
     let activity = Activity::new(history, (tree, log), (&inputs.inputs, inputs.end), lanes);
+    let usages = usage::measure(&activity, inputs);
     let mut raised = Vec::new();
-    for &hint in Hint::ALL {
+    for &hint in HINTS {
         if activity.infers && matches!(hint, Hint::LostEphemeral | Hint::LostWatch) {
             continue;
         }
-        let findings = detect(hint, &activity);
+        let findings = detect(hint, &activity, &usages, frame_bytes_max);
         report.checks.push(CheckReport {
             name: hint.name().into(),
             ok: true,
@@ -98,15 +104,23 @@ pub(crate) fn add_to_report(
         let index = report.timeline.partition_point(|line| line.at <= misuse.at);
         report.timeline.insert(index, entry);
     }
+    leaks::suspects(&activity, &usages)
 }
 
-fn detect<'a>(hint: Hint, activity: &Activity<'a>) -> Findings<'a> {
+fn detect<'a>(
+    hint: Hint,
+    activity: &Activity<'a>,
+    usages: &[Usage<'a>],
+    frame_bytes_max: usize,
+) -> Findings<'a> {
     match hint {
         Hint::RetriedCreate => retried_create::detect(activity),
         Hint::DeletedEphemeral => ephemerals::detect_deleted(activity),
         Hint::LostEphemeral => ephemerals::detect_lost(activity),
         Hint::LostWatch => watches::detect_lost(activity),
         Hint::Herd => herd::detect(activity),
-        Hint::Leak => leaks::detect(activity),
+        Hint::Leak => leaks::detect(activity, usages),
+        Hint::Growth => growth::detect(activity, usages, frame_bytes_max),
+        Hint::Burst => bursts::detect(usages),
     }
 }

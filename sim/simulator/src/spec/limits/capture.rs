@@ -8,6 +8,7 @@ use super::activity::HostActivity;
 use super::host_directories::HostDirectories;
 use super::landmarks::Landmark;
 use super::opportunity::Opportunity;
+use crate::spec::hints::SuspectedLeak;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -65,6 +66,9 @@ pub struct Captured {
     /// The moments at which an aimed fault could have fired.
     #[doc(hidden)]
     pub opportunities: Vec<Opportunity>,
+    /// The leaks that only a run with more reconnections can confirm.
+    #[doc(hidden)]
+    pub suspected_leaks: BTreeSet<SuspectedLeak>,
     /// The names of the servers' disk steps among the landmarks, by site.
     pub(crate) disk_steps: std::collections::BTreeMap<u64, String>,
     /// A sample of `code_coverage` as (time, host, site), from which the run derives landmarks.

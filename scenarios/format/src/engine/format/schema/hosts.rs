@@ -4,7 +4,7 @@ use super::super::{hints, host};
 use super::comments::documented;
 use super::shapes::*;
 use serde_json::Value;
-use zabsim_simulator::internal::spec::{FileSystem, Hint, Requirement};
+use zabsim_simulator::internal::spec::{FileSystem, HINTS, Requirement};
 
 /// Returns the keys that a `copy` or an `upgrade` can change.
 fn process_keys(is_server: bool) -> Keys {
@@ -71,7 +71,7 @@ pub(super) fn program() -> Value {
     ]);
     let history = keys([("model initial", text()), ("permits", integer())]);
     let level = || keyword(&hints::LEVELS);
-    let names = Hint::ALL.iter().map(|hint| hint.name());
+    let names = HINTS.iter().map(|hint| hint.name());
     let names = names.chain(hints::signal_names());
     let mut levels = table(&[], names.map(|it| (it.into(), level())).collect());
     levels["patternProperties"]["^[a-z-]+:"] = level();
