@@ -18,7 +18,7 @@ use zabsim_format::internal::library;
 use zabsim_reports::internal::{Detail, overwrite_error, render};
 use zabsim_runner::internal::run::shell_word;
 use zabsim_simulator::internal::account::Conclusion;
-use zabsim_simulator::internal::{parse_seeds, seed_text, unchecked_lock};
+use zabsim_simulator::internal::{declares_claims, parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
@@ -155,10 +155,15 @@ fn run_one(
     };
     kept.warnings.iter().for_each(|it| output.warning(it));
     let result = test.checklist.result(seed, &finished, false);
-    let Conclusion { warnings, errors } = match &arguments.account {
+    let Conclusion {
+        mut warnings,
+        errors,
+    } = match &arguments.account {
         Some(file) => account_file::append(&result, file).map(|()| Conclusion::default())?,
         None => result.with_remarks(test.checklist.conclude_run(&finished)),
     };
+    let leaks = test.leaks.warnings(scenario, &finished);
+    warnings.extend(leaks.into_iter().map(|it| it.message));
     if arguments.json {
         output.print_json(&json(&finished)?);
         warnings.iter().for_each(|warning| output.warning(warning));
@@ -173,6 +178,7 @@ fn run_one(
         // Workloads report their own claims, so they need no such hint.
         if let Some(node) = unchecked_lock(&finished.report, &finished.history)
             && scenario.workloads.is_empty()
+            && !declares_claims(&scenario.programs)
             && finished.report.verdict == Verdict::Pass
         {
             output.print(&format!(

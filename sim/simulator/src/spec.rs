@@ -40,7 +40,7 @@ pub use date::Date;
 pub use deliberate_exit::DeliberateExit;
 pub(crate) use deployment::CLIENT_PORT;
 pub use deployment::{Deployment, IpVersions, Platform};
-pub use hints::{Hint, HintLevel, hint_warnings};
+pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, hint_warnings};
 pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
 pub use inference::{Continuation, Inference, InferredProperty, Loss, Signal};

@@ -3,9 +3,11 @@
 pub mod access;
 pub mod api_log;
 pub mod committed_log;
+pub mod downtime;
 pub mod facts;
 pub mod fault_coverage;
 pub mod insights;
+pub(crate) mod numbers;
 pub mod released;
 pub mod symptom;
 pub mod write_error;

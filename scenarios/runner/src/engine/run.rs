@@ -5,10 +5,12 @@ pub mod checklist;
 pub(crate) mod claim_checks;
 pub mod commands;
 pub(crate) mod contradiction;
+mod downtime_limits;
 pub(crate) mod expectations;
 #[cfg(test)]
 mod fingerprint_tests;
 pub mod inputs;
+pub mod leak_confirmation;
 pub(crate) mod queue_duplicates;
 mod recovery;
 pub mod subjects;
