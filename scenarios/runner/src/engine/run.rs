@@ -282,6 +282,9 @@ pub fn run_as(
         }
     }
     recovery::evaluate(scenario.expect.verdict, comparison, &mut outcome);
+    if recovery::is_continuation(&outcome) {
+        expectations::measure_downtime(scenario, resolved, &mut outcome);
+    }
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();

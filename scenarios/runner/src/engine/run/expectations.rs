@@ -79,9 +79,7 @@ pub(super) fn evaluate(
     let processed = log.map(|log| processed(&outcome.history, log));
     let processed = processed.unwrap_or_default();
     describe_queues(&processed, &mut outcome.report);
-    let limited = Vec::from_iter(expect.downtime_us.keys().map(String::as_str));
-    let recorded = (&outcome.history[..], outcome.inputs.as_ref());
-    add_application_downtime(&mut outcome.report, recorded, &generated.programs, &limited);
+    measure_downtime(scenario, generated, outcome);
 
     let verdict = outcome.report.verdict;
     if verdict != expect.verdict {
@@ -128,6 +126,17 @@ pub(super) fn evaluate(
     let may_trigger = |label: &String| expect.faults.get(label) != Some(&FaultOutcome::Never);
     outcome.report.untriggered.retain(may_trigger);
     findings.write_to(&mut outcome.report);
+}
+
+/// Adds the downtime of the claims and services to the outcome's report.
+pub(super) fn measure_downtime(
+    scenario: &Scenario,
+    generated: &Scenario,
+    outcome: &mut RunOutcome,
+) {
+    let limited = Vec::from_iter(scenario.expect.downtime_us.keys().map(String::as_str));
+    let recorded = (&outcome.history[..], outcome.inputs.as_ref());
+    add_application_downtime(&mut outcome.report, recorded, &generated.programs, &limited);
 }
 
 impl Findings {

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_format::internal::format::{Expect, Scenario};
 use zabsim_simulator::internal::account::Warning;
+use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::{
     Action, Fault, Hint, HintLevel, ProgramFault, SuspectedLeak, Trigger, hint_warnings,
 };
@@ -73,7 +74,11 @@ fn confirm(scenario: &Scenario, suspect: &SuspectedLeak) -> Option<Warning> {
         };
         program.host.hints.push((Hint::Leak, level));
     }
-    let report = run_as(&repeated, &scenario.plan.name, SEED, RunSettings::default()).report;
+    let settings = RunSettings {
+        basis: Basis::Nothing,
+        ..RunSettings::default()
+    };
+    let report = run_as(&repeated, &scenario.plan.name, SEED, settings).report;
     let (hint, message) = hint_warnings(&report).find(|(hint, _)| *hint == Hint::Leak)?;
     let message = format!(
         "{message}\nhint: a separate run confirmed this; to reproduce it, inject \
