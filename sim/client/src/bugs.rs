@@ -25,6 +25,8 @@ zabsim_bugs::breakable_rules! {
     resends_credentials unless CredentialsNotResent;
     /// A client that reaches no server declares its session expired.
     expires_without_server unless NeverExpiresAlone;
+    /// A connection attempt gets only its server's share of the session timeout.
+    divides_connect_timeout unless ConnectTimeoutUndivided;
 
     // Locks and elections
     /// After a create's reply is lost, a contender adopts only a node of the current session.
@@ -59,6 +61,8 @@ zabsim_bugs::breakable_rules! {
     reader_yields_to_waiting_writer unless ReadersJoinReaders;
     /// Only one client at a time waits for a permit.
     awaits_permit_alone unless AllAwaitPermit;
+    /// A waiter for a permit checks the listing that sets its watch.
+    checks_permits_with_watch unless PermitWatchedLate;
     /// `try_acquire` grants every free permit.
     grants_last_permit unless LastPermitRefused;
     /// A canceled wait for a permit deletes its node.
@@ -87,6 +91,8 @@ zabsim_bugs::breakable_rules! {
     orders_elements_by_sequence unless ElementsByName;
     /// A consumer takes an item only if its own delete succeeded.
     takes_only_what_it_deleted unless LateTakerHasIt;
+    /// A consumer waits only on the watch of a listing that was empty.
+    checks_items_with_watch unless QueueWatchedLate;
     /// Ranks are compared as numbers.
     sorts_ranks_as_numbers unless RanksAsText;
     /// Items of equal rank are ordered by sequence number.

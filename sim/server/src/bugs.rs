@@ -72,6 +72,8 @@ zab::breakable_rules! {
     reply_names_applied_state unless ReplyZxidIsLastProposed;
     /// A watch event is sent before the reply to the write that triggered the event.
     notifies_before_reply unless WatchAfterReply;
+    /// A watch event is sent even if its connection has no pending request.
+    flushes_notifications unless NotificationNotFlushed;
     /// Each change of a multi fires watches.
     every_change_fires_watches unless WatchLostOnMulti;
     /// checkWatches does not report a watch that has already fired.

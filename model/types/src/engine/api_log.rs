@@ -105,6 +105,8 @@ pub enum Method {
     AcquireReentrant(u64),
     /// Appends an item to a queue.
     Put,
+    /// Takes an item from a queue, and waits for one if necessary.
+    Take,
     /// Adds to a counter, or sets it conditionally.
     UpdateCounter,
     /// Takes an ID from a generator with this block size.

@@ -316,7 +316,8 @@ impl Contender {
     async fn wait_for_permit(&self) -> Result<(), ClientError> {
         match self.client.get_children_watch(self.object.clone()).await {
             Ok((names, watch)) => {
-                if let Position::Full = self.position_among(&names, 0)?
+                let is_full = matches!(self.position_among(&names, 0)?, Position::Full);
+                if (is_full || !self.client.bugs().checks_permits_with_watch())
                     && let Watched::SessionEnded = watch.await
                 {
                     return Err(ClientError::SessionExpired);
