@@ -180,6 +180,7 @@ pub const ALL: &[Check] = &[
     api::abandoned_nodes::CHECK,
     api::recipe_writes::CHECK,
     api::needless_wait::CHECK,
+    api::missed_turn::CHECK,
 ];
 
 /// The result of one check.

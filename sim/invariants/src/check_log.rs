@@ -56,6 +56,8 @@ pub(super) struct CheckLog {
     results: [CheckResult; CHECKS],
     /// The run's first violation of any check.
     first: Option<(Violation, Cause)>,
+    /// Whether a check other than the timed ones is violated.
+    pub(super) must_halt: bool,
 }
 
 impl CheckLog {
@@ -64,6 +66,7 @@ impl CheckLog {
             now: Time::ZERO,
             results: std::array::from_fn(|_| CheckResult::default()),
             first: None,
+            must_halt: false,
         }
     }
 
@@ -97,6 +100,12 @@ impl CheckLog {
     /// Records a violation of `check`.
     #[cold]
     pub(super) fn violate(&mut self, check: CheckId, diagnosis: impl FnOnce() -> Diagnosis) {
+        use CheckId::{FailureDetection, TimelyElection, TimelyJoin, TimelyReconnect};
+        let is_timed = matches!(
+            check,
+            FailureDetection | TimelyElection | TimelyJoin | TimelyReconnect
+        );
+        self.must_halt |= !is_timed;
         let result = &mut self.results[check as usize];
         result.violations += 1;
         if result.violations == 1 {

@@ -1,13 +1,16 @@
 //! Routes events between servers and clients to the client-facing checks.
 
-use super::{Checks, ServiceFacts, answers_in_order, calm, nothing_forgotten, prompt_reads};
+use super::{
+    Checks, ServiceFacts, answers_in_order, calm, nothing_forgotten, prompt_notifications,
+    prompt_reads,
+};
 use zab::Message;
 use zabsim_server::{ConnId, Timer};
 use zabsim_types::{ClientFrame, Op, ProcessId, ServerFrame, ServerId, SessionId, Time, Xid};
 
-/// An event that concerns a server's clients. The ensemble is *idle* if it has no work in flight,
-/// and *quiet* if there was no recent *disturbance*: a fault, a restart, or a change of role or
-/// configuration.
+/// An event that concerns a server's clients. The ensemble is *idle* if a leader and a quorum have
+/// no work in flight, and *quiet* if there was no recent *disturbance*: a fault, a restart, or a
+/// change of role or configuration.
 #[derive(Clone, Copy, Debug)]
 pub enum ClientEvent<'a> {
     /// A client's frame reaches the server.
@@ -44,6 +47,14 @@ impl Checks {
         let server = self.ensemble.server_mut(server);
         server.clock = clock;
         server.steps += 1;
+        server.applied_before_step = server.applied;
+    }
+
+    /// Specifies the servers that later [`ClientEvent::Idles`] events do not describe, because they
+    /// are outside the idle quorum. By default there are none.
+    #[doc(hidden)]
+    pub fn set_busy_servers(&mut self, busy: zab::PeerSet) {
+        self.idle_leader.busy = busy;
     }
 
     /// Records that the pipeline stage that applies commits on `server` was scheduled (`true`) or
@@ -82,6 +93,12 @@ impl Checks {
                 self.on_session_frame(server, session, frame);
             }
             ClientEvent::Answers(conn, frame) => {
+                if let ServerFrame::Event {
+                    zxid: Some(zxid), ..
+                } = frame
+                {
+                    prompt_notifications::on_event(ensemble, check_log, server, *zxid);
+                }
                 if let Some(connection) = self.connections.get(conn) {
                     answers_in_order::on_server_frame(check_log, server, connection, frame);
                     calm::on_server_frame(ensemble, check_log, (server, connection), frame);

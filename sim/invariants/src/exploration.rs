@@ -50,6 +50,7 @@ impl Checks {
             session_upgrades: _,
             sweeps: _,
             client_limits: _,
+            progress: _,
         } = self;
         ensemble.servers().for_each(|server| server.hash(state));
         ensemble.transactions.hash(state);

@@ -1,12 +1,12 @@
 //! Detects the moments at which a leader's session timer fires while the ensemble is *idle*, which
-//! means that it has no work in flight.
+//! means that the leader and a quorum have no work in flight.
 //!
-//! At such an *idle tick*, every server has read all frames, and everything that the leader started
-//! at earlier timers is committed. A check can therefore distinguish omitted work from slow work,
-//! without a time limit for disks, links or stages.
+//! At such an *idle tick*, those servers have read all frames, and everything that the leader
+//! started at earlier timers is committed. A check can therefore distinguish omitted work from slow
+//! work, without a time limit for disks, links or stages.
 
 use super::observed_ensemble::ObservedEnsemble;
-use zab::Time;
+use zab::{PeerSet, Time};
 use zabsim_types::ServerId;
 
 /// A leader's session timer that fires while the ensemble is idle.
@@ -18,6 +18,8 @@ pub(super) struct IdleTick {
     /// The leader's clock at its previous session timer, or `None` at the first idle tick of its
     /// epoch. Times that a check recorded in an earlier epoch are not comparable with `clock`.
     pub(super) last_timer: Option<Time>,
+    /// The servers outside the idle quorum.
+    pub(super) busy: PeerSet,
 }
 
 /// Tracks the leader's session timers to find the idle ticks.
@@ -28,6 +30,8 @@ pub(super) struct IdleLeader {
     /// The leader and epoch of the last idle tick, and that leader's clock at its latest session
     /// timer, whether idle or not. `None` before the first idle tick.
     last_timer: Option<((ServerId, zab::Epoch), Time)>,
+    /// The servers that were outside the quorum when the ensemble was last idle.
+    pub(super) busy: PeerSet,
 }
 
 impl IdleLeader {
@@ -54,6 +58,7 @@ impl IdleLeader {
             leader: server,
             clock: seen.clock,
             last_timer: last_timer.map(|(_, clock)| clock),
+            busy: self.busy,
         })
     }
 }

@@ -71,8 +71,8 @@
 //! - Leader continues after a failed write (2247): no-illegal-event.
 //! - Proposals sent only to learners that acknowledged NEWLEADER: history-consistency; total-order.
 //! - Commit out of order: durability-before-ack, total-order.
-//!
-//! Endless elections and failures to join are liveness bugs, which the run itself reports.
+//! - Endless elections and failures to join (480, 1732, 1805): timely-election, timely-join. After
+//!   the faults have ended, the run itself reports them.
 
 mod agreement;
 mod answers_in_order;
@@ -93,7 +93,9 @@ mod ephemeral_owners;
 mod epoch_monotonicity;
 mod epoch_promised_once;
 mod exploration;
+mod failure_detection;
 mod global_primary_order;
+mod health;
 mod history;
 mod history_consistency;
 mod idle_leader;
@@ -112,6 +114,8 @@ mod observed_ensemble;
 pub mod panics;
 mod prefix_consistency;
 mod primary_integrity;
+mod progress_events;
+mod prompt_notifications;
 mod prompt_reads;
 mod readers_served;
 mod same_zxid_same_bytes;
@@ -123,6 +127,10 @@ mod session_expiry;
 mod session_timeout;
 mod session_upgrades;
 mod sweeps;
+mod timely_election;
+mod timely_join;
+mod timely_reconnect;
+mod timing;
 mod total_order;
 mod verdicts;
 
@@ -196,6 +204,11 @@ checks! {
     SessionUpgrades = session_upgrades,
     Sweeps = sweeps,
     ClientLimits = client_limits,
+    PromptNotifications = prompt_notifications,
+    FailureDetection = failure_detection,
+    TimelyElection = timely_election,
+    TimelyJoin = timely_join,
+    TimelyReconnect = timely_reconnect,
 }
 
 /// The initial state and settings of the ensemble.
@@ -288,6 +301,8 @@ pub struct Checks {
     session_upgrades: session_upgrades::SessionUpgrades,
     sweeps: sweeps::Sweeps,
     client_limits: client_limits::ClientLimits,
+    /// The state of the timed progress checks, or `None` if they are off.
+    progress: Option<Box<progress_events::Progress>>,
     /// A reused buffer for the records of the current append.
     records: Vec<Record>,
 }
@@ -317,6 +332,7 @@ impl Checks {
             session_upgrades: Default::default(),
             sweeps: Default::default(),
             client_limits: Default::default(),
+            progress: None,
             records: Vec::new(),
         }
     }
@@ -362,6 +378,7 @@ impl Checks {
     /// Checks one action or event of `server` at virtual time `at`.
     pub fn observe(&mut self, at: Time, server: ServerId, observed: &Observed<'_>) {
         self.check_log.set_time(at);
+        self.track_health(at, server, observed);
         match *observed {
             Observed::Sent { to, link, message } => self.on_sent(server, to, link, message),
             Observed::Disk(op) => self.on_disk_op(server, op),
@@ -381,7 +398,10 @@ impl Checks {
                 self.session_timeout.on_crash(server);
                 self.readers_served.on_crash(server);
             }
-            Observed::Paused(paused) => self.ensemble.server_mut(server).paused = paused,
+            Observed::Paused(paused) => {
+                self.ensemble.server_mut(server).paused = paused;
+                self.session_expiry.on_pause();
+            }
             Observed::Restless(event, quiet) => {
                 calm::on_disruption(&mut self.check_log, server, event, quiet);
             }

@@ -1,6 +1,6 @@
-//! **Nothing forgotten**: an idle ensemble has replied to every request that reached a server. The
-//! ensemble is *idle* if all servers serve under one leader, and no message, disk operation or
-//! stage is pending.
+//! **Nothing forgotten**: an idle quorum has replied to every request that reached one of its
+//! servers. A quorum is *idle* if it serves under one leader, and has no pending message, disk
+//! operation or stage. The other servers may be down, slow or unreachable.
 //!
 //! A dropped request may not show in any history, because a later request unblocks it or the client
 //! retries elsewhere. The check therefore runs whenever a server timer fires. It measures no time,
@@ -9,9 +9,9 @@
 //!
 //! Some work legitimately waits for a timer. A `sync` may need the leader's next ping if learners
 //! rejoined after the last one, so it is checked only when the ensemble is also *quiet*, with no
-//! recent fault, restart or change of role or configuration. If the leader is no longer a voter, or
-//! a voter is observing or absent, the ensemble may be waiting for a tick to end the epoch. Such an
-//! ensemble does not count as idle.
+//! recent fault, restart or change of role or configuration. If the leader is no longer a voter,
+//! the ensemble may be waiting for a tick to end the epoch, and does not count as idle. Nor does a
+//! voter that is still observing count toward the quorum.
 //!
 //! `prompt-reads` checks the same property for reads on a busy server.
 
@@ -22,7 +22,8 @@ use zabsim_types::ServerId;
 use zabsim_types::diagnosis;
 
 pub(super) const NAME: &str = "nothing-forgotten";
-pub(super) const ABOUT: &str = "an idle ensemble has replied to every request.";
+pub(super) const ABOUT: &str =
+    "an idle quorum has replied to every request, even if the other servers are faulty.";
 
 /// Checks a connection while the ensemble is idle. `quiet` means that there has also been no recent
 /// disturbance.
@@ -48,7 +49,7 @@ pub(super) fn on_idle(
         let (request, unanswered) = unanswered.unwrap_or_default();
         diagnosis!(
             "request-unanswered",
-            "{server} has not replied to {unanswered}, and the ensemble has no work in flight"
+            "{server} has not replied to {unanswered}, and its quorum has no work in flight"
         )
         .about(server)
         .with("request", request)

@@ -97,6 +97,8 @@ pub(super) struct Server {
     pub(super) committed: Zxid,
     /// The last transaction in its tree.
     pub(super) applied: Zxid,
+    /// The value of `applied` at the start of the server's last step.
+    pub(super) applied_before_step: Zxid,
     /// Whether the server has delivered a transaction since it started.
     pub(super) has_delivered: bool,
     /// The highest zxid that the server has ever delivered, across restarts.
@@ -141,6 +143,7 @@ impl Hash for Server {
             established,
             committed,
             applied,
+            applied_before_step: _,
             has_delivered: _,
             delivered,
             acked_epoch,
@@ -307,6 +310,7 @@ impl ObservedEnsemble {
                 established: None,
                 committed: Zxid::ZERO,
                 applied: Zxid::ZERO,
+                applied_before_step: Zxid::ZERO,
                 delivered: Zxid::ZERO,
                 acked_epoch: None,
                 disk_failed: false,

@@ -4,8 +4,8 @@
 //!
 //! A session that never expires keeps its locks and other ephemeral nodes, but every response is
 //! still legal. Slow disks and links can delay an expiry without limit, so the check runs only
-//! while the ensemble is *idle*, with no work in flight. It measures a silence on the leader's
-//! clock from the first [`IdleTick`] after the last contact.
+//! while the leader and a quorum are *idle*, with no work in flight. It measures a silence on the
+//! leader's clock from the first [`IdleTick`] after the last contact.
 //!
 //! Learners report their active sessions to the leader, and such a report counts as contact. A
 //! learner therefore must not report a session whose client has sent it nothing since an earlier
@@ -18,7 +18,7 @@ use super::CheckId::SessionExpiry as ID;
 use super::check_log::CheckLog;
 use super::idle_leader::IdleTick;
 use std::collections::BTreeMap;
-use zab::Time;
+use zab::{PeerId, Time};
 use zabsim_server::{InitialState, Txn, TxnBody};
 use zabsim_types::diagnosis;
 use zabsim_types::{ServerId, SessionId};
@@ -118,6 +118,14 @@ impl SessionExpiry {
         }
     }
 
+    /// Restarts all silences. A leader that resumes from a pause processes queued reports, which
+    /// the checks do not see if their link has broken in the meantime.
+    pub(super) fn on_pause(&mut self) {
+        for open in self.sessions.values_mut() {
+            open.silent_since = None;
+        }
+    }
+
     /// Checks that `learner` may report `session` as active.
     pub(super) fn on_report_sent(
         &mut self,
@@ -142,8 +150,10 @@ impl SessionExpiry {
 
     /// Checks that no open session was overdue at the leader's previous timer.
     pub(super) fn on_idle_tick(&mut self, check_log: &mut CheckLog, tick: IdleTick) {
-        self.reportable.retain(|(session, _), frame| {
-            *frame = Frame::Read;
+        self.reportable.retain(|(session, server), frame| {
+            if !tick.busy.contains(PeerId(server.0)) {
+                *frame = Frame::Read;
+            }
             self.sessions.contains_key(session)
         });
         for (session, open) in &mut self.sessions {

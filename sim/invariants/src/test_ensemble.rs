@@ -54,7 +54,7 @@ struct Host {
 pub(super) struct TestEnsemble {
     pub(super) checks: Checks,
     hosts: BTreeMap<ServerId, Host>,
-    now_us: u64,
+    pub(super) now_us: u64,
     /// Whether to report real tree digests. If false, the zxid serves as the digest.
     pub(super) real_digests: bool,
 }

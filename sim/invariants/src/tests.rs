@@ -13,6 +13,7 @@ mod integrity;
 mod leadership;
 mod listings;
 mod order;
+mod progress;
 mod sequence;
 mod synchronization;
 
@@ -26,9 +27,9 @@ use zab::{DiskOp, Epoch, FileName, Message, Note, PeerState, Phase, Txn, Zxid};
 use zabsim_server::TxnBody;
 use zabsim_types::SessionId;
 
-/// Executes two correct runs. The first has writes, a crash, a failover and a rejoin. In the
-/// second, the servers upgrade a session and remove a TTL node. Every check must be evaluated, and
-/// none may be violated.
+/// Executes three correct runs. The first has writes, a crash, a failover and a rejoin. In the
+/// second, the servers upgrade a session and remove a TTL node. The third has bounded waits. Every
+/// check must be evaluated, and none may be violated.
 #[test]
 fn a_correct_run_satisfies_every_check() {
     let mut ensemble = TestEnsemble::new();
@@ -68,11 +69,10 @@ fn a_correct_run_satisfies_every_check() {
     clients::lose_leader(&mut ensemble);
     ensemble.check_at_end();
     ensemble.checks.at_listing(S3, || listings::listing(&[]));
-    ensemble.assert_no_violation();
-    let duties = duties::correct_run();
-    duties.assert_no_violation();
+    let runs = [ensemble, duties::correct_run(), progress::correct_run()];
+    runs.iter().for_each(TestEnsemble::assert_no_violation);
     let idle: Vec<_> = (STEP_CHECKS.iter().map(|(name, _)| name))
-        .filter(|name| ensemble.evaluation_count(name) + duties.evaluation_count(name) == 0)
+        .filter(|name| runs.iter().all(|run| run.evaluation_count(name) == 0))
         .collect();
     assert!(idle.is_empty(), "{idle:?} examined nothing");
 }

@@ -6,5 +6,6 @@ pub(crate) mod abandoned_nodes;
 pub(crate) mod client_session;
 pub(crate) mod fairness;
 pub(crate) mod hold_status;
+pub(crate) mod missed_turn;
 pub(crate) mod needless_wait;
 pub(crate) mod recipe_writes;

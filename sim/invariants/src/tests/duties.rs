@@ -201,6 +201,18 @@ fn detects_a_learner_that_keeps_reporting_a_silent_client() {
 }
 
 #[test]
+fn a_learner_outside_the_idle_quorum_may_still_have_unread_frames() {
+    let mut ensemble = ensemble_with_session();
+    let ping = ClientEvent::Asks(CONN, &ClientFrame::Ping);
+    observe_client(&mut ensemble, S2, ping);
+    (ensemble.checks).set_busy_servers([zab::PeerId(S2.0)].into_iter().collect());
+    idle_ticks(&mut ensemble, S1, &[1_000]);
+    report_activity(&mut ensemble);
+    report_activity(&mut ensemble);
+    ensemble.assert_no_violation();
+}
+
+#[test]
 fn the_sessions_and_nodes_of_an_initial_tree_must_end_too() {
     let mut initial = InitialState::new(BTreeMap::from([(SESSION, 3_000)]), 1);
     let (content, stat) = ((None, Acl::OPEN), Stat::default());

@@ -120,6 +120,7 @@ impl Simulator {
         self.complete_leader_requests();
         self.run_programs();
         self.record_server_states();
+        self.check_waits();
         self.schedule_hosts();
     }
 

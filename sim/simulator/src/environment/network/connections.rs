@@ -298,6 +298,7 @@ impl Net {
                 continue;
             }
             broken += 1;
+            self.paths.between(a, b).impair(now);
             // The reset originates in the network, so each end sees it as a close by the other.
             let notified_ends: &[usize] = if half_open {
                 &[1 - other]
@@ -333,6 +334,7 @@ impl Net {
         }
         let due = departure.plus(latency).max(traffic.last_due);
         traffic.last_due = due;
+        path_state.carry(due);
         traffic.items.push_back((due, item));
         if !traffic.scheduled && open {
             traffic.scheduled = true;
@@ -593,6 +595,7 @@ impl Net {
                 continue;
             }
             let due = now.plus(self.paths.latency(path));
+            self.paths.get(path).carry(due);
             let traffic = &mut self.connections.links[link as usize].directions[direction];
             traffic.last_due = traffic.last_due.max(due);
             traffic.scheduled = true;

@@ -90,6 +90,7 @@ impl Net {
             copies += u32::from(self.datagrams.loss_stream.per_mille(*repeated_per_mille));
         }
         if lost {
+            path_state.impair(now);
             return;
         }
         if self.datagrams.in_flight() >= IN_FLIGHT_MAX {
@@ -101,7 +102,9 @@ impl Net {
                 let stream = &mut self.datagrams.loss_stream;
                 let max = *stream.pick(&DUPLICATE_DELAY_US_MAX);
                 due = due.plus(stream.range((0, max)));
+                self.paths.get(path).impair(due);
             }
+            self.paths.get(path).carry(due);
             let slot = self.datagrams.enqueue(datagram.clone());
             queue.push(due, Event::DatagramArrival { slot });
         }

@@ -117,6 +117,12 @@ impl Net {
         !self.paths.is_open(from, to)
     }
 
+    /// Returns the time from which no fault has affected the traffic from one server to another, or
+    /// `None` if the path is cut. The time is in the future while delayed traffic is in flight.
+    pub(crate) fn clear_since(&self, from: Node, to: Node) -> Option<Time> {
+        self.paths.clear_since(from, to)
+    }
+
     /// Returns whether the result of [`is_cut`](Net::is_cut) may have changed since the last call.
     pub(crate) fn take_cuts_changed(&mut self) -> bool {
         std::mem::take(&mut self.cuts_changed)
@@ -134,6 +140,7 @@ impl Net {
     /// Resumes delivery on a path if it is now open.
     fn resume_delivery(&mut self, queue: &mut Queue, now: Time, from: Node, to: Node) {
         if self.paths.between(from, to).is_open() {
+            self.paths.reopen(now, from, to);
             self.resume_connections(queue, now, from, to);
             self.resume_datagrams(queue, now, from, to);
         }

@@ -4,6 +4,7 @@ use super::{Datagram, Node};
 use crate::spec::Environment;
 use crate::spec::streams;
 use zabsim_machine::internal::Stream;
+use zabsim_types::Time;
 
 /// The path from one process to another.
 #[derive(Debug, Default)]
@@ -22,12 +23,27 @@ pub(super) struct Path {
     pub(super) limits: Vec<(u32, u64)>,
     /// The newest election message that could not be delivered.
     pub(super) waiting: Option<Datagram>,
+    /// The last time at which a fault affects the traffic so far.
+    impaired_until: Time,
 }
 
 impl Path {
     /// Whether the path is neither blocked nor stalled.
     pub(super) fn is_open(&self) -> bool {
         self.blocked == 0 && self.stalled == 0
+    }
+
+    /// Records that a fault affects the path's traffic until `until`.
+    pub(super) fn impair(&mut self, until: Time) {
+        self.impaired_until = self.impaired_until.max(until);
+    }
+
+    /// Records an item that arrives at `due`, as an impairment if a fault slows the path.
+    #[inline]
+    pub(super) fn carry(&mut self, due: Time) {
+        if !self.delays.is_empty() || !self.limits.is_empty() {
+            self.impair(due);
+        }
     }
 
     /// Returns the lowest bandwidth limit in bytes per second, or `None` if there is none.
@@ -118,6 +134,19 @@ impl Paths {
     /// Whether the path from one process to another is neither blocked nor stalled.
     pub(super) fn is_open(&self, from: Node, to: Node) -> bool {
         self.paths[self.index(from, to)].is_open()
+    }
+
+    /// Returns the end of the last impairment of a path, or `None` if the path is closed.
+    pub(super) fn clear_since(&self, from: Node, to: Node) -> Option<Time> {
+        let path = &self.paths[self.index(from, to)];
+        path.is_open().then_some(path.impaired_until)
+    }
+
+    /// Records that a path between servers has reopened at `now`. Its held traffic has yet to
+    /// arrive.
+    pub(super) fn reopen(&mut self, now: Time, from: Node, to: Node) {
+        let arrived = now.plus(self.environment.link_us.1);
+        self.between(from, to).impair(arrived);
     }
 
     /// Returns the path from one process to another.

@@ -3,6 +3,7 @@
 //! `server` and `client` are zero-based indexes. `quiescence.rs` defines a *quiet* and an *idle*
 //! ensemble.
 
+mod progress;
 mod quiescence;
 mod segment_boundary;
 mod state;
@@ -11,6 +12,7 @@ pub(super) use state::StepChecks;
 
 use super::Simulator;
 use crate::environment::network::Node;
+use zabsim_invariants::internal::ProgressEvent;
 use zabsim_invariants::{Checks, ClientEvent, Files, Observed, Restless};
 use zabsim_server::{ConnId, Effect, Input, Stage};
 use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Time};
@@ -105,7 +107,18 @@ impl Simulator {
     /// Passes a client-related input to the checks before the server processes it.
     #[inline]
     pub(super) fn check_input(&mut self, server: usize, clock: zab::Time, input: &Input) {
-        self.checks.invariants.steps(self.servers[server].id, clock);
+        let id = self.servers[server].id;
+        self.checks.invariants.steps(id, clock);
+        match input {
+            Input::Zab(zab::Input::Message { link, .. }) => {
+                let from = self.net.other_end(link.0 as u32, server as Node);
+                self.check_progress(ProgressEvent::Hears(id, ServerId(from as u8 + 1)));
+            }
+            Input::Zab(zab::Input::Notification { from, .. }) => {
+                self.check_progress(ProgressEvent::Hears(id, ServerId(from.0)));
+            }
+            _ => {}
+        }
         let what = match input {
             Input::ClientFrame { conn, frame } => {
                 if let ClientFrame::Request {
@@ -148,10 +161,13 @@ impl Simulator {
         self.check_observation(server, &Observed::Client(&what));
     }
 
-    /// Reports each of the server's connections to the checks if the ensemble has no work left. A
-    /// request that is still pending at such a time will never get a response.
+    /// Reports each of the server's connections to the checks if the server is in an idle quorum.
+    /// A request that is still pending at such a time waits for something that it does not need.
     fn check_idle(&mut self, server: usize) {
-        if self.recorder.is_recording() && self.is_idle() {
+        if self.recorder.is_recording()
+            && let Some(busy) = self.outside_idle_quorum(&self.servers[server])
+        {
+            self.checks.invariants.set_busy_servers(busy);
             let quiet = self.is_quiet();
             for link in self.net.live_at(server as Node).to_vec() {
                 let what = ClientEvent::Idles(ConnId(u64::from(link)), quiet);

@@ -1,13 +1,14 @@
 //! Two predicates that the invariant checks rely on. In a *quiet* ensemble, no server has a reason
-//! to leave its role or close a connection. In an *idle* ensemble, no work is in progress, so a
-//! request that is still pending will never get a response.
+//! to leave its role or close a connection. In an *idle* quorum, no work is in progress, so no
+//! request to one of its servers should be pending.
 
 use crate::environment::event_queue::Event;
+use crate::environment::membership::peers;
 use crate::environment::network::Node;
 use crate::environment::server_process::ServerProcess;
 use crate::faults::View;
 use crate::simulator::Simulator;
-use zab::{PeerState, StepDownReason};
+use zab::{PeerId, PeerSet, PeerState, StepDownReason};
 use zabsim_types::{ServerId, Time};
 
 impl Simulator {
@@ -35,27 +36,48 @@ impl Simulator {
             })
     }
 
-    /// Whether the ensemble is idle: all servers serve under one leader, no voter still acts as an
-    /// observer, and only a timer or a client can cause further work.
+    /// Whether all servers and voters are in an idle quorum.
     pub(in crate::simulator) fn is_idle(&self) -> bool {
-        let is_work =
-            |event: &Event| matches!(event, Event::RunStage { .. } | Event::DiskCompletion { .. });
-        let has_no_pending_work = |server: &ServerProcess| {
+        let exists = |id: &ServerId| usize::from(id.0) <= self.servers.len();
+        let busy = self.outside_idle_quorum(&self.servers[0]);
+        busy.is_some_and(PeerSet::is_empty) && self.servers.voters().iter().all(exists)
+    }
+
+    /// If `member` is in an idle quorum, returns the servers that are not. An idle quorum consists
+    /// of a leader that is a voter and its learners for which only a timer, a client or another
+    /// server can cause further work.
+    pub(super) fn outside_idle_quorum(&self, member: &ServerProcess) -> Option<PeerSet> {
+        let leader = member.role.leader.filter(|_| member.serves())?;
+        let (leader_id, voters) = (ServerId(leader.0), self.servers.voters());
+        if self.established_leader() != Some(leader_id) || !voters.contains(&leader_id) {
+            return None;
+        }
+        let may_be_idle = |server: &ServerProcess| {
+            let has_idle_link = || self.net.are_zab_links_idle(Node::from(server.id.0 - 1));
             server.serves()
+                && server.role.leader == Some(leader)
                 && server.pause_count == 0
                 && server.inbox.is_empty()
-                && self.net.are_zab_links_idle(Node::from(server.id.0 - 1))
+                && !(server.role.state == PeerState::Observing && voters.contains(&server.id))
+                && (server.id == leader_id || has_idle_link())
         };
-        let leads = |server: &&ServerProcess| server.role.state == PeerState::Leading;
-        let is_not_observing = |id: &ServerId| {
-            let server = self.servers.get(usize::from(id.0) - 1);
-            server.is_some_and(|server| server.role.state != PeerState::Observing)
+        let busy = self.servers.iter().filter(|server| !may_be_idle(server));
+        let mut busy = peers(busy.map(|server| server.id));
+        let has_quorum = |busy: PeerSet| {
+            let is_idle = |id: &ServerId| !busy.contains(PeerId(id.0));
+            let idle = self.servers.iter().map(|server| server.id).filter(is_idle);
+            is_idle(&leader_id) && is_idle(&member.id) && self.servers.memberships().is_quorum(idle)
         };
-        let mut leaders = self.servers.iter().filter(leads);
-        self.servers.iter().all(has_no_pending_work)
-            && self.servers.voters().iter().all(is_not_observing)
-            && matches!((leaders.next(), leaders.next()), (Some(one), None) if self.servers.voters().contains(&one.id))
-            && !self.queue.events().any(is_work)
+        // Scanning the event queue is expensive, so avoid it if possible.
+        if !has_quorum(busy) {
+            return None;
+        }
+        for event in self.queue.events() {
+            if let Event::RunStage { server, .. } | Event::DiskCompletion { server, .. } = event {
+                busy.insert(PeerId(server + 1));
+            }
+        }
+        has_quorum(busy).then_some(busy)
     }
 }
 

@@ -5,7 +5,10 @@ use crate::environment::real_time;
 use crate::environment::server_process::StateMachine;
 use crate::environment::starting_tree::StartingTree;
 use crate::record::committed_log::Log;
+use crate::simulator::clients::RECONNECT_US;
+use crate::simulator::servers::{FINALIZE_WAIT_US, notify_us};
 use crate::spec::{Plan, quorum_config};
+use zabsim_invariants::internal::{ProgressEvent, Timing};
 use zabsim_invariants::{Checks, Facts, Files, Observed, ServiceFacts};
 use zabsim_server::ConnId;
 use zabsim_types::{ServerId, Time};
@@ -24,6 +27,8 @@ pub(crate) struct StepChecks {
     service: ServiceFacts,
     /// The time of the last disturbance, such as a fault, restart or role change.
     pub(super) disturbed_at: Time,
+    /// The earliest time at which to look for overdue waits again.
+    pub(super) next_sample_at: Time,
     /// Whether the step checks run. They need to observe every step of every server, so they are
     /// off for real servers and after recording has stopped.
     is_enabled: bool,
@@ -43,6 +48,7 @@ impl StepChecks {
             invariants: new_checks(plan).with_service(service),
             service,
             disturbed_at: Time::ZERO,
+            next_sample_at: Time::ZERO,
             is_enabled: true,
             observations: 0,
             sampled_checks_ns: 0,
@@ -96,7 +102,7 @@ impl StepChecks {
         }
     }
 
-    /// Checks an event of `server`, and returns whether an invariant is violated.
+    /// Checks an event of `server`, and returns whether a violation ends the run.
     #[inline]
     pub(super) fn observe(&mut self, now: Time, server: ServerId, observed: &Observed<'_>) -> bool {
         if !self.is_enabled {
@@ -110,10 +116,18 @@ impl StepChecks {
         } else {
             self.invariants.observe(now, server, observed);
         }
-        self.invariants.is_violated()
+        self.invariants.must_halt()
     }
 
-    /// Runs a check of a disk's contents, and returns whether an invariant is violated.
+    /// Passes an event to the timed checks, whose violations do not end the run.
+    #[inline]
+    pub(super) fn observe_progress(&mut self, now: Time, event: ProgressEvent<'_>) {
+        if self.is_enabled {
+            self.invariants.observe_progress(now, event);
+        }
+    }
+
+    /// Runs a check of a disk's contents, and returns whether a violation ends the run.
     pub(super) fn timed(&mut self, check: impl FnOnce(&mut Checks)) -> bool {
         if !self.is_enabled {
             return false;
@@ -121,7 +135,7 @@ impl StepChecks {
         let start = real_time::now();
         check(&mut self.invariants);
         self.disk_checks_ns += start.elapsed().as_nanos() as u64;
-        self.invariants.is_violated()
+        self.invariants.must_halt()
     }
 
     /// Checks the durable files of all servers at the end of the run.
@@ -159,10 +173,27 @@ fn service_facts(plan: &Plan) -> ServiceFacts {
     service
 }
 
+fn timing(plan: &Plan) -> Timing {
+    let (ensemble, environment) = (&plan.ensemble, &plan.environment);
+    let tick_us = u64::from(ensemble.tick_ms) * 1_000;
+    Timing {
+        servers: ensemble.servers() as u8,
+        tick_us,
+        init_limit: ensemble.init_limit,
+        sync_limit: ensemble.sync_limit,
+        finalize_wait_us: FINALIZE_WAIT_US,
+        notify_us: notify_us(tick_us),
+        link_us: environment.link_us.1,
+        work_us: environment.fsync_us.1.max(environment.stage_us.1),
+        drift_ppm: environment.clock_drift_ppm_max,
+        reconnect_us: RECONNECT_US,
+    }
+}
+
 /// Creates the step checks in their initial state.
 fn new_checks(plan: &Plan) -> Checks {
     let quorum = quorum_config(plan);
-    Checks::new(Facts {
+    let mut checks = Checks::new(Facts {
         joiners: non_members(&quorum, plan.ensemble.servers() as u8).collect(),
         first_configuration: plan.ensemble.rules.first_configuration.clone(),
         accepted: zab::Epoch(plan.ensemble.first_epoch - 1),
@@ -170,5 +201,9 @@ fn new_checks(plan: &Plan) -> Checks {
         outstanding_max: plan.ensemble.rules.outstanding_max,
         tick_us: u64::from(plan.ensemble.tick_ms) * 1_000,
         quorum,
-    })
+    });
+    if plan.ensemble.real_servers.is_none() && plan.ensemble.servers() > 0 {
+        checks.expect_progress(timing(plan));
+    }
+    checks
 }

@@ -14,6 +14,7 @@ pub(crate) mod test_requests;
 pub(super) use claims::Claimant;
 pub(super) use program_events::PathFault;
 pub use sessions::put_in_order;
+pub(super) use setup::RECONNECT_US;
 
 use crate::environment::client_process::ClientProcess;
 use crate::environment::executor::{Executor, StepCounter};

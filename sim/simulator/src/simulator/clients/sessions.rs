@@ -96,6 +96,9 @@ impl Simulator {
     /// Passes an input to the session state machine and performs the resulting effects.
     fn step_client(&mut self, client: usize, input: Input) {
         self.record(self.client_actor(client), &Entry::ClientInput(&input));
+        if matches!(input, Input::Move { .. }) {
+            self.end_client_search(client);
+        }
         let mut effects = std::mem::take(&mut self.clients.effects);
         let process = &mut self.clients.processes[client];
         process.port.set_now(self.now);
@@ -117,6 +120,7 @@ impl Simulator {
     /// probe the main connection.
     fn perform_client_effect(&mut self, client: usize, effect: Effect) {
         self.record(self.client_actor(client), &Entry::ClientEffect(&effect));
+        self.check_client_effect(client, &effect);
         let node = self.client_node(client);
         match effect {
             Effect::Connect { server } => {
@@ -556,6 +560,7 @@ impl Simulator {
         process.port.kill();
         let id = process.id;
         self.log_process_event(client, ApiEvent::Crashed);
+        self.end_client_search(client);
         self.record(Actor::Client(id.0), &Entry::Process(ProcessEvent::Crashes));
         self.clients.executor.kill(id.0);
         self.end_claims_of(&Claimant::Client(client));
@@ -585,6 +590,7 @@ impl Simulator {
         if self.clients[client].pause_count == 0 {
             self.begin_unaware_span(Claimant::Client(client));
             self.log_process_event(client, ApiEvent::Paused);
+            self.end_client_search(client);
         }
         self.clients.processes[client].pause_count += 1;
         self.record(

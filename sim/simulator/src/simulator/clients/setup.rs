@@ -13,7 +13,7 @@ use zabsim_machine::internal::Stream;
 use zabsim_types::{CallId, ProcessId, ServerId, SessionId};
 
 /// A client's delay between connection attempts, in microseconds.
-const RECONNECT_US: u64 = 100_000;
+pub(in crate::simulator) const RECONNECT_US: u64 = 100_000;
 
 impl Simulator {
     /// Returns a client's network node.

@@ -38,6 +38,10 @@ impl Simulator {
         for server in 0..self.servers.len() {
             self.crash_server(server, Unsynced::Lost, Some(0));
         }
+        // The reset below would discard an overdue wait, which has not ended the run.
+        if self.checks.invariants().is_violated() {
+            self.control.halt_at_violation();
+        }
         if self.control.is_halted() {
             return;
         }

@@ -9,6 +9,7 @@ use crate::environment::server_process::PendingCrash;
 use crate::faults::damage_budget::Damage;
 use crate::simulator::Simulator;
 use zabsim_invariants::Observed;
+use zabsim_invariants::internal::ProgressEvent;
 use zabsim_types::ServerId;
 use zabsim_types::internal::run::Topic;
 
@@ -76,6 +77,7 @@ impl Servers {
 impl Simulator {
     /// Reschedules a server's timers after its clock has jumped or changed its rate.
     pub(in crate::simulator) fn adjust_timers(&mut self, server: usize) {
+        self.check_progress(ProgressEvent::ClockChanges(self.servers[server].id));
         let process = &mut self.servers.processes[server];
         for (slot, timer) in process.timers.iter_mut().enumerate() {
             timer.adjust(&mut self.queue, &process.clock, self.now, |generation| {

@@ -11,8 +11,8 @@ mod setup;
 mod steps;
 mod view;
 
-pub(super) use setup::CLOCK_START_US;
 pub(crate) use setup::NOTIFY_TICKS_MAX;
+pub(super) use setup::{CLOCK_START_US, FINALIZE_WAIT_US, notify_us};
 
 use crate::environment::membership::MembershipHistory;
 use crate::environment::server_process::{ServerProcess, Software};

@@ -91,6 +91,14 @@ fn planned_start_us(plan: &Plan) -> u64 {
 /// at 200 ms and stops at 60 s, which is 30 of ZooKeeper's usual 2 s ticks.
 pub(crate) const NOTIFY_TICKS_MAX: u64 = 30;
 
+/// ZooKeeper's `finalizeWait`, in microseconds.
+pub(in crate::simulator) const FINALIZE_WAIT_US: u64 = 200_000;
+
+/// Returns the initial and the maximum backoff for election notifications, in microseconds.
+pub(in crate::simulator) const fn notify_us(tick_us: u64) -> (u64, u64) {
+    (200_000, NOTIFY_TICKS_MAX * tick_us)
+}
+
 /// Creates a server that has not started yet. A server outside `quorum` gets a blank disk.
 pub(in crate::simulator) fn new_server(
     plan: &Plan,
@@ -112,9 +120,8 @@ pub(in crate::simulator) fn new_server(
             tick_us,
             init_limit: ensemble.init_limit,
             sync_limit: ensemble.sync_limit,
-            // ZooKeeper's `finalizeWait`.
-            finalize_wait_us: 200_000,
-            notify_us: (200_000, NOTIFY_TICKS_MAX * tick_us),
+            finalize_wait_us: FINALIZE_WAIT_US,
+            notify_us: notify_us(tick_us),
             commit_log_count: ensemble.commit_log_count as usize,
             disk_diff_bytes_max: ensemble.disk_diff_bytes_max,
             snap_count: snap_count as u32,

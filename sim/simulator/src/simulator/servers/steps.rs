@@ -17,7 +17,7 @@ use crate::spec::Unsynced;
 use std::collections::VecDeque;
 use zab::PeerId;
 use zabsim_invariants::Observed;
-use zabsim_server::{Effect, Input};
+use zabsim_server::{Effect, Input, Stage};
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
@@ -227,6 +227,7 @@ impl Simulator {
                     incarnation: process.incarnation,
                 };
                 self.queue.push(self.now.plus(delay), event);
+                self.check_work(server, self.now.plus(delay), stage == Stage::Snapshot);
             }
             Effect::Frame { conn, frame } => {
                 self.send_server_frame(server as u32, conn.0 as u32, frame);
@@ -271,6 +272,7 @@ impl Simulator {
                 self.net.close(&mut self.queue, now, link.0 as u32, node);
             }
             zab::Effect::Disk(op) => {
+                let reads = matches!(op, zab::DiskOp::Read { .. } | zab::DiskOp::List { .. });
                 let process = &mut self.servers.processes[server];
                 if let Some(due) = process.disk.submit(now, op, &self.plan.environment) {
                     let event = Event::DiskCompletion {
@@ -278,6 +280,7 @@ impl Simulator {
                         incarnation: process.incarnation,
                     };
                     self.queue.push(due, event);
+                    self.check_work(server, due, reads);
                 }
             }
             zab::Effect::RoleChanged(role) => self.role_changed(server, role),
