@@ -178,7 +178,8 @@ fn readiness_changes(
         {
             *copy = match event {
                 ProgramEvent::Starts(_) => program.host.ready.is_none(),
-                ProgramEvent::Host(HostEvent::Ready) => true,
+                ProgramEvent::Host(HostEvent::Ready | HostEvent::Healthy) => true,
+                ProgramEvent::Host(HostEvent::Unhealthy(_)) => false,
                 ProgramEvent::Stops(_) | ProgramEvent::Ends(_) => false,
                 _ => continue,
             };

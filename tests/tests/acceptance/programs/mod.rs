@@ -24,6 +24,7 @@ mod long_output;
 mod power_loss;
 mod properties;
 mod protocol;
+mod recovery;
 mod sanitizers;
 mod server_hosts;
 mod supervisor;

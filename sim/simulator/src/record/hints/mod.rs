@@ -30,7 +30,7 @@ use zabsim_types::{HistoryEvent, diagnosis};
 const MANUAL: &str = "docs/reference/hints.md";
 
 /// Returns the end of a hint's messages.
-fn reference(hint: Hint) -> String {
+pub(crate) fn reference(hint: Hint) -> String {
     format!("(see {MANUAL}#{})", hint.name())
 }
 
@@ -58,7 +58,9 @@ pub(crate) fn add_to_report(
     let usages = usage::measure(&activity, inputs);
     let mut raised = Vec::new();
     for &hint in HINTS {
-        if activity.infers && matches!(hint, Hint::LostEphemeral | Hint::LostWatch) {
+        // The recovery checks find these more precisely, but only after faults.
+        let is_compared = activity.infers && !report.faults.is_empty();
+        if is_compared && matches!(hint, Hint::LostEphemeral | Hint::LostWatch) {
             continue;
         }
         let findings = detect(hint, &activity, &usages, frame_bytes_max);

@@ -4,8 +4,9 @@
 
 use super::observation::{ANY_REQUEST, CLAIM, READ};
 use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::record::hints;
 use crate::spec::programs::{is_progress_report, readable_line};
-use crate::spec::{HintLevel, Inference, InferredProperty, Loss, Signal};
+use crate::spec::{Hint, HintLevel, Inference, InferredProperty, Loss, Signal};
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::facts::ClaimName;
@@ -13,8 +14,8 @@ use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, 
 use zabsim_types::text::{quoted, rounded_duration, short};
 use zabsim_types::timeline::TimelineEvent;
 
-/// The page of the manual that has a section for each signal.
-const MANUAL: &str = "docs/reference/hints.md";
+/// The end of a message about a signal that is not a hint too.
+const REFERENCE: &str = "(see docs/concepts/recovery.md)";
 
 /// The maximum number of characters of a host's last line that a message quotes.
 const LINE_CHARS_MAX: usize = 200;
@@ -37,7 +38,8 @@ pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &
         return;
     };
     let (property, name) = (&loss.property, loss.property.signal.name());
-    let reference = format!("(see {MANUAL}#{name})");
+    let hint = Hint::ALL.iter().find(|it| it.name() == name);
+    let reference = hint.map_or(REFERENCE.into(), |it| hints::reference(*it));
     if failure.is_none() {
         // The text has no time or host, so that a set of runs reports it once.
         let summary = format!(

@@ -49,7 +49,15 @@ fn configured_level(property: &InferredProperty, program: &ProgramSpec) -> Optio
     let hints = program.host.hints.iter().map(|it| (it.0.name(), it.1));
     let levels = hints.chain(inferred.map(|it| (&*it.0, it.1)));
     let find = |name: &str| levels.clone().rfind(|it| it.0 == name).map(|it| it.1);
-    find(&property.name()).or_else(|| find(property.signal.name()))
+    // The starts of a claim are only further evidence that it finds holders.
+    let claim = property
+        .subject
+        .strip_prefix(CLAIM)
+        .filter(|_| property.signal == Signal::Requests);
+    let holder = Signal::Holder.name();
+    let of_holder =
+        || claim.and_then(|it| find(&format!("{holder}:{it}")).or_else(|| find(holder)));
+    (find(&property.name()).or_else(of_holder)).or_else(|| find(property.signal.name()))
 }
 
 /// Whether a declared property sets its own deadline for the same subject.
