@@ -20,6 +20,9 @@ const REFERENCE: &str = "(see docs/concepts/recovery.md)";
 /// The maximum number of characters of a host's last line that a message quotes.
 const LINE_CHARS_MAX: usize = 200;
 
+/// The maximum number of properties that a message names.
+const LISTED_MAX: usize = 5;
+
 /// A gap in a lasting signal that is too short to mention, in microseconds.
 const HANDOVER_US: u64 = 100_000;
 
@@ -103,9 +106,15 @@ fn diagnose(loss: &Loss, found: &Inference, inputs: &RecordedInputs) -> Diagnosi
     if let Some(at) = (found.continuation.as_ref()).and_then(|it| it.skips_faults_from) {
         message += &format!("\nThe faults end at {at}, because a later one hid the damage");
     }
+    let failed = found.losses.iter().map(|it| &it.property);
+    let failed =
+        failed.filter(|it| it.level == HintLevel::Error && it.programs == property.programs);
+    let entries = failed
+        .take(LISTED_MAX)
+        .map(|it| format!("{} = \"off\"", quoted(&it.name())));
     message += &format!(
-        "\nhint: if this is intended, set hints = {{ {} = \"off\" }} for {}",
-        quoted(&property.name()),
+        "\nhint: if this is intended, set hints = {{ {} }} for {}",
+        Vec::from_iter(entries).join(", "),
         property.programs.join(" or ")
     );
     let (program, subject) = (property.programs.join(","), &property.subject);
