@@ -128,6 +128,17 @@ CORRECT = {
                 print(name, 'leads')
         time.sleep(int(name[-1]))
         run(step, 15)""",
+    "shards that end up on one host": """
+        owned = {}
+        def step(zk, second):
+            for shard in ['/1', '/2']:
+                if (shard[1] == name[-1] or second > 2) and create(zk, shard):
+                    owned[shard] = zk
+                if owned.get(shard) is zk:
+                    zk.call(SET, shard, 0, -1)
+        run(step, 15)""",
+    "watch on an absent node":
+        "run(lambda zk, second: fresh and second == 0 and zk.call(EXISTS, '/barrier', True))",
     "polling instead of a watch": """
         def step(zk, second):
             create(zk, '/feed', 0) if second == 0 else zk.call(SET, '/feed', 0, -1)
@@ -144,6 +155,31 @@ def test_a_correct_program_passes_without_a_warning(project, name):
     assert not warnings(report)
     # The saved run is the ordinary one, and not a continuation.
     assert report["virtual_ms"] < 60_000
+
+
+def test_a_role_may_move_between_programs_that_name_their_nodes(project):
+    text = CORRECT["role that moves"].replace("int(name[-1])", "len(name) - 4")
+    text = text.replace("zk.call(SET, '/leader', 0, -1)",
+                        "create(zk, '/of-' + name, 0) or zk.call(SET, '/of-' + name, 0, -1)")
+    programs = [app(text, name=name, copies=1) for name in ["beta", "alpha"]]
+    report = run(project, *programs, faults=[fault({"client_expire": ["beta"]}, at=5)])
+    assert "stalled-requests:setData /of-{host}" in inferred(report)
+
+
+def test_an_exit_excuses_only_the_state_of_its_own_program(project):
+    late = "run(lambda zk, second: create(zk, '/' + name) if fresh else second < 60 or sys.exit())"
+    run(project, app(late, hints={"early-exit": "off"}))
+
+    sidecar = app("run(lambda zk, _: fresh or sys.exit())", name="sidecar", copies=1)
+    faults = [EXPIRE, fault({"client_expire": ["sidecar"]}, at=5)]
+    report = run(project, app(REGISTER.format(recovers=False)), sidecar, faults=faults, code=1)
+    assert report["violation"]["check"] == "lost-ephemeral"
+
+
+def test_rare_work_that_stops_is_found_in_a_short_run(project):
+    text = "run(lambda zk, second: fresh and second % 20 == 0 and zk.call(SET, '/', 0, -1))"
+    report = run(project, app(text, copies=1), faults=[EXPIRE_ALL], code=1)
+    assert report["violation"]["check"] == "stalled-requests"
 
 
 def test_damage_is_found_although_a_later_restart_repairs_it(project):

@@ -441,6 +441,11 @@ pub(crate) fn history_id(client: u32, call: CallId) -> CallId {
 }
 
 impl Plan {
+    /// Whether the servers and their data are intact once the faults have ended.
+    pub(crate) fn heals_completely(&self) -> bool {
+        !self.leave_broken && !self.data_loss_allowed
+    }
+
     /// Returns the history call ID of the scripted operation at the zero-based index `op`. Use it
     /// to look up the operation's outcome.
     ///

@@ -383,7 +383,7 @@ impl Programs {
             aimed,
             may_end_early: true,
         };
-        let clients: (_, Clients<'_>) = (Vec::new(), &|_| (Vec::new(), Box::new(())));
+        let clients = (Vec::new(), Clients::NONE);
         let (mut outcome, comparison) =
             run_for_comparison(&plan, seed, clients, options, run, Basis::Control);
         check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);

@@ -35,7 +35,7 @@ use zabsim_model::Options;
 use zabsim_model::internal::{Start, write_history};
 use zabsim_reports::internal::{SaveError, Saved, save_with};
 use zabsim_simulator::internal::account::check_restarts;
-use zabsim_simulator::internal::recovery::{Basis, run_for_comparison};
+use zabsim_simulator::internal::recovery::{Basis, Clients, run_for_comparison};
 use zabsim_simulator::internal::seed_text;
 use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
@@ -250,6 +250,15 @@ pub fn run_as(
         let (clients, script) = workload::scripted_programs(workloads, &holds, plan, claims);
         (clients, Box::new(script) as _)
     };
+    let new_clients = Clients {
+        create: &new_clients,
+        definition: &(
+            &generated.workloads,
+            &holds,
+            &generated.op_claims,
+            &generated.tree,
+        ),
+    };
     let mut comparison = None;
     let mut outcome = match input {
         None | Some(InputSource::Programs) if generated.programs.is_empty() => {
@@ -265,7 +274,7 @@ pub fn run_as(
             };
             let outcome;
             (outcome, comparison) =
-                run_for_comparison(plan, seed, (clients, &new_clients), options, run, basis);
+                run_for_comparison(plan, seed, (clients, new_clients), options, run, basis);
             outcome
         }
         Some(InputSource::Recorded(inputs)) => {

@@ -15,6 +15,9 @@ use zabsim_types::{
 /// The fault-free time that a program gets to restore a node or a watch, in microseconds.
 const RESTORE_US: u64 = 15_000_000;
 
+/// The number of digits that ZooKeeper appends to the name of a sequential node.
+pub(crate) const SEQUENCE_DIGITS: usize = 10;
+
 /// The result of one detector.
 #[derive(Default)]
 pub(crate) struct Findings<'a> {

@@ -17,7 +17,7 @@ mod watches;
 
 use crate::environment::external::RecordedInputs;
 use crate::record::activity::{Activity, Findings, path_shape};
-use crate::spec::{HINTS, Hint, HintLevel, SuspectedLeak};
+use crate::spec::{HINTS, Hint, HintLevel, Signal, SuspectedLeak};
 use std::collections::BTreeSet;
 use usage::Usage;
 use zabsim_model::{CommittedLog, InitialTree};
@@ -58,12 +58,13 @@ pub(crate) fn add_to_report(
     let usages = usage::measure(&activity, inputs);
     let mut raised = Vec::new();
     for &hint in HINTS {
-        // The recovery checks find these more precisely, but only after faults.
-        let is_compared = activity.infers && !report.faults.is_empty();
-        if is_compared && matches!(hint, Hint::LostEphemeral | Hint::LostWatch) {
-            continue;
+        let mut findings = detect(hint, &activity, &usages, frame_bytes_max);
+        // After faults, the recovery checks find these more precisely. The level `Error` also
+        // requires a restoration within the hint's own deadline.
+        if activity.infers && !report.faults.is_empty() && Signal::of(hint.name()).is_some() {
+            let is_strict = |host: usize| activity.hosts[host].level(hint) == HintLevel::Error;
+            findings.misuses.retain(|it| is_strict(it.host));
         }
-        let findings = detect(hint, &activity, &usages, frame_bytes_max);
         report.checks.push(CheckReport {
             name: hint.name().into(),
             ok: true,

@@ -1,15 +1,12 @@
 //! Detects watches that a program lost with a connection or session and never set again. A *host*
 //! is one copy of a program, identified by its index.
 
-use crate::record::activity::{Activity, Findings, Misuse, path_shape};
+use crate::record::activity::{Activity, Findings, Misuse, SEQUENCE_DIGITS, path_shape};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::text::quoted;
 use zabsim_types::{
     ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time, WatchKind, WatcherType,
 };
-
-/// The number of digits that ZooKeeper appends to the name of a sequential node.
-const SEQUENCE_DIGITS: usize = 10;
 
 /// The programs' watches and reads at the end of a run.
 #[derive(Default)]

@@ -84,7 +84,11 @@ impl Failure<'_> {
 
     /// Explains how to declare this exit.
     fn declaration_hint(&self) -> String {
-        let needs_pattern = self.reason.is_some() && fatal_signal(self.status).is_none();
+        let signal = fatal_signal(self.status);
+        let is_printed = |bug: &str| signal.is_none_or(|it| !bug.contains(it));
+        let needs_pattern = self
+            .bug()
+            .map_or(self.reason.is_some() && signal.is_none(), is_printed);
         let prints = if needs_pattern {
             ", prints = 'PATTERN'"
         } else {

@@ -11,6 +11,7 @@ use crate::spec::limits::Capture;
 use crate::spec::programs::{ProgramSpec, RequiredHolder};
 use crate::spec::{Continuation, FaultSelection, HintLevel, Plan, Signal};
 use std::any::Any;
+use std::fmt::Debug;
 use std::sync::mpsc;
 
 /// How long a run continues before a loss fails it, in microseconds. That is four times the longest
@@ -32,8 +33,25 @@ pub(super) fn patience_us(level: HintLevel) -> u64 {
     }
 }
 
-/// Creates the programs of a plan's built-in clients, and a value that must outlive their run.
-pub type Clients<'a> = &'a dyn Fn(&Plan) -> (Vec<Program>, Box<dyn Any>);
+/// The programs of the built-in clients, and a value that must outlive their run.
+type ClientPrograms = (Vec<Program>, Box<dyn Any>);
+
+/// A way to create a run's built-in clients again.
+#[derive(Clone, Copy)]
+pub struct Clients<'a> {
+    /// Creates them for a plan.
+    pub create: &'a dyn Fn(&Plan) -> ClientPrograms,
+    /// The data, other than the plan, on which they and the starting tree depend.
+    pub definition: &'a dyn Debug,
+}
+
+impl Clients<'_> {
+    /// For a run without built-in clients.
+    pub const NONE: Clients<'static> = Clients {
+        create: &|_| (Vec::new(), Box::new(())),
+        definition: &(),
+    };
+}
 
 /// How an execution differs from the ordinary run.
 #[derive(Clone)]
@@ -85,13 +103,13 @@ impl Schedule {
         loop {
             let seen = observe_at(live, start.plus(waited_us));
             let losses = seen.losses(&suspicion);
-            // A program that has exited does not come back, and explains the other losses.
-            let has_exited = losses
+            // A program that has exited does not come back.
+            let pending = losses
                 .iter()
-                .any(|it| it.property.signal == Signal::Process);
-            let patience = losses.iter().map(|it| patience_us(it.property.level));
+                .filter(|it| it.property.signal != Signal::Process);
+            let patience = pending.map(|it| patience_us(it.property.level));
             let limit_us = patience.max().unwrap_or(0).min(limit_us);
-            if waited_us >= limit_us || has_exited || live.is_over() {
+            if waited_us >= limit_us || live.is_over() {
                 return seen;
             }
             waited_us = (2 * waited_us).clamp(FIRST_INTERVAL_US.min(limit_us), limit_us);
@@ -111,11 +129,16 @@ pub(super) struct Executor<'a> {
 
 impl Executor<'_> {
     /// Returns the data, other than the plan, on which a fault-free run depends.
-    pub(super) fn definition(&self) -> impl std::fmt::Debug {
+    pub(super) fn definition(&self) -> impl Debug {
         let context = &self.options.context;
         let tree = context.starting_tree.as_ref().map(|it| it.tree());
         let tree = tree.map(|it| (it.zxid(), it.nodes().len()));
-        (&self.programs, tree, context.secrets.is_some())
+        (
+            &self.programs,
+            self.clients.definition,
+            tree,
+            context.secrets.is_some(),
+        )
     }
 
     /// Returns the outcome, and the last observation unless the run ended before it.
@@ -139,7 +162,7 @@ impl Executor<'_> {
                 aimed: self.aimed.clone().filter(|_| !is_control),
                 may_end_early: false,
             };
-            let (clients, _guard) = (self.clients)(plan);
+            let (clients, _guard) = (self.clients.create)(plan);
             let (monitor, observations) = schedule.clone().monitor();
             let outcome = run_monitored(plan, seed, clients, options, run, Some(monitor));
             (outcome, observations.try_recv().ok())

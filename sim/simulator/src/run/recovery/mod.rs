@@ -20,6 +20,7 @@ mod requirements;
 mod series;
 mod shared_controls;
 mod steady_state;
+mod subjects;
 mod suspicion;
 mod watches;
 
@@ -186,13 +187,11 @@ impl Comparison<'_> {
             let Some((continued, seen, suspicion)) = self.confirm(suspicion)? else {
                 continue;
             };
-            let mut losses = seen.losses(&suspicion);
-            if let Some(exit) = losses
-                .iter()
-                .find(|it| it.property.signal == Signal::Process)
-            {
-                losses = vec![exit.clone()];
+            // The skipped faults may include the one that undoes an upgrade.
+            if !requirements::requires_recovery(self.executor.plan, &continued) {
+                continue;
             }
+            let losses = seen.losses(&suspicion);
             if losses
                 .iter()
                 .any(|it| it.property.level == HintLevel::Error)
@@ -223,12 +222,17 @@ impl Comparison<'_> {
         let known = control.has_passed().then(|| self.properties_of(&control));
         let known = known.transpose()?;
         if known.is_none_or(|it| !suspicion.completions(&it).is_empty()) {
-            let (_, seen) = self.execute_continuation(&suspicion, PROBE_US)?;
-            if seen.losses(&suspicion).is_empty() {
+            let probe = self.execute_continuation(&suspicion, PROBE_US);
+            if probe.is_ok_and(|(_, seen)| seen.losses(&suspicion).is_empty()) {
                 return Ok(None);
             }
         }
-        suspicion.restrict_to(&self.properties_of(&control)?);
+        let jobs = control
+            .steady_state()?
+            .into_iter()
+            .filter(|it| it.signal == Signal::Completion);
+        let jobs = jobs.map(|it| it.subject).collect();
+        suspicion.restrict_to(&self.properties_of(&control)?, jobs);
         if suspicion.properties.is_empty() {
             return Ok(None);
         }

@@ -1,10 +1,10 @@
 //! Extracts the signals from a run in progress. A *host* is one copy of a program.
 //!
-//! Subjects hide the parts of names that vary between runs, and never name a host, because roles
-//! move between hosts. A node or watch counts only while its session is connected, so the session
-//! of a crashed process cannot hide a loss until it expires.
+//! A node or watch counts only while its session is connected, so that the session of a crashed
+//! process does not hide a loss until it expires.
 
 use super::series::{Period, Series, Sighting, intersection};
+use super::subjects::Subjects;
 use super::watches;
 use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
 use crate::record::activity::{Activity, Call, path_shape};
@@ -17,7 +17,7 @@ use zabsim_types::internal::normalized;
 use zabsim_types::text::short;
 use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time};
 
-/// The member for events of which it does not matter which host causes them.
+/// The only member of a line of output, because it does not matter which host prints it.
 const ANY_HOST: usize = usize::MAX;
 
 /// The lowest port that the system assigns dynamically. Such a port changes with each start.
@@ -42,6 +42,9 @@ pub(super) struct Observation {
     pub(super) contended: BTreeSet<String>,
     /// The name of each host, and that of its program.
     pub(super) hosts: Vec<(String, String)>,
+    /// The subjects of [`Signal::Watch`] with a node that is sequential or does not exist.
+    pub(super) transient: BTreeSet<String>,
+    pub(super) subjects: Subjects,
     /// The periods in which faults were active.
     pub(super) faults: Vec<Period>,
     /// The times at which a program started or opened a session.
@@ -68,7 +71,10 @@ impl Observation {
         let (inputs, end) = (simulator.clients.inputs(), simulator.now);
         let activity = Activity::new(
             simulator.recorder.history(),
-            (None, simulator.servers.log().committed_so_far()),
+            (
+                simulator.initial_tree().map(|it| &**it),
+                simulator.servers.log().committed_so_far(),
+            ),
             (inputs, end),
             &simulator.program_lanes(),
         );
@@ -77,6 +83,7 @@ impl Observation {
         let tick_us = u64::from(simulator.plan.ensemble.tick_ms) * 1_000;
         let mut seen = Observation {
             hosts: Vec::from_iter(hosts.map(|it| (it.name.clone(), it.program.clone()))),
+            subjects: Subjects::new(activity.hosts.iter().map(|it| it.name.clone())),
             faults: simulator.faults.periods(end),
             expiry_us: timeouts_us.max().unwrap_or(0) + tick_us,
             origin: simulator.faults.origin().unwrap_or(end),
@@ -123,18 +130,6 @@ impl Observation {
     pub(super) fn member(&mut self, name: String) -> usize {
         let next = self.members.len();
         *self.members.entry(name).or_insert(next)
-    }
-
-    /// Returns the subject for `path`. A last component that names one of several hosts becomes
-    /// `*`, like one with a digit.
-    pub(super) fn shape(&self, path: &str) -> String {
-        let is_host = |name| self.hosts.len() > 1 && self.hosts.iter().any(|it| it.0 == name);
-        match path.rsplit_once('/') {
-            Some((parent, name)) if !parent.is_empty() && is_host(name) => {
-                path_shape(parent) + "/*"
-            }
-            _ => path_shape(path),
-        }
     }
 
     /// Returns the subject for all requests of the program on `host`.
@@ -214,7 +209,7 @@ impl Observation {
             }
         }
         for (what, events) in claims {
-            let (shape, member) = (claim_shape(what), self.member(what.into()));
+            let (shape, member) = (self.subjects.of_claim(what), self.member(what.into()));
             for term in holders::terms(&events, what) {
                 let Some(host) = self.hosts.iter().position(|it| it.0 == term.who) else {
                     continue;
@@ -230,7 +225,7 @@ impl Observation {
 
     fn add_ephemerals(&mut self, activity: &Activity<'_>, connections: &Connections) {
         for (path, host, period) in owned_nodes(activity, connections) {
-            let (shape, member) = (self.shape(path), self.member(path.into()));
+            let (shape, member) = (self.subjects.of_path(path), self.member(path.into()));
             self.add((Signal::Ephemeral, shape), (member, host), period);
         }
     }
@@ -251,7 +246,7 @@ impl Observation {
         let has_succeeded = error.is_none() && !call.effects().any(is_error);
         for (op, path) in call.ops().iter().filter_map(|op| Some((op, op.path()?))) {
             self.add(self.any_request(host), (host, host), now);
-            let shape = self.shape(path);
+            let shape = self.subjects.of_path(path);
             let write = match op {
                 Op::Create { .. } => Some("create"),
                 Op::Delete { .. } => Some("delete"),
@@ -260,24 +255,33 @@ impl Observation {
             };
             // Which reads a recipe needs depends on contention, so any request for a node or its
             // numbered children replaces them.
-            let directory = Some(shape.trim_end_matches("/*")).filter(|it| !it.is_empty());
-            let read = format!("{READ}{}", directory.unwrap_or("/"));
+            let read = (Signal::Requests, format!("{READ}{}", directory(&shape)));
             let is_read = !op.is_update() && error.is_none_or(|it| it == ErrorCode::NoNode);
-            (self.add((Signal::Requests, read), (ANY_HOST, host), now)).is_substitute = !is_read;
+            // Paths with the names of different hosts are different members.
+            let numbered = path_shape(path);
+            let member = self.member(directory(&numbered).into());
+            self.add(read, (member, host), now).is_substitute = !is_read;
             if let Some(write) = write.filter(|_| has_succeeded) {
-                // No other host takes over a host's heartbeat.
+                // Each node that belongs to its writer has a heartbeat of its own.
                 let is_own = path.ends_with(&format!("/{}", self.hosts[host].0))
-                    || activity.latest_node(path).is_some_and(|node| {
-                        let owner = node.owner.and_then(|it| activity.sessions.get(&it));
-                        shape.ends_with('*') && owner.is_some_and(|it| it.host == host)
-                    });
+                    || (activity.latest_node(path)).is_some_and(|node| node.owner.is_some());
                 let is_heartbeat = is_own && matches!(op, Op::SetData { .. });
-                let member = if is_heartbeat { host } else { ANY_HOST };
+                let member = self.member(if is_heartbeat {
+                    path.to_string()
+                } else {
+                    numbered
+                });
                 let subject = (Signal::Requests, format!("{write} {shape}"));
                 self.add(subject, (member, host), now);
             }
         }
     }
+}
+
+/// Removes the numbered components from the end of a subject.
+fn directory(shape: &str) -> &str {
+    let directory = shape.trim_end_matches("/*");
+    if directory.is_empty() { "/" } else { directory }
 }
 
 /// Returns the path and the host of each ephemeral node, for each period in which it existed and its
@@ -306,9 +310,4 @@ pub(super) fn owned_nodes<'a>(
         owned.extend(periods.map(|period| (node.path, session.host, period)));
     }
     owned
-}
-
-/// Replaces each word or path component of a claim's name that contains a digit with `*`.
-pub(super) fn claim_shape(what: &str) -> String {
-    Vec::from_iter(what.split(' ').map(path_shape)).join(" ")
 }

@@ -50,6 +50,7 @@ pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &
             property.absence(),
             property.evidence()
         );
+        report.checks.retain(|it| it.name != name);
         report.checks.push(check(name.into(), summary.clone()));
         report.noteworthy_checks.push(name.into());
         return warn(report, inputs.end, "", summary);

@@ -1,9 +1,10 @@
 //! Decides which inferred properties apply to a run, and at which level.
 
-use super::observation::{CLAIM, claim_shape};
+use super::observation::CLAIM;
+use super::subjects::Subjects;
 use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::environment::host_event::HostEvent;
-use crate::record::activity::path_shape;
+
 use crate::run::RunOutcome;
 use crate::spec::programs::{ProgramSpec, RequiredHolder};
 use crate::spec::{Expectation, HintLevel, InferredProperty, Plan, Signal};
@@ -18,8 +19,7 @@ pub(super) fn requires_recovery(plan: &Plan, outcome: &RunOutcome) -> bool {
         }
     }
     !outcome.report.faults.is_empty()
-        && !plan.leave_broken
-        && !plan.data_loss_allowed
+        && plan.heals_completely()
         // Another version of a program has another steady state.
         && !upgrades.values().any(|is_new| *is_new)
 }
@@ -67,6 +67,7 @@ fn is_declared(
     held: &[RequiredHolder],
 ) -> bool {
     let subject = &*property.subject;
+    let subjects = Subjects::new(ProgramSpec::all_names(programs));
     let claim = match property.signal {
         Signal::Holder => Some(subject),
         Signal::Requests => subject.strip_prefix(CLAIM),
@@ -78,7 +79,7 @@ fn is_declared(
         let is_owner = property.programs.contains(&program.name);
         let shape = |path: &str| {
             let path = path.replace("{name}", &program.names()[0]);
-            path_shape(&path.replace("{host.index}", "1"))
+            subjects.of_path(&path.replace("{host.index}", "1"))
         };
         // A job must finish anyway, and the author of any other test function has waived that.
         let is_test = program.host.claims.iter().any(|it| it.framework);
@@ -99,5 +100,5 @@ fn is_declared(
                 _ => false,
             })
     };
-    held.any(|it| Some(&*claim_shape(&it.what)) == claim) || programs.iter().any(declares)
+    held.any(|it| Some(&*subjects.of_claim(&it.what)) == claim) || programs.iter().any(declares)
 }

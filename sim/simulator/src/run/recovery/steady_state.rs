@@ -13,7 +13,7 @@ use zabsim_types::Time;
 const COVERAGE_PERCENT: u64 = 90;
 
 /// The allowance for jitter in the gaps of a signal, in microseconds.
-const JITTER_US: u64 = 2_000_000;
+pub(super) const JITTER_US: u64 = 2_000_000;
 
 /// The most properties of one signal. Those with the shortest gaps are kept.
 const PROPERTIES_MAX: usize = 32;
@@ -58,7 +58,8 @@ pub(super) fn infer(seen: &Observation, is_long: bool) -> Vec<InferredProperty> 
         }
         let is_redundant = subject.starts_with(ANY_REQUEST) && is_event && level.count < 2;
         let is_finite = !is_completion && hosts.iter().copied().any(has_exited);
-        if level.count == 0 || is_redundant || is_finite {
+        let consequence = default_level(seen, *signal, subject, window);
+        if level.count == 0 || is_redundant || is_finite || consequence == HintLevel::Off {
             continue;
         }
         let programs = BTreeSet::from_iter(hosts.iter().map(|it| seen.hosts[*it].1.clone()));
@@ -69,7 +70,7 @@ pub(super) fn infer(seen: &Observation, is_long: bool) -> Vec<InferredProperty> 
             gap_us: level.gap_us,
             spread_us: level.spread_us,
             programs: Vec::from_iter(programs),
-            level: default_level(seen, *signal, subject, window),
+            level: consequence,
         });
     }
     properties.sort_by_key(|it| (it.signal, it.gap_us + it.spread_us));
@@ -95,6 +96,8 @@ fn default_level(seen: &Observation, signal: Signal, subject: &str, window: Peri
     };
     match is_needed {
         true => HintLevel::Error,
+        // Locks and barriers leave such watches behind.
+        false if signal == Signal::Watch && seen.transient.contains(subject) => HintLevel::Off,
         false => HintLevel::Warn,
     }
 }
@@ -138,7 +141,9 @@ fn steady_level(series: &Series, is_event: bool, window: Period) -> Option<Level
     let members = series.by_member(0);
     let gaps_us = Vec::from_iter(members.filter_map(|it| longest_gap_us(&it, window)));
     let (count_max, spread_us) = match (is_event, gaps_us.iter().max()) {
-        (true, Some(gap_us)) if gaps_us.len() > 1 => (gaps_us.len(), tolerance_us(*gap_us)),
+        (true, Some(gap_us)) if gaps_us.len() > 1 => {
+            (gaps_us.len(), gap_us + gap_us / 4 + JITTER_US)
+        }
         (true, _) => (1, 0),
         // The number of short-lived members per host can be a backlog, which faults may clear.
         (false, _) => (gaps_us.len().max(series.hosts().len()), 0),
@@ -203,7 +208,7 @@ mod tests {
         assert_eq!(level(false, turns), Some((1, 2, 0)));
         assert_eq!(level(true, every(5, 0, 60)), Some((1, 5, 0)));
         let heartbeats = every(5, 0, 60).chain(every(3, 1, 60));
-        assert_eq!(level(true, heartbeats), Some((2, 0, 12)));
+        assert_eq!(level(true, heartbeats), Some((2, 0, 8)));
     }
 
     #[test]

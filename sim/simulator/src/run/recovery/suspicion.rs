@@ -2,7 +2,7 @@
 
 use super::observation::Observation;
 use super::series::{Period, Series, covered_us, union};
-use super::steady_state::tolerance_us;
+use super::steady_state::{JITTER_US, tolerance_us};
 use crate::spec::{HintLevel, InferredProperty, Loss, Signal};
 use std::cmp::Reverse;
 use zabsim_types::Time;
@@ -18,6 +18,8 @@ pub(super) struct Suspicion {
     pub(super) at: Time,
     /// Whether the faults must end at that time, because a later one may have repaired the damage.
     pub(super) skips_faults: bool,
+    /// The programs that finish without faults, or `None` until the long control run has shown that.
+    jobs: Option<Vec<String>>,
 }
 
 impl Suspicion {
@@ -34,8 +36,10 @@ impl Suspicion {
             .collect()
     }
 
-    /// Requires no more than the properties `lasting`, which the long control run has shown.
-    pub(super) fn restrict_to(&mut self, lasting: &[InferredProperty]) {
+    /// Requires no more than the properties `lasting`. The long control run has shown them, and that
+    /// `jobs` finish.
+    pub(super) fn restrict_to(&mut self, lasting: &[InferredProperty], jobs: Vec<String>) {
+        self.jobs = Some(jobs);
         let completions = self.completions(lasting);
         self.properties.retain_mut(|suspect| {
             let Some(other) = lasting.iter().find(|it| it.name() == suspect.name()) else {
@@ -50,6 +54,12 @@ impl Suspicion {
             true
         });
         self.properties.extend(completions);
+        if !self.properties.is_empty() {
+            // A program may also exit during the continuation.
+            self.properties.retain(|it| it.signal != Signal::Process);
+            let running = lasting.iter().filter(|it| it.signal == Signal::Process);
+            self.properties.extend(running.cloned());
+        }
     }
 }
 
@@ -69,10 +79,15 @@ impl Observation {
 
     /// Returns the time by which `property` would hold again without faults, if it last held at `last`.
     fn deadline(&self, property: &InferredProperty, last: Option<Time>) -> Time {
-        last.unwrap_or(self.origin).plus(match property.signal {
-            Signal::Completion => property.gap_us,
-            _ => tolerance_us(property.gap_us),
-        })
+        let (last, gap_us) = (last.unwrap_or(self.origin), property.gap_us);
+        match property.signal {
+            Signal::Completion => last.plus(gap_us),
+            // Twice a long gap would outlast the recovery period.
+            _ if last < self.healed => last
+                .plus(tolerance_us(gap_us))
+                .min(self.healed.plus(gap_us + JITTER_US)),
+            _ => last.plus(tolerance_us(gap_us)),
+        }
     }
 
     /// Returns the properties that are overdue at the end of the run, if there are any.
@@ -86,6 +101,7 @@ impl Observation {
             properties,
             at: self.end,
             skips_faults: false,
+            jobs: None,
         })
     }
 
@@ -122,6 +138,7 @@ impl Observation {
             properties: properties.map(|it| it.1.clone()).collect(),
             at: Time(next.0 - 1),
             skips_faults: true,
+            jobs: None,
         })
     }
 
@@ -134,7 +151,14 @@ impl Observation {
             let deadline = since.map_or(self.healed, |_| self.deadline(property, since));
             let fault = faults.iter().rfind(|it| it.0 <= deadline);
             let due = fault.map_or(deadline, |it| deadline.max(it.1.plus(RECONNECT_US)));
-            (since <= Some(suspicion.at)).then(|| Loss {
+            let is_lost = match property.signal {
+                Signal::Process => since < Some(self.end),
+                _ => {
+                    since <= Some(suspicion.at.plus(property.spread_us))
+                        && !self.is_excused(property, suspicion)
+                }
+            };
+            is_lost.then(|| Loss {
                 due: due.min(self.end),
                 property: property.clone(),
                 since: since.map(|it| Time(it.0.saturating_sub(property.spread_us))),
@@ -144,6 +168,21 @@ impl Observation {
             })
         });
         losses.collect()
+    }
+
+    /// Whether a program that has exited with code 0, which a scenario allows, explains the loss of
+    /// `property`. The activity of other programs may depend on it, but their state does not.
+    fn is_excused(&self, property: &InferredProperty, suspicion: &Suspicion) -> bool {
+        use Signal::{Ephemeral, Holder, Port, Session};
+        let is_state = matches!(property.signal, Holder | Ephemeral | Session | Port);
+        let exits = self.series.keys().filter(|it| it.0 == Signal::Completion);
+        exits.map(|it| &it.1).any(|program| {
+            let is_early = suspicion
+                .jobs
+                .as_ref()
+                .is_some_and(|it| !it.contains(program));
+            is_early && (!is_state || property.programs.contains(program))
+        })
     }
 
     /// Returns the hosts that have stopped showing a signal, the latest first. Those that never

@@ -4,7 +4,7 @@
 
 use super::observation::{Connections, Observation, owned_nodes};
 use super::series::{Period, Sighting};
-use crate::record::activity::Activity;
+use crate::record::activity::{Activity, SEQUENCE_DIGITS, path_shape};
 use crate::spec::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::WatcherType::{self, Children, Data, Persistent};
@@ -32,7 +32,7 @@ pub(super) fn add_watches(
     let host_of = |session| activity.sessions[&session].host;
     let add = |seen: &mut Observation, (host, path), period, is_substitute| {
         let member = seen.member(format!("{host} {path}"));
-        let subject = (Signal::Watch, seen.shape(path));
+        let subject = (Signal::Watch, seen.subjects.of_path(path));
         seen.add(subject, (member, host), period).is_substitute = is_substitute;
     };
     let mut watchers = BTreeMap::<&str, BTreeSet<usize>>::new();
@@ -43,6 +43,16 @@ pub(super) fn add_watches(
         // A host that waits for a notification needs to send no requests.
         (seen.add(seen.any_request(host), (host, host), period)).is_substitute = true;
     }
+    for path in watchers.keys() {
+        let digits = path.bytes().rev().take_while(u8::is_ascii_digit).count();
+        let exists = *path == "/"
+            || activity
+                .latest_node(path)
+                .is_some_and(|it| it.removal.is_none());
+        if digits >= SEQUENCE_DIGITS || !exists {
+            seen.transient.insert(seen.subjects.of_path(path));
+        }
+    }
     for (&(session, path), times) in &watches.polls {
         if let [first, .., last] = times[..]
             && watchers.contains_key(path)
@@ -52,13 +62,16 @@ pub(super) fn add_watches(
     }
     for (path, owner, period) in owned_nodes(activity, connections) {
         let is_copy = |host: &usize| *host != owner && seen.hosts[*host].1 == seen.hosts[owner].1;
-        if watchers.get(path).is_some_and(|it| it.iter().any(is_copy)) && seen.shape(path) == path {
-            seen.contended.insert(path.into());
+        if watchers.get(path).is_some_and(|it| it.iter().any(is_copy)) && path_shape(path) == path {
+            seen.contended.insert(seen.subjects.of_path(path));
             add(seen, (owner, path), period, false);
         }
     }
     for (session, path, at) in watches.notifications {
-        let series = seen.notifications.entry(seen.shape(path)).or_default();
+        let series = seen
+            .notifications
+            .entry(seen.subjects.of_path(path))
+            .or_default();
         series.sightings.push(Sighting {
             member: 0,
             host: host_of(session),

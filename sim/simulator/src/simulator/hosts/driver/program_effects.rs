@@ -15,7 +15,11 @@ use zabsim_programs::{Event as GuestEvent, Output};
 
 impl Simulator {
     /// Creates a host for each copy of each program. Nothing starts yet.
-    pub(crate) fn add_programs(&mut self, specs: Vec<ProgramSpec>) -> Result<(), String> {
+    pub(crate) fn add_programs(&mut self, mut specs: Vec<ProgramSpec>) -> Result<(), String> {
+        // A fault that never heals requires no recovery.
+        if !self.plan.heals_completely() {
+            specs.iter_mut().for_each(|it| it.host.health_retries = 0);
+        }
         let hosts = match &mut self.hosts {
             Some(hosts) => hosts,
             none => {
