@@ -146,7 +146,9 @@ def test_a_periodic_batch_is_no_burst(project):
     "'/' + socket.gethostname(), EPHEMERAL", "'/member-', EPHEMERAL_SEQUENTIAL",
 ])
 def test_a_host_does_not_compete_with_its_earlier_session(project, create):
-    app = program(f"client.repeat(lambda n: n < 2 and client.create({create}))")
+    # The program gives up on its node, which is not the subject here.
+    app = program(f"client.repeat(lambda n: n < 2 and client.create({create}))",
+                  hints={"lost-ephemeral": "off"})
     assert "compete" not in run(project, app, faults=[fault(KILL, 5, 1)])
 
 

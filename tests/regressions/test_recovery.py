@@ -188,14 +188,14 @@ def test_damage_is_found_although_a_later_restart_repairs_it(project):
     report = run(project, program, faults=faults, duration="40s", code=1)
     assert "a later one hid the damage" in report["violation"]["message"]
     assert len(report["faults"]) == 1
-    assert "reproduced" in project.zabsim("replay", "saved", code=1).lower()
+    assert report["trace_hash"] in project.zabsim("replay", "saved")
 
 
 def test_a_saved_failure_reproduces_with_and_without_its_programs(project):
     report = run(project, app(REGISTER.format(recovers=False)), code=1)
     assert "Affected: app-1\n" in report["violation"]["message"]
     assert "lost-ephemeral" in project.zabsim("explain", "saved")
-    assert report["trace_hash"] in project.zabsim("replay", "saved", code=1)
+    assert report["trace_hash"] in project.zabsim("replay", "saved")
 
 
 def test_a_verdict_does_not_depend_on_the_other_seeds(project):

@@ -1,12 +1,13 @@
 //! The schema of a run's report, as in `run.json` and the output of `--json`. It is versioned, and
 //! a reader rejects versions that it does not know.
 
+pub mod downtime;
 pub(crate) mod stored;
 pub mod timeline;
 
 use crate::Time;
 use crate::cause::Cause;
-use crate::engine::downtime::Downtime;
+use downtime::Downtime;
 use serde::{Deserialize, Serialize};
 use stored::{StoredEntry, StoredRefusal};
 use timeline::{HoldKind, TimelineEvent};

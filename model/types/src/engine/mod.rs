@@ -3,7 +3,6 @@
 pub mod access;
 pub mod api_log;
 pub mod committed_log;
-pub mod downtime;
 pub mod facts;
 pub mod fault_coverage;
 pub mod insights;

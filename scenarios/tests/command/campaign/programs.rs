@@ -192,7 +192,7 @@ fn a_summary_shows_the_downtime_of_each_claim() {
     let output = test_dir.assert_exit(0, "campaign masters.toml --seeds 1..1");
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(
-        text.contains("\"office\" had no holder for up to 4 s"),
+        text.contains("\"office\" had no holder for up to 10 s") && text.contains("until the end"),
         "{text}"
     );
 }

@@ -12,9 +12,6 @@ use zabsim_types::HistoryEvent;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::RunReport;
 
-const NO_SAFETY_PROPERTY: &str =
-    "no safety property was checked, only that the programs did not crash or stay broken";
-
 /// The parts of a test that determine its goals.
 #[derive(Clone, Copy)]
 pub struct TestSetup<'a> {
@@ -50,6 +47,8 @@ enum Kind {
     Progress,
     /// A program connects to a server or a peer.
     Connection,
+    /// Only the journals of earlier releases have missed this goal. Their runs inferred nothing.
+    Released,
     /// A program claims something, or evaluates an assertion of an SDK.
     AnyProperty,
     /// Like `AnyProperty`, for a test that requires only progress.
@@ -131,9 +130,9 @@ impl TestSetup<'_> {
         let has_property = self.has_requirements || self.programs.iter().any(declares_property);
         if !has_property {
             add(
-                Kind::AnyProperty,
+                Kind::Released,
                 "no-property",
-                NO_SAFETY_PROPERTY,
+                "no property of the programs was checked, only that they did not crash",
                 "add a claim or an expectation (docs/guides/properties.md), or make them jobs",
             );
         }
@@ -146,11 +145,14 @@ impl TestSetup<'_> {
             );
         }
         let has_safety = self.has_requirements || self.programs.iter().any(declares_safety);
-        if has_property && !has_safety && !self.is_calm {
+        if !has_property || !has_safety && !self.is_calm {
             add(
-                Kind::SafetyProperty,
-                "no-safety-property",
-                NO_SAFETY_PROPERTY,
+                match has_property {
+                    true => Kind::SafetyProperty,
+                    false => Kind::AnyProperty,
+                },
+                "no-property",
+                "no safety property was checked, only that the programs did not crash or stay broken",
                 "add a claim, a history or a check command (docs/guides/properties.md)",
             );
         }
@@ -213,7 +215,7 @@ pub fn missed_goals<'a>(
     let is_missed = |goal: &&Goal| match (&goal.kind, activity) {
         (Kind::Claim(claim), _) => unclaimed.contains(claim),
         (Kind::Property(check), _) => !report.has_examined(check.name()),
-        (Kind::OptionalClaim, _) | (_, None) => false,
+        (Kind::OptionalClaim | Kind::Released, _) | (_, None) => false,
         (Kind::Progress, Some(seen)) => {
             seen.connected.is_empty() && !seen.has_examined() && !seen.has_finished
         }

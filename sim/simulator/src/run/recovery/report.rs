@@ -46,9 +46,10 @@ pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &
     if failure.is_none() {
         // The text has no time or host, so that a set of runs reports it once.
         let summary = format!(
-            "{} after the faults; without faults, {} {reference}",
+            "{} after the faults; without faults, {}. `hints` names this {} {reference}",
             property.absence(),
-            property.evidence()
+            property.evidence(),
+            quoted(&property.name())
         );
         report.checks.retain(|it| it.name != name);
         report.checks.push(check(name.into(), summary.clone()));
@@ -189,7 +190,11 @@ impl InferredProperty {
         // Round up, so that the statement is true.
         let gap_us = self.gap_us.max(self.spread_us);
         match gap_us.div_ceil(1_000_000) {
-            _ if gap_us < HANDOVER_US && self.signal < Signal::Requests => what,
+            _ if gap_us < HANDOVER_US
+                && !matches!(self.signal, Signal::Requests | Signal::Output) =>
+            {
+                what
+            }
             seconds if self.signal == Signal::Completion => format!("{what} within {seconds} s"),
             seconds => format!("{what} at least every {seconds} s"),
         }
