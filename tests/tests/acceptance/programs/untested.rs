@@ -44,7 +44,7 @@ fn each_weakness_is_a_warning_and_with_strict_an_error() {
         ),
         (
             app(&format!("{CONNECT}; sleep 5"), "") + PAUSE,
-            "no property",
+            "no safety property",
             true,
         ),
         (
@@ -89,7 +89,8 @@ fn a_strict_scenario_that_tests_something_passes_and_lists_it() {
     let script = format!("{CONNECT}; echo leads; sleep 99");
     let ran = run_set(&format!("{STRICT}{}{PAUSE}", app(&script, keys)));
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
-    let summary = "Connected  app\nFaults     client-pause 2\nExamined   claims 2\n";
+    let summary = "Connected  app\nFaults     client-pause 2\nExamined   claims 2\n\
+                   Inferred   early-exit:app, lost-holder:role\n";
     assert!(ran.out.ends_with(summary), "{ran:?}");
 }
 

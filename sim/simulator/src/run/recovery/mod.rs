@@ -14,6 +14,7 @@
 
 mod control;
 mod execution;
+mod extraction;
 mod observation;
 mod report;
 mod requirements;

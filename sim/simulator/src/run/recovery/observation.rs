@@ -1,30 +1,12 @@
-//! Extracts the signals from a run in progress. A *host* is one copy of a program.
-//!
-//! A node or watch counts only while its session is connected, so that the session of a crashed
-//! process does not hide a loss until it expires.
+//! The signals that a run has shown. A *host* is one copy of a program.
 
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
-use super::watches;
-use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
-use crate::record::activity::{Activity, Call, path_shape};
-use crate::simulator::Simulator;
+use crate::record::activity::Activity;
 use crate::spec::Signal;
-use crate::spec::programs::plain_line;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_model::{TxnKind, holders};
-use zabsim_types::internal::normalized;
-use zabsim_types::text::short;
-use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time};
-
-/// The only member of a line of output, because it does not matter which host prints it.
-const ANY_HOST: usize = usize::MAX;
-
-/// The lowest port that the system assigns dynamically. Such a port changes with each start.
-const FIRST_DYNAMIC_PORT: u16 = 32_768;
-
-/// The maximum number of characters of a line that identify it.
-const LINE_CHARS_MAX: usize = 120;
+use zabsim_model::TxnKind;
+use zabsim_types::{SessionId, Time};
 
 /// The first words of the subjects of [`Signal::Requests`] that are not writes.
 pub(super) const CLAIM: &str = "claim ";
@@ -58,57 +40,13 @@ pub(super) struct Observation {
     /// The time of the observation.
     pub(super) end: Time,
     /// The number of each named member.
-    members: BTreeMap<String, usize>,
+    pub(super) members: BTreeMap<String, usize>,
 }
 
 /// The periods in which each session was connected.
 pub(super) type Connections = BTreeMap<SessionId, Vec<Period>>;
 
 impl Observation {
-    /// Observes a run whose faults have ended.
-    pub(super) fn of(simulator: &mut Simulator) -> Observation {
-        let ports = simulator.hosts.as_mut().map(|it| it.listening_ports());
-        let (inputs, end) = (simulator.clients.inputs(), simulator.now);
-        let activity = Activity::new(
-            simulator.recorder.history(),
-            (
-                simulator.initial_tree().map(|it| &**it),
-                simulator.servers.log().committed_so_far(),
-            ),
-            (inputs, end),
-            &simulator.program_lanes(),
-        );
-        let hosts = activity.hosts.iter();
-        let timeouts_us = activity.sessions.values().map(|it| it.timeout_us);
-        let tick_us = u64::from(simulator.plan.ensemble.tick_ms) * 1_000;
-        let mut seen = Observation {
-            hosts: Vec::from_iter(hosts.map(|it| (it.name.clone(), it.program.clone()))),
-            subjects: Subjects::new(activity.hosts.iter().map(|it| it.name.clone())),
-            faults: simulator.faults.periods(end),
-            expiry_us: timeouts_us.max().unwrap_or(0) + tick_us,
-            origin: simulator.faults.origin().unwrap_or(end),
-            healed: simulator.faults.healed_at(),
-            end,
-            ..Observation::default()
-        };
-        let connections = seen.add_sessions(&activity);
-        seen.add_processes(inputs);
-        seen.add_claims(&activity);
-        seen.add_ephemerals(&activity, &connections);
-        watches::add_watches(&mut seen, &activity, &connections);
-        for call in &activity.calls {
-            seen.add_call(&activity, call);
-        }
-        for (host, ports) in ports.into_iter().flatten().enumerate() {
-            for port in ports.into_iter().filter(|it| *it < FIRST_DYNAMIC_PORT) {
-                // Only the current ports are known.
-                let subject = (Signal::Port, port.to_string());
-                seen.add(subject, (host, host), (Time::ZERO, end));
-            }
-        }
-        seen
-    }
-
     /// Adds a sighting of a member on a host.
     pub(super) fn add(
         &mut self,
@@ -137,151 +75,6 @@ impl Observation {
         let program = &self.hosts[host].1;
         (Signal::Requests, format!("{ANY_REQUEST}{program}"))
     }
-
-    fn add_sessions(&mut self, activity: &Activity<'_>) -> Connections {
-        let mut connections = Connections::new();
-        for event in activity.history {
-            let HistoryKind::Session { change } = &event.kind else {
-                continue;
-            };
-            let periods = connections.entry(event.session).or_default();
-            match change {
-                SessionChange::WatchesSet { .. } | SessionChange::WatchesNamed(_) => continue,
-                _ => (periods.last_mut().into_iter()).for_each(|it| it.1 = it.1.min(event.time)),
-            }
-            if let SessionChange::Connected { .. } = change {
-                periods.push((event.time, self.end));
-            }
-        }
-        for (id, session) in &activity.sessions {
-            let (host, periods) = (session.host, connections.entry(*id).or_default());
-            self.starts.extend(periods.first().map(|it| it.0));
-            for period in periods {
-                let subject = (Signal::Session, self.hosts[host].1.clone());
-                self.add(subject, (host, host), *period);
-            }
-        }
-        connections
-    }
-
-    /// Adds the lifetime and the output of each host.
-    fn add_processes(&mut self, inputs: &[(Time, ExternalInput)]) {
-        let mut lifetimes = BTreeMap::new();
-        for (at, input) in inputs {
-            let ExternalInput::Program(id, event) = input else {
-                continue;
-            };
-            let host = id.0 as usize - 1;
-            match event {
-                ProgramEvent::Starts(_) => {
-                    self.starts.push(*at);
-                    lifetimes.entry(host).or_insert((*at, self.end));
-                }
-                ProgramEvent::Ends(end) => {
-                    lifetimes.entry(host).and_modify(|it| it.1 = *at);
-                    if *end == ProgramEnd::Exited(0) {
-                        let subject = (Signal::Completion, self.hosts[host].1.clone());
-                        self.add(subject, (host, host), (*at, self.end));
-                    }
-                }
-                ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => {
-                    let line = short(normalized(&plain_line(line)), LINE_CHARS_MAX);
-                    // A test framework reports its claims with the prefix.
-                    if line.contains(char::is_alphabetic) && !line.contains("zabsim: ") {
-                        self.add((Signal::Output, line), (ANY_HOST, host), (*at, *at));
-                    }
-                }
-                _ => {}
-            }
-        }
-        for (host, period) in lifetimes {
-            let subject = (Signal::Process, self.hosts[host].1.clone());
-            self.add(subject, (host, host), period);
-        }
-    }
-
-    /// Adds the periods in which claims were held, and their starts as requests.
-    fn add_claims(&mut self, activity: &Activity<'_>) {
-        let mut claims = BTreeMap::<&str, Vec<_>>::new();
-        for event in activity.history {
-            if let HistoryKind::Claim(claim) = &event.kind {
-                claims.entry(&claim.what).or_default().push(event.clone());
-            }
-        }
-        for (what, events) in claims {
-            let (shape, member) = (self.subjects.of_claim(what), self.member(what.into()));
-            for term in holders::terms(&events, what) {
-                let Some(host) = self.hosts.iter().position(|it| it.0 == term.who) else {
-                    continue;
-                };
-                let until = term.until.map_or(self.end, |it| it.min(self.end));
-                let held = (Signal::Holder, shape.clone());
-                self.add(held, (member, host), (term.from, until));
-                let started = (Signal::Requests, format!("{CLAIM}{shape}"));
-                self.add(started, (member, host), (term.from, term.from));
-            }
-        }
-    }
-
-    fn add_ephemerals(&mut self, activity: &Activity<'_>, connections: &Connections) {
-        for (path, host, period) in owned_nodes(activity, connections) {
-            let (shape, member) = (self.subjects.of_path(path), self.member(path.into()));
-            self.add((Signal::Ephemeral, shape), (member, host), period);
-        }
-    }
-
-    /// Adds a call that a server has answered.
-    fn add_call(&mut self, activity: &Activity<'_>, call: &Call<'_>) {
-        let (at, error) = match call.end.map(|it| (it.time, &it.kind)) {
-            Some((at, HistoryKind::Ok { .. })) => (at, None),
-            Some((at, HistoryKind::Fail { error, .. })) => (at, Some(*error)),
-            _ => return,
-        };
-        let (host, now) = (activity.sessions[&call.session].host, (at, at));
-        if error == Some(ErrorCode::SessionExpired) {
-            return;
-        }
-        // A failed multi has a response without an error.
-        let is_error = |(_, effect): (_, &TxnKind)| matches!(effect, TxnKind::Error { .. });
-        let has_succeeded = error.is_none() && !call.effects().any(is_error);
-        for (op, path) in call.ops().iter().filter_map(|op| Some((op, op.path()?))) {
-            self.add(self.any_request(host), (host, host), now);
-            let shape = self.subjects.of_path(path);
-            let write = match op {
-                Op::Create { .. } => Some("create"),
-                Op::Delete { .. } => Some("delete"),
-                Op::SetData { .. } => Some("setData"),
-                _ => None,
-            };
-            // Which reads a recipe needs depends on contention, so any request for a node or its
-            // numbered children replaces them.
-            let read = (Signal::Requests, format!("{READ}{}", directory(&shape)));
-            let is_read = !op.is_update() && error.is_none_or(|it| it == ErrorCode::NoNode);
-            // Paths with the names of different hosts are different members.
-            let numbered = path_shape(path);
-            let member = self.member(directory(&numbered).into());
-            self.add(read, (member, host), now).is_substitute = !is_read;
-            if let Some(write) = write.filter(|_| has_succeeded) {
-                // Each node that belongs to its writer has a heartbeat of its own.
-                let is_own = path.ends_with(&format!("/{}", self.hosts[host].0))
-                    || (activity.latest_node(path)).is_some_and(|node| node.owner.is_some());
-                let is_heartbeat = is_own && matches!(op, Op::SetData { .. });
-                let member = self.member(if is_heartbeat {
-                    path.to_string()
-                } else {
-                    numbered
-                });
-                let subject = (Signal::Requests, format!("{write} {shape}"));
-                self.add(subject, (member, host), now);
-            }
-        }
-    }
-}
-
-/// Removes the numbered components from the end of a subject.
-fn directory(shape: &str) -> &str {
-    let directory = shape.trim_end_matches("/*");
-    if directory.is_empty() { "/" } else { directory }
 }
 
 /// Returns the path and the host of each ephemeral node, for each period in which it existed and its
