@@ -235,6 +235,11 @@ def test_a_fault_that_never_heals_requires_no_recovery(project):
     assert not inferred(report)
 
 
+def test_programs_that_exit_immediately_need_no_control_run(project):
+    program = app("run(lambda zk, second: second < 3 or sys.exit())")
+    assert not inferred(run(project, program, faults=[fault({"client_move": ["app"]}, at=1)]))
+
+
 def test_nothing_is_inferred_from_a_run_that_fails(project):
     report = run(project, app("run(lambda zk, second: second < 60 or sys.exit('too old'))"))
     [warning] = warnings(report)

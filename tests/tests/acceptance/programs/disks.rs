@@ -294,7 +294,8 @@ fn a_triggered_disk_fault_affects_the_next_operation() {
 
 #[test]
 fn a_kill_can_fall_between_a_truncation_and_a_write() {
-    let steps = "while True: ftruncate(f, 0); pwrite(f, b'n', 0); time.sleep(0.0003)";
+    // The loop must end, because the control run has no kill.
+    let steps = "for _ in range(900): ftruncate(f, 0); pwrite(f, b'n', 0); time.sleep(0.0003)";
     let scenario = store("copies = 30", 1, steps, "data") + &fault("200ms", KILL, Some("1s"));
     assert_eq!(printed(&scenario), ["b''", "b'n'"]);
 }

@@ -44,6 +44,10 @@ use zabsim_types::internal::run::Verdict;
 /// The length of the continuation that rules out most slow recoveries, in microseconds.
 const PROBE_US: u64 = 60_000_000;
 
+/// The shortest time for which a program must run before a run is compared, in microseconds. If all
+/// exit sooner, none is left to recover, and a control run could cost far more than the run itself.
+const LIFETIME_US_MIN: u64 = 5_000_000;
+
 /// Where a run gets its inferred properties.
 #[derive(Clone, Debug, Default)]
 pub enum Basis {
@@ -141,6 +145,7 @@ pub fn run_for_comparison<'a>(
 pub fn check_recovery(comparison: Option<Comparison<'_>>, outcome: &mut RunOutcome) {
     if let Some(comparison) = comparison
         && requirements::requires_recovery(comparison.executor.plan, outcome)
+        && comparison.seen.lifetime_us() >= LIFETIME_US_MIN
     {
         let found = comparison.compare(outcome);
         record(outcome, found);

@@ -47,6 +47,13 @@ pub(super) struct Observation {
 pub(super) type Connections = BTreeMap<SessionId, Vec<Period>>;
 
 impl Observation {
+    /// Returns the longest time from a host's first start to its final exit, in microseconds.
+    pub(super) fn lifetime_us(&self) -> u64 {
+        let processes = self.series.iter().filter(|it| it.0.0 == Signal::Process);
+        let lifetimes = processes.flat_map(|it| &it.1.sightings).map(|it| it.period);
+        lifetimes.map(|it| it.1.since(it.0)).max().unwrap_or(0)
+    }
+
     /// Adds a sighting of a member on a host.
     pub(super) fn add(
         &mut self,
