@@ -236,7 +236,7 @@ def test_a_fault_that_never_heals_requires_no_recovery(project):
 
 
 def test_programs_that_exit_immediately_need_no_control_run(project):
-    program = app("run(lambda zk, second: second < 3 or sys.exit())")
+    program = app("run(lambda zk, second: second < 2 or sys.exit())")
     assert not inferred(run(project, program, faults=[fault({"client_move": ["app"]}, at=1)]))
 
 
