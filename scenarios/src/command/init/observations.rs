@@ -48,7 +48,7 @@ pub(super) struct Observations<'a> {
     lock_parents: BTreeSet<Option<&'a str>>,
     /// The simulator's warnings about the program.
     warnings: Vec<String>,
-    /// What must hold again after faults.
+    /// The properties that must hold again after faults.
     properties: &'a [InferredProperty],
 }
 

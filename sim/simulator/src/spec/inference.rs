@@ -119,7 +119,7 @@ pub struct Continuation {
     pub end: Time,
 }
 
-/// What a run inferred, and what it found.
+/// The inferred properties of a run, and the result of checking them.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Inference {
     /// The properties that were checked.

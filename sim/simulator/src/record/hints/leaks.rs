@@ -123,7 +123,7 @@ fn steps(usage: &Usage<'_>, series: &Series, end: Time) -> Option<Vec<u64>> {
     let periods = usage.reconnections.iter().zip(losses.skip(1).chain([end]));
     let step = |(reconnection, until): (&Reconnection, Time)| {
         let settled = reconnection.at.plus(REACTION_US);
-        // The next reconnection gets the growth of a connection that was too short to judge.
+        // The next reconnection gets the growth of a connection that was too short to measure.
         if until <= settled {
             return Some(0);
         }

@@ -34,7 +34,7 @@ const LAST_OUTPUT_US: u64 = 10_000_000;
 /// The maximum length of a quoted error, in characters.
 const ERROR_CHARS_MAX: usize = 300;
 
-/// What an exit shows about the program.
+/// The classification of a program's exit.
 #[derive(PartialEq)]
 enum Blame {
     /// A programming error or a fatal signal. The text names it, and has no secrets.
