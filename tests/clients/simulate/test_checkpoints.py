@@ -32,7 +32,9 @@ def test_it():
 """, code=0)
     run("pytest", code=0, ZABSIM_SEED="5")
     *together, alone = Path("test_it.py.log").read_text().splitlines()
-    assert (len(together), len(set(together)), together[-1]) == (3, distinct, alone)
+    assert (len(together), len(set(together))) == (3, distinct)
+    # The seeds run concurrently, so their lines are in any order.
+    assert alone in together
 
 
 def test_a_shared_checkpoint_hides_no_failure() -> None:
