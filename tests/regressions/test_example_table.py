@@ -19,7 +19,7 @@ from example_table.rows import Row, Search
 from example_table.runner import ExampleError, Runner, Scenario
 from example_table.session import Session
 from example_table.setups import SETUPS
-from example_table.table import FLAWS_REQUIRED, SUITES
+from example_table.table import SUITES
 from tasklib.paths import ROOT
 
 KNOWN = expect.Known("its own bug", reason="it is reported", exit_code=3)
@@ -118,7 +118,7 @@ def fake(tmp_path):
     (expect.Passes(evidence.prints_no_race), "true", "echo FOUND a", "but not `prints_no_race`"),
     (expect.PassesTwice(), "true", "false", "seed 1: .*exit code 1"),
     (expect.CampaignPasses(), "true", "false", "these seeds fail"),
-    (expect.CampaignFails(), "false", "true", "missed the flaw"),
+    (expect.CampaignFails(1), "false", "true", "missed the flaw"),
     (expect.FindsRaces(2), "echo FOUND a; echo FOUND b", "echo FOUND a", "fewer than 2 races"),
 ])
 def test_an_expectation_rejects_the_wrong_result(job, expectation, good, bad, problem):
@@ -171,8 +171,8 @@ def test_a_known_failure_needs_two_passing_seeds(fake):
 
 def test_campaigns_must_find_the_required_number_of_flaws(job):
     runner = job("true")
-    row = Row("job", runner.scenario, "", expect.CampaignFails(), Search(1))
-    session = Session([row] * (FLAWS_REQUIRED + 1), runner.zabsim, runner.out)
+    row = Row("job", runner.scenario, "", expect.CampaignFails(required=2), Search(1))
+    session = Session([row] * 3, runner.zabsim, runner.out)
     for expected in (pytest.xfail.Exception, expect.MissedFlaw):
         with pytest.raises((pytest.xfail.Exception, expect.MissedFlaw)) as raised:
             session.check(row)

@@ -159,30 +159,23 @@ class CampaignPasses:
 
 
 class MissedFlaw(ExampleError):
-    """A campaign found nothing. The table's FLAWS_REQUIRED decides whether that is tolerable."""
+    """A campaign found nothing, which is tolerable if enough others find their flaws."""
 
 
 @dataclass(frozen=True)
 class CampaignFails:
     """Some run of a campaign fails."""
 
+    # The number of rows with this expectation that must meet it. If fewer are selected, all must.
+    required: int
+    fail_fast: bool = False
+
     def check(self, runner: Runner, seeds: range) -> str:
-        _, failures = runner.campaign(seeds)
+        _, failures = runner.campaign(seeds, *["--fail-fast"] * self.fail_fast)
         if not failures:
             raise MissedFlaw("the campaign missed the flaw: every seed passes")
         first = min(failures)
         return f"{len(failures)} failed, first seed {first} with {failures[first]}"
-
-
-@dataclass(frozen=True)
-class CampaignFailsFast:
-    """Some run of a campaign fails, which ends the campaign. A miss is never tolerated."""
-
-    def check(self, runner: Runner, seeds: range) -> str:
-        _, failures = runner.campaign(seeds, "--fail-fast")
-        require(failures, "the campaign missed the flaw: every seed passes")
-        first = min(failures)
-        return f"seed {first} fails with {failures[first]}"
 
 
 @dataclass(frozen=True)

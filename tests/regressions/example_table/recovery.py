@@ -4,7 +4,7 @@ from pathlib import Path
 
 from tasklib.paths import ROOT
 
-from .expectations import CampaignFailsFast, CampaignPasses
+from .expectations import CampaignFails, CampaignPasses
 from .rows import Row, Search, Seeds, Suite
 from .runner import Scenario
 
@@ -21,7 +21,7 @@ def twins(file: Path) -> list[Row]:
     name = f"{part}-{file.stem}"
     flawed = Scenario(f"target/examples/recovery/{file.stem}-flawed.toml",
                       text.replace('TWIN = "correct"', 'TWIN = "flawed"'))
-    return [Row(name, flawed, setup, CampaignFailsFast(), search),
+    return [Row(name, flawed, setup, CampaignFails(required=16, fail_fast=True), search),
             Row(name, Scenario(str(file.relative_to(ROOT))), setup, CampaignPasses(), seeds)]
 
 

@@ -10,7 +10,6 @@ from .expectations import CampaignFails, MissedFlaw
 from .rows import Row
 from .runner import ExampleError, Runner
 from .setups import prepare
-from .table import FLAWS_REQUIRED
 
 
 @dataclass(eq=False)
@@ -40,9 +39,10 @@ class Session:
         try:
             result = row.expectation.check(runner, seeds)
         except MissedFlaw as miss:
+            assert isinstance(row.expectation, CampaignFails)
             self.missed_flaws += 1
-            flaws = sum(isinstance(other.expectation, CampaignFails) for other in self.rows)
-            if flaws - self.missed_flaws < FLAWS_REQUIRED:
+            flaws = sum(other.expectation == row.expectation for other in self.rows)
+            if flaws - self.missed_flaws < row.expectation.required:
                 raise
             pytest.xfail(str(miss))
         cpu_s = reaped_cpu_s() - start_s

@@ -154,13 +154,11 @@ UPGRADES = Suite("Upgrade real ZooKeeper servers. Needs Maven.", [
 
 def application(name: str) -> list[Row]:
     return [Row(name, scenarios.application(name, "flawed"), "applications flawed",
-                expect.CampaignFails(), Search(20)),
+                expect.CampaignFails(required=11), Search(20)),
             Row(name, scenarios.application(name, "correct"), "applications correct",
                 expect.CampaignPasses(), Seeds(200))]
 
 
-# The campaigns must find this number of flaws, or all of them if fewer are selected.
-FLAWS_REQUIRED = 11
 APPLICATIONS = Suite("Measure how many flawed applications random faults expose. Needs Go 1.24.", [
     row for file in sorted(ROOT.glob("tests/applications/*.toml")) for row in application(file.stem)
 ])
