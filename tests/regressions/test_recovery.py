@@ -1,6 +1,8 @@
 """The checks that are inferred from a fault-free run: each signal, and what must not fail."""
 
 import json
+from itertools import takewhile
+from subprocess import PIPE, Popen
 from textwrap import dedent
 
 import pytest
@@ -105,6 +107,11 @@ def test_a_weak_signal_warns_unless_it_is_raised(project, signal, text):
     assert signal in warning
     report = run(project, app(text, hints={signal: "error"}), faults=[EXPIRE_ALL], code=1)
     assert report["violation"]["check"] == signal
+
+
+def test_a_lost_watch_fails_although_it_fires_rarely(project):
+    text = FAILURES["lost-watch:/feed"][0].replace("% 15", "% 40").format(recovers=False)
+    assert run(project, app(text), code=1)["violation"]["check"] == "lost-watch"
 
 
 CORRECT = {
@@ -214,6 +221,20 @@ def test_the_workers_of_a_campaign_share_one_control_run(project, real_directory
     project.scenario(program, servers=1, fault=[EXPIRE_ALL])
     project.zabsim("campaign", "app.toml", "--seeds", "1..4", "--jobs", "2", "--recheck", "0%")
     assert counter.read_text() == "." * 5
+
+
+@pytest.mark.parametrize("faults", [[], [EXPIRE_ALL]])
+def test_only_a_control_run_restarts_the_watchdog(project, faults):
+    project.scenario(app("run(lambda *_: None)", copies=1), servers=1, fault=faults)
+    subject = {"name": "app", "toml": (project.directory / "app.toml").read_text()}
+    request = {"scenario": 0, "seed": "0x1", "recheck": False, "may_use_checkpoint": False}
+    with Popen([*project.command, "worker"], stdin=PIPE, stdout=PIPE, text=True) as worker:
+        for line in [{"subject": subject}, {"run": request}]:
+            print(json.dumps(line), file=worker.stdin, flush=True)
+        responses = map(json.loads, worker.stdout)
+        reports = list(takewhile(lambda it: "run" not in it, responses))
+    assert reports == ["progress"] * len(reports)
+    assert len(reports) >= 90 if faults else not reports
 
 
 @pytest.mark.parametrize("keys", [

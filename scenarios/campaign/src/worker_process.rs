@@ -283,12 +283,12 @@ impl Worker {
         let mut stop_seen_at: Option<Instant> = None;
         loop {
             match self.responses.recv_timeout(POLL_INTERVAL) {
-                // Ignore stray output. It does not extend the time limit.
-                Ok(line) => {
-                    if let Ok(response) = serde_json::from_str(&line) {
-                        return Outcome::Response(response);
-                    }
-                }
+                Ok(line) => match serde_json::from_str(&line) {
+                    Ok(Response::Progress) => elapsed = cpu_wait.waited(),
+                    Ok(response) => return Outcome::Response(response),
+                    // Ignore stray output. It does not extend the time limit.
+                    Err(_) => {}
+                },
                 Err(RecvTimeoutError::Disconnected) => return self.diagnose_exit(),
                 Err(RecvTimeoutError::Timeout) => cpu_wait.update(),
             }

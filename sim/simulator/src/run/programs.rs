@@ -7,6 +7,7 @@ use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
 use crate::run::certain_failure::FailureWatch;
 use crate::run::live::Live;
+use crate::run::recovery::report_progress;
 use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
 use crate::spec::programs::{ProgramSpec, RequiredHolder, validate_programs};
@@ -129,6 +130,8 @@ fn run_phases(
     mut watch: Option<FailureWatch>,
     monitor: Option<Monitor>,
 ) {
+    let is_complete = monitor.as_ref().is_none_or(|it| it.is_complete);
+    live.reports_progress = !is_complete;
     declare(live, &programs);
     if live.simulator.control.limitation().is_some() {
         return;
@@ -185,7 +188,7 @@ fn run_phases(
                 .is_some_and(|it| it.should_end(live.simulator));
         !is_cut_short && !live.is_over()
     };
-    let is_complete = monitor.as_ref().is_none_or(|it| it.is_complete);
+
     if let Some(begin) = live.simulator.faults.origin() {
         let limit = monitor.as_ref().and_then(|it| it.heals_at);
         run_faults(live, (begin, limit), &mut may_continue);
@@ -344,8 +347,12 @@ pub(super) fn advance_while(
     mut condition: impl FnMut(&mut Live<'_>) -> bool,
 ) {
     while !live.is_over() && condition(live) && live.now() < end {
-        let limit = end.min(live.now().plus(IDLE_STEP_US));
+        let start = live.now();
+        let limit = end.min(start.plus(IDLE_STEP_US));
         live.advance(live.next_at().map_or(end, |next| next.min(limit)));
+        if live.reports_progress && start.as_ms() / 1_000 < live.now().as_ms() / 1_000 {
+            report_progress();
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Executes a run's programs again: without faults, or for longer.
 
 use super::observation::Observation;
-use super::suspicion::Suspicion;
+use super::suspicion::{Suspicion, patience_us};
 use crate::environment::program::Program;
 use crate::run::context::RunContext;
 use crate::run::live::Live;
@@ -9,29 +9,14 @@ use crate::run::programs::{Monitor, ProgramRun, advance_while, run_monitored};
 use crate::run::{RunOptions, RunOutcome};
 use crate::spec::limits::Capture;
 use crate::spec::programs::{ProgramSpec, RequiredHolder};
-use crate::spec::{Continuation, FaultSelection, HintLevel, Plan, Signal};
+use crate::spec::{Continuation, FaultSelection, Plan, Signal};
 use std::any::Any;
 use std::fmt::Debug;
 use std::sync::mpsc;
 
-/// How long a run continues before a loss fails it, in microseconds. That is four times the longest
-/// backoff in common use, which is Kubernetes' five minutes.
-const FAILURE_PATIENCE_US: u64 = 1_200_000_000;
-
-/// How long a run continues before a loss gives a warning, in microseconds.
-const WARNING_PATIENCE_US: u64 = 360_000_000;
-
 /// The time before the second observation of a continued run, in microseconds. Each observation reads
 /// the whole history, so the later intervals double.
 const FIRST_INTERVAL_US: u64 = 4_000_000;
-
-/// Returns how long a run waits for a property with this level, in microseconds.
-pub(super) fn patience_us(level: HintLevel) -> u64 {
-    match level {
-        HintLevel::Error => FAILURE_PATIENCE_US,
-        _ => WARNING_PATIENCE_US,
-    }
-}
 
 /// The programs of the built-in clients, and a value that must outlive their run.
 type ClientPrograms = (Vec<Program>, Box<dyn Any>);

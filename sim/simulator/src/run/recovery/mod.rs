@@ -16,6 +16,7 @@ mod control;
 mod execution;
 mod extraction;
 mod observation;
+mod progress;
 mod report;
 mod requirements;
 mod series;
@@ -26,6 +27,8 @@ mod suspicion;
 mod watches;
 
 pub use execution::Clients;
+pub use progress::on_progress;
+pub(super) use progress::report_progress;
 pub use shared_controls::share_controls;
 
 use crate::environment::external::{ExternalInput, RecordedInputs};
@@ -35,7 +38,7 @@ use crate::run::programs::{ProgramRun, run_monitored};
 use crate::run::{RunOptions, RunOutcome};
 use crate::spec::{Continuation, HintLevel, Inference, InferredProperty, Plan, Signal};
 use control::Control;
-use execution::{Executor, Schedule, patience_us};
+use execution::{Executor, Schedule};
 use observation::Observation;
 use suspicion::Suspicion;
 use zabsim_types::ProgramId;
@@ -221,9 +224,7 @@ impl Comparison<'_> {
         &self,
         mut suspicion: Suspicion,
     ) -> Result<Option<(RunOutcome, Observation, Suspicion)>, String> {
-        let patience = suspicion.properties.iter().map(|it| patience_us(it.level));
-        let limit_us = patience.max().unwrap_or(0);
-        let control = Control::new(&self.executor, limit_us);
+        let control = Control::new(&self.executor, suspicion.patience_us());
         // If the control run is known, the probe is needed only to tell whether a job has stalled.
         let known = control.has_passed().then(|| self.properties_of(&control));
         let known = known.transpose()?;
@@ -233,17 +234,28 @@ impl Comparison<'_> {
                 return Ok(None);
             }
         }
-        let jobs = control
-            .steady_state()?
-            .into_iter()
-            .filter(|it| it.signal == Signal::Completion);
-        let jobs = jobs.map(|it| it.subject).collect();
-        suspicion.restrict_to(&self.properties_of(&control)?, jobs);
+        let mut limit_us = suspicion.patience_us();
+        self.restrict(&mut suspicion, &control)?;
+        // The long run can raise a level, for example because it sees a rare notification recur.
+        if suspicion.patience_us() > limit_us {
+            limit_us = suspicion.patience_us();
+            self.restrict(&mut suspicion, &Control::new(&self.executor, limit_us))?;
+        }
         if suspicion.properties.is_empty() {
             return Ok(None);
         }
         let (outcome, seen) = self.execute_continuation(&suspicion, limit_us)?;
         Ok(Some((outcome, seen, suspicion)))
+    }
+
+    /// Keeps the suspects that the long run `control` shows too.
+    fn restrict(&self, suspicion: &mut Suspicion, control: &Control<'_>) -> Result<(), String> {
+        let mut lasting = control.steady_state()?;
+        let jobs = lasting.iter().filter(|it| it.signal == Signal::Completion);
+        let jobs = jobs.map(|it| it.subject.clone()).collect();
+        requirements::apply_settings(&mut lasting, &self.executor.programs, self.executor.held);
+        suspicion.restrict_to(&lasting, jobs);
+        Ok(())
     }
 
     fn execute_continuation(

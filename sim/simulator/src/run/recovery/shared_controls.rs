@@ -3,11 +3,16 @@
 //! They share a file with one JSON line for each result. A worker that lacks a result locks the file
 //! until it has added that result. The file is only a cache, so a worker ignores its errors.
 
+use super::progress::report_progress;
 use super::steady_state::SteadyState;
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::io::{Read, Write};
 use std::path::PathBuf;
 use std::sync::OnceLock;
+use std::time::Duration;
+
+/// The interval at which a worker tries to lock the file.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 static PATH: OnceLock<PathBuf> = OnceLock::new();
 
@@ -25,8 +30,15 @@ impl SharedControls {
     pub(super) fn lock() -> Option<SharedControls> {
         let file = File::options().read(true).append(true).open(PATH.get()?);
         let file = file.ok()?;
-        file.lock().ok()?;
-        Some(SharedControls(file))
+        loop {
+            match file.try_lock() {
+                Ok(()) => return Some(SharedControls(file)),
+                Err(TryLockError::Error(_)) => return None,
+                // The worker that holds the lock has a time limit of its own.
+                Err(TryLockError::WouldBlock) => report_progress(),
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
     }
 
     /// Returns the result of the control run with this key, if a worker has added it.

@@ -10,6 +10,21 @@ use zabsim_types::Time;
 /// The fault-free time in which a healthy client usually reconnects, in microseconds.
 const RECONNECT_US: u64 = 3_000_000;
 
+/// How long a run continues before a loss fails it, in microseconds. That is four times the longest
+/// backoff in common use, which is Kubernetes' five minutes.
+const FAILURE_PATIENCE_US: u64 = 1_200_000_000;
+
+/// How long a run continues before a loss gives a warning, in microseconds.
+const WARNING_PATIENCE_US: u64 = 360_000_000;
+
+/// Returns how long a run waits for a property with this level, in microseconds.
+pub(super) fn patience_us(level: HintLevel) -> u64 {
+    match level {
+        HintLevel::Error => FAILURE_PATIENCE_US,
+        _ => WARNING_PATIENCE_US,
+    }
+}
+
 /// Properties that a longer execution of the run must show again.
 #[derive(Clone, Debug)]
 pub(super) struct Suspicion {
@@ -36,8 +51,14 @@ impl Suspicion {
             .collect()
     }
 
-    /// Requires no more than the properties `lasting`. The long control run has shown them, and that
-    /// `jobs` finish.
+    /// Returns how long a continuation waits for the properties, in microseconds.
+    pub(super) fn patience_us(&self) -> u64 {
+        let patience = self.properties.iter().map(|it| patience_us(it.level));
+        patience.max().unwrap_or(0)
+    }
+
+    /// Requires no more than the properties `lasting`, at their levels. The long control run has
+    /// shown them, and that `jobs` finish.
     pub(super) fn restrict_to(&mut self, lasting: &[InferredProperty], jobs: Vec<String>) {
         self.jobs = Some(jobs);
         let completions = self.completions(lasting);
@@ -48,9 +69,7 @@ impl Suspicion {
             suspect.count = suspect.count.min(other.count);
             suspect.gap_us = suspect.gap_us.max(other.gap_us);
             suspect.spread_us = suspect.spread_us.max(other.spread_us);
-            if other.level != HintLevel::Error {
-                suspect.level = other.level;
-            }
+            suspect.level = other.level;
             true
         });
         self.properties.extend(completions);
