@@ -5,11 +5,12 @@ mod fault_coverage;
 mod insights;
 mod junit;
 mod page;
+mod properties;
 
 pub use junit::junit;
 pub use page::{CampaignPage, campaign_page, campaign_page_with};
 
-use crate::numbers::grouped;
+use crate::numbers::{counted, grouped};
 use crate::reproduce::{seed, typed};
 use crate::text::wrapped_list;
 use crate::violation::format_message;
@@ -17,7 +18,7 @@ use crate::visible;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::insights::Insights;
+use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Insights};
 use zabsim_types::visible::shown;
 
 /// Appends a formatted line to a string.
@@ -34,7 +35,32 @@ pub fn render_campaign(summary: &Summary) -> String {
 
 /// Like [`render_campaign`], and summarizes `insights`.
 pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
-    let mut out = String::new();
+    let mut out = format!("Result     {}\n", result(summary));
+    out += &properties::text(insights);
+    render_failures(summary, insights, &mut out);
+    line!(out, "");
+    render_totals(summary, insights, &mut out);
+    shown(&out)
+}
+
+/// States the outcome of a campaign in a few words.
+fn result(summary: &Summary) -> String {
+    let runs = counted(summary.runs, "run");
+    let failures = counted(summary.failures.len() as u64, "failure");
+    match (
+        summary.failures.len(),
+        summary.new_failures.as_ref().map(Vec::len),
+    ) {
+        (0, _) if summary.cut_short.is_some() => format!("incomplete: no failure in {runs} so far"),
+        (0, _) => format!("pass: no failure in {runs}"),
+        (_, None) => format!("FAIL: {failures} in {runs}"),
+        (_, Some(0)) => format!("nothing new: {failures} in {runs}, all known"),
+        (_, Some(new)) => format!("FAIL: {failures} in {runs}, {new} new"),
+    }
+}
+
+/// Appends the numbers of runs, their downtime and their coverage.
+fn render_totals(summary: &Summary, insights: &Insights, out: &mut String) {
     let seconds = summary.wall_ms.max(1) as f64 / 1_000.0;
     line!(
         out,
@@ -80,8 +106,9 @@ pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
     }
     let marks = summary.probes.len();
     let reached = marks - summary.never_reached.len();
-    if let Some(coverage) = insights.coverage.summary() {
-        line!(out, "Coverage   {coverage}");
+    let coverage = insights.coverage.summary();
+    if coverage.is_some() || !insights.properties.is_empty() {
+        coverage.iter().for_each(|it| line!(out, "Coverage   {it}"));
         if marks > 0 {
             line!(out, "Marks      {reached} of {marks} reached");
         }
@@ -110,6 +137,9 @@ pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
         );
     }
     line!(out, "Commit     {}", summary.commit);
+}
+
+fn render_failures(summary: &Summary, insights: &Insights, out: &mut String) {
     match summary.failures.len() {
         0 => line!(out, "\nNo failures."),
         1 => line!(out, "\nOne failure:"),
@@ -136,16 +166,15 @@ pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
         render_failure(
             index + 1,
             is_new,
-            failure,
+            (failure, insights),
             summary.commit.contains(','),
-            &mut out,
+            out,
         );
         for other in insights.unlisted_failures(summary, failure) {
             line!(out, "   With      {}", visible(&other.message));
             line!(out, "             {}", typed(&other.run.reproduce));
         }
     }
-    shown(&out)
 }
 
 /// The note printed under a failure with a coarse fingerprint. Such a fingerprint comes from an
@@ -159,10 +188,11 @@ const COARSE_NOTE: &str =
 fn render_failure(
     number: usize,
     is_new: bool,
-    failure: &Failure,
+    (failure, insights): (&Failure, &Insights),
     shows_commits: bool,
     out: &mut String,
 ) {
+    let (fingerprint, cause) = insights.cause_of(failure);
     let new_marker = if is_new { "NEW: " } else { "" };
     let runs = match failure.runs {
         1 => "one run".to_string(),
@@ -171,16 +201,19 @@ fn render_failure(
     let phase = phase_label(failure).map_or(String::new(), |it| format!("; {it}"));
     line!(
         out,
-        "\n{number}. {new_marker}{} ({}), in {runs}{phase}; fingerprint {}",
+        "\n{number}. {new_marker}{} ({}), in {runs}{phase}; fingerprint {fingerprint}",
         failure.check,
-        failure.verdict,
-        failure.fingerprint
+        failure.verdict
     );
     for text in failure.message.lines() {
         line!(out, "   {}", format_message(text));
     }
     if failure.is_coarse() {
         line!(out, "   {COARSE_NOTE}");
+    }
+    if let Some(cause) = cause {
+        let (text, id) = (visible(&describe_cause(cause)), &cause.fingerprint);
+        line!(out, "   Cause     {text}; fingerprint {id}");
     }
     for (index, run) in failure.seeds.iter().enumerate() {
         let label = if index == 0 { "Reproduce" } else { "Also     " };
@@ -202,6 +235,37 @@ fn render_failure(
     }
     if let Some(saved) = &failure.saved {
         line!(out, "   Saved     {saved}, in the campaign directory");
+    }
+    if let Some(acceptance) = cause.and_then(|it| it.acceptance.as_ref()) {
+        line!(
+            out,
+            "   Accept    if this cause is harmless, add to the scenario:"
+        );
+        for text in acceptance.to_toml().lines() {
+            line!(out, "             {text}");
+        }
+    }
+}
+
+/// Describes the circumstance that the runs of a cause share, and how often passing runs had it.
+fn describe_cause(cause: &FailureCause) -> String {
+    match (&cause.circumstance, cause.evidence) {
+        (None, _) => "it needs no particular fault".into(),
+        (Some(text), CauseEvidence::Decisive) => text.clone(),
+        (
+            Some(text),
+            CauseEvidence::Statistics {
+                passed_with,
+                passed,
+            },
+        ) => {
+            format!(
+                "{text} (also in {} of {} passing runs)",
+                grouped(passed_with),
+                grouped(passed)
+            )
+        }
+        (Some(text), CauseEvidence::None) => format!("{text} (unconfirmed by passing runs)"),
     }
 }
 
@@ -292,7 +356,8 @@ mod tests {
     fn a_passing_campaign_reports_no_failures() {
         let mut summary = summary();
         summary.failures.clear();
-        assert!(render_campaign(&summary).ends_with("\nNo failures.\n"));
+        let text = render_campaign(&summary);
+        assert!(text.starts_with("Result     pass: no failure in 2,000 runs\n\nNo failures.\n"));
         let junit = junit(&summary).expect("the report serializes");
         assert!(junit.contains("failures=\"0\""), "{junit}");
     }

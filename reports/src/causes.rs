@@ -1,6 +1,6 @@
 //! Recognizes common causes of a violation in the timeline, and describes them in a few sentences.
 
-use crate::violation::facts;
+use crate::violation::{cause, facts};
 use zabsim_types::Time;
 use zabsim_types::internal::facts::Facts;
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
@@ -23,9 +23,32 @@ pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<
     let is_stuck = report.verdict == Verdict::Stuck;
     let has_two_holders = HOLDER_CHECKS.contains(&violation.check.as_str());
     let facts = facts(report);
-    deleted_other_clients_lock(&events)
+    (report.circumstances.remedy.clone())
+        .or_else(|| deleted_other_clients_lock(&events))
         .or_else(|| crashed_while_holding(&events, &facts).filter(|_| is_stuck))
         .or_else(|| noticed_expiry_late(&events, &facts).filter(|_| has_two_holders))
+}
+
+/// Returns the reason that a failed program's output gave, if an earlier start printed the same line
+/// and kept running until a fault stopped it.
+pub(crate) fn routine_reason(report: &RunReport) -> Option<String> {
+    let mut context = cause(report).context;
+    let (process, reason) = (context.remove("process")?, context.remove("reason")?);
+    let own = Vec::from_iter(report.timeline.iter().filter(|it| it.who == process));
+    let lives = own.split(|it| it.event() == TimelineEvent::ProgramStarted);
+    let is_fault = |at: Time| report.faults.iter().any(|it| it.at_ms == at.as_ms());
+    let mut lives = lives.rev().skip(1);
+    let is_routine = lives.any(|life| {
+        let end = life
+            .iter()
+            .find(|it| matches!(it.event(), TimelineEvent::ProgramFailed { .. }));
+        let is_output = |it: &TimelineEntry| matches!(it.topic, Topic::Output | Topic::ErrorOutput);
+        end.is_some_and(|it| is_fault(it.at))
+            && life
+                .iter()
+                .any(|it| is_output(it) && it.text().ends_with(&reason))
+    });
+    (is_routine && !reason.is_empty()).then_some(reason)
 }
 
 /// If `event` acquires a lock, returns the lock's path and how that hold ends.

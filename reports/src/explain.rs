@@ -2,7 +2,8 @@
 //! that led up to it, the state of the ensemble at that time, and the client operations that
 //! contradict each other.
 
-use crate::causes::{HOLDER_CHECKS, likely_cause};
+use crate::causes::{HOLDER_CHECKS, likely_cause, routine_reason};
+use crate::fault_names::named;
 use crate::hosts::lanes::client_name;
 use crate::lead_up::{ClientHistory, LeadUp, lead_up, names_error};
 use crate::server_status::{ServerStatus, StateCursor};
@@ -15,6 +16,7 @@ use crate::violation::{
 use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
+use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::facts::{Facts, writes_at};
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::recording::{Evidence, FaultSpan, Lane, Operation, Recording};
@@ -26,6 +28,9 @@ const FAULTS_MAX: usize = 3;
 
 /// The time before a violation in which one of many preemptions is suspect, in microseconds.
 const RACE_WINDOW_US: u64 = 1_000_000;
+
+/// The maximum number of circumstances that are named.
+const CIRCUMSTANCES_MAX: usize = 3;
 
 /// The maximum length of a list of events, faults or program output lines.
 const LINES_MAX: usize = 12;
@@ -61,9 +66,20 @@ pub fn explain_with_history(
     match &report.violation {
         Some(violation) if violation.check == PROGRAM => {
             let violation_time = Time::from_ms(violation.at_ms);
-            let message = visible(&by_name(&violation.message));
+            let routine = routine_reason(report);
+            let message = routine
+                .as_ref()
+                .and_then(|it| violation.message.strip_suffix(&format!(": {it}")));
+            let message = visible(&by_name(message.unwrap_or(&violation.message)));
             push_line(&mut out, &format!("At {violation_time}, {message}."));
-            list_last_output(report, violation, &mut out);
+            match routine {
+                Some(_) => push_line(
+                    &mut out,
+                    "Its last output is the same as after an earlier start that succeeded.",
+                ),
+                None => list_last_output(report, violation, &mut out),
+            }
+            describe_circumstances(report, &mut out);
             describe_context(report, violation, recording, history, &mut out);
         }
         Some(violation) => {
@@ -77,6 +93,7 @@ pub fn explain_with_history(
             if let Some(cause) = likely_cause(report, violation) {
                 push_line(&mut out, &format!("Likely cause: {}", visible(&cause)));
             }
+            describe_circumstances(report, &mut out);
             describe_context(report, violation, recording, history, &mut out);
         }
         None if report.as_expected => {
@@ -107,6 +124,15 @@ pub fn explain_with_history(
         push_line(&mut out, &visible(&missed));
     }
     out
+}
+
+/// Appends the most telling circumstances of an application's violation, unless it has a known cause.
+fn describe_circumstances(report: &RunReport, out: &mut String) {
+    let Circumstances { texts, remedy, .. } = &report.circumstances;
+    if remedy.is_none() && !texts.is_empty() {
+        let texts = texts[..texts.len().min(CIRCUMSTANCES_MAX)].join("; ");
+        push_line(out, &visible(&format!("Circumstances: {texts}.")));
+    }
 }
 
 /// Explains the zxid notation with the first zxid in `text`, if there is one.
@@ -261,7 +287,10 @@ fn describe_context(
     if recording.roles.is_empty() {
         // zabsim records the roles by executing a saved run again. They are missing if that
         // execution diverged from the original, so fall back to the stored timeline.
-        list_preceding_events(report, at, out);
+        // Without servers, the lead-up already has the events that matter.
+        if report.servers > 0 || text.is_empty() {
+            list_preceding_events(report, at, out);
+        }
     } else {
         let mut cursor = StateCursor::new(recording);
         cursor.advance_to(at);
@@ -280,7 +309,7 @@ fn describe_context(
         true => list_recent_faults(recording, at, out),
         false => list_relevant_faults(&hosts, &faults, at, out),
     }
-    list_preemptions(report, &hosts, at, out);
+    list_preemptions(report, &hosts, (at, !faults.is_empty()), out);
     // `evidence` lists the conflicting client events that a check found. It already includes the
     // holders and writes, so list those separately only if it is empty.
     if recording.evidence.is_empty() {
@@ -442,6 +471,7 @@ fn list_relevant_faults(hosts: &[String], faults: &[FaultSpan], at: Time, out: &
             until if until > *since => format!(", until {until}"),
             _ => String::new(),
         };
+        let what = named(label, what);
         push_line(out, &visible(&format!("  {since} {what}{end} ({label})")));
     }
 }
@@ -478,8 +508,14 @@ fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
     }
 }
 
-/// Lists the last preemptions before `at`. Of many, only those on `hosts` count, if any are given.
-fn list_preemptions(report: &RunReport, hosts: &[String], at: Time, out: &mut String) {
+/// Lists the last preemptions before `at`. Of many, only those on `hosts` count, if any are given, and
+/// none is listed if a fault has reached those hosts.
+fn list_preemptions(
+    report: &RunReport,
+    hosts: &[String],
+    (at, has_faults): (Time, bool),
+    out: &mut String,
+) {
     let entries = report.timeline.iter().filter(|entry| entry.at <= at);
     let mut all = Vec::from_iter(entries.filter_map(|entry| Some((entry, entry.preemption()?))));
     if all.len() > PREEMPTIONS_MAX && !hosts.is_empty() {
@@ -490,9 +526,10 @@ fn list_preemptions(report: &RunReport, hosts: &[String], at: Time, out: &mut St
         _ if all.is_empty() => {}
         0 => push_line(out, "Preempted threads:"),
         // Long before the violation, the last preemptions are no more suspect than the others.
-        _ if all
-            .iter()
-            .all(|(entry, _)| at.since(entry.at) > RACE_WINDOW_US) =>
+        _ if has_faults
+            || all
+                .iter()
+                .all(|(entry, _)| at.since(entry.at) > RACE_WINDOW_US) =>
         {
             let count = all.len();
             let text = format!(

@@ -27,6 +27,7 @@ mod detail;
 mod downtime;
 mod explain;
 mod failover;
+mod fault_names;
 mod files;
 mod full_timeline;
 mod history;

@@ -256,6 +256,9 @@ fn write_outcome(report: &RunReport, out: &mut String) {
     for unmet in unmet(report) {
         line!(out, "Unmet      {unmet}");
     }
+    for accepted in accepted(report) {
+        line!(out, "Accepted   {accepted}");
+    }
     for warning in warnings(report) {
         line!(out, "Warning    {warning}");
     }
@@ -263,6 +266,20 @@ fn write_outcome(report: &RunReport, out: &mut String) {
         line!(out, "Note       {note}");
     }
     line!(out);
+}
+
+/// Describes the first violation that each `[[accept]]` entry has covered.
+pub(crate) fn accepted(report: &RunReport) -> impl Iterator<Item = String> {
+    report.accepted.iter().filter_map(|it| {
+        let (first, reason) = (it.first.as_ref()?, &it.entry.reason);
+        let (at, message) = (Time::from_ms(first.at_ms), first.message.lines().next()?);
+        let more = (it.violations > 1).then(|| format!(", and {} more", it.violations - 1));
+        Some(format!(
+            "{} at {at}{}: {message} ({reason})",
+            first.check,
+            more.unwrap_or_default()
+        ))
+    })
 }
 
 /// Whether the run failed only because it missed expectations, which `report.unmet` lists.
@@ -309,6 +326,7 @@ pub(crate) fn unexercised_parts(report: &RunReport) -> Vec<String> {
         .map(|warning| format!("Warning: {warning}."));
     missed
         .into_iter()
+        .chain(accepted(report).map(|it| format!("Accepted: {it}.")))
         .chain(refused)
         .chain(warnings)
         .chain(notes)
@@ -382,6 +400,7 @@ fn describe_verdict(report: &RunReport) -> String {
         Verdict::Crashed if is_program_failure => "CRASHED: a program failed",
         Verdict::Stuck if is_program_failure => "STUCK: a program stopped making progress",
         Verdict::Stuck if is_vacant => "STUCK: a required claim has no holder",
+        Verdict::Pass if accepted(report).next().is_some() => "pass: every violation is accepted",
         Verdict::Pass if unchecked_liveness.is_some() => "pass: nothing was violated",
         Verdict::Pass => "pass: nothing was violated, and every client finished",
         Verdict::Fail => "FAIL: a guarantee was violated",
@@ -540,6 +559,9 @@ pub(crate) mod tests {
             about_parts: None,
             noteworthy_checks: Vec::new(),
             downtime: Default::default(),
+            circumstances: Default::default(),
+            accepted: Vec::new(),
+            scenario_file: None,
             inferred_cause: None,
         }
     }

@@ -11,6 +11,7 @@ mod merged_line;
 mod tests;
 
 use crate::detail::Detail;
+use crate::fault_names::named;
 use crate::full_timeline::full_timeline;
 use crate::numbers::{counted, grouped};
 use crate::violation::facts;
@@ -149,11 +150,17 @@ fn rank_entries(entries: &[TimelineEntry]) -> Vec<RankedEntry<'_>> {
         let is_shown = entry.topic != Topic::Recovery
             && !is_peer_connection(entry)
             && !matches!(event, TimelineEvent::Instrumented { .. });
+        let text = match &event {
+            TimelineEvent::FaultInjected { label, .. } => {
+                Some(named(label, &entry.short_text())).filter(|it| *it != entry.short_text())
+            }
+            _ => is_fault_end.then(|| fault_description(entry, &entries[..index])),
+        };
         RankedEntry {
             entry,
             event,
             rank: is_shown.then_some(rank),
-            text: is_fault_end.then(|| fault_description(entry, &entries[..index])),
+            text,
             is_mass_reopen: false,
         }
     };

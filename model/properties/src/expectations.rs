@@ -36,12 +36,15 @@ pub fn check(
             _,
         ) => {
             let submitted = lines_by_item(run, program, &compile(submitted));
-            let processed = lines_by_item(
+            let processor = processed_by.as_deref().unwrap_or(program);
+            let processed = lines_by_item(run, processor, &compile(processed));
+            check_processed(
                 run,
-                processed_by.as_deref().unwrap_or(program),
-                &compile(processed),
-            );
-            check_processed(run, &submitted, &processed, *exactly_once, *within_us)
+                &submitted,
+                (processor, &processed),
+                *exactly_once,
+                *within_us,
+            )
         }
         (_, None) => Evaluation::new(0, "not checked: the run had already failed or ended early"),
         (
@@ -292,7 +295,7 @@ fn lines_by_item<'a>(run: &'a Observed<'_>, program: &'a str, pattern: &Regex) -
 fn check_processed(
     run: &Observed<'_>,
     submitted: &Items<'_>,
-    processed: &Items<'_>,
+    (processor, processed): (&str, &Items<'_>),
     exactly_once: bool,
     within_us: u64,
 ) -> Evaluation {
@@ -337,8 +340,15 @@ fn check_processed(
                 author_and_time(lines[0]),
                 lost.len()
             )
-            .about_host(&run.author(lines[0]).name);
-            (run.end, found)
+            .about_host(&run.author(lines[0]).name)
+            .with_context("progress-us", lines[0].at.0);
+            let others = run
+                .copies_of(processor)
+                .filter(|it| it.0 != lines[0].instance);
+            (
+                run.end,
+                others.fold(found, |found, it| found.about_host(&it.1.name)),
+            )
         });
     let detail = format!(
         "submitted items; {} more were pending",

@@ -7,6 +7,7 @@ pub mod timeline;
 
 use crate::Time;
 use crate::cause::Cause;
+use crate::engine::circumstances::{Accepted, Circumstances};
 use downtime::Downtime;
 use serde::{Deserialize, Serialize};
 use stored::{StoredEntry, StoredRefusal};
@@ -144,6 +145,15 @@ pub struct RunReport {
     /// The time in which the ensemble, the claims and the services were unavailable.
     #[serde(default, skip_serializing_if = "Downtime::is_empty")]
     pub downtime: Downtime,
+    /// The circumstances of the violation, if it is an application's.
+    #[serde(default, skip_serializing_if = "Circumstances::is_empty")]
+    pub circumstances: Circumstances,
+    /// The scenario's `[[accept]]` entries, each with the violations that it covered.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<Accepted>,
+    /// The name or path under which the user gave a failed scenario with programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenario_file: Option<String>,
     /// The cause that was inferred on loading, if the report was stored before violations had
     /// codes. It serves only for display: it is never stored, and fingerprints ignore it.
     #[serde(skip)]

@@ -48,8 +48,10 @@ pub fn campaign_page_with(
             body {
                 main {
                     (heading(page))
+                    (super::properties::section(insights))
                     (failures_section(page, insights))
                     (warnings_section(warnings))
+                    (totals_section(summary))
                     (super::insights::sections(insights))
                     (super::fault_coverage::section(&insights.coverage))
                     (availability_section(summary))
@@ -81,7 +83,7 @@ fn runs_per_second(summary: &Summary) -> f64 {
     summary.runs as f64 * 1_000.0 / summary.wall_ms.max(1) as f64
 }
 
-/// Renders the report's header: the outcome, the scenarios and the totals.
+/// Renders the report's header: the outcome and the scenarios.
 fn heading(page: &CampaignPage<'_>) -> Markup {
     let summary = page.summary;
     let tone = if summary.failures.is_empty() {
@@ -89,6 +91,26 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
     } else {
         "bad"
     };
+    html! {
+        header {
+            p.name.theirs { "Campaign " (visible(page.name)) }
+            h1 class=(tone) { (headline(summary)) }
+            @for scenario in &summary.scenarios {
+                p {
+                    b.theirs { (visible(&scenario.name)) } ", " (grouped(scenario.runs)) " runs"
+                    span.soft { ", seeds " (visible(&seed(&scenario.first))) " to " (visible(&seed(&scenario.last))) }
+                    @if !scenario.planted.is_empty() { ", with " (visible(&scenario.planted.join(", "))) " injected" }
+                }
+            }
+            @if let Some(reason) = &summary.cut_short {
+                p.notice.theirs { "Incomplete: " (visible(reason)) }
+            }
+            (verdict_bar(summary))
+        }
+    }
+}
+
+fn totals_section(summary: &Summary) -> Markup {
     let reached = summary.probes.len() - summary.never_reached.len();
     let mut facts = vec![
         ("runs", grouped(summary.runs)),
@@ -103,31 +125,27 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
         facts.push(("marks reached", format!("{reached} of {marks}")));
     }
     html! {
-        header {
-            p.name.theirs { "Campaign " (visible(page.name)) }
-            h1 class=(tone) { (headline(summary)) }
-            @for scenario in &summary.scenarios {
-                p {
-                    b.theirs { (visible(&scenario.name)) } ", " (grouped(scenario.runs)) " runs"
-                    span.soft { ", seeds " (visible(&seed(&scenario.first))) " to " (visible(&seed(&scenario.last))) }
-                    @if !scenario.planted.is_empty() { ", with " (visible(&scenario.planted.join(", "))) " injected" }
-                }
-            }
-            p.soft.theirs { "Commit " code { (visible(&summary.commit)) } }
-            @if let Some(reason) = &summary.cut_short {
-                p.notice.theirs { "Incomplete: " (visible(reason)) }
-            }
-            dl.facts { @for (label, value) in facts { div { dt { (label) } dd { (value) } } } }
-            (verdict_bar(summary))
-        }
+        h2 { "Totals" }
+        dl.facts { @for (label, value) in facts { div { dt { (label) } dd { (value) } } } }
+        p.soft.theirs { "Commit " code { (visible(&summary.commit)) } }
     }
 }
 
+/// The number of warnings that are shown without a click.
+const OPEN_WARNINGS_MAX: usize = 5;
+
 fn warnings_section(warnings: &[String]) -> Markup {
-    html! {
-        @for warning in warnings {
-            p.notice.theirs { "Warning: " @for line in warning.lines() { (visible(line)) br; } }
+    let list = |warnings: &[String]| {
+        html! {
+            @for warning in warnings {
+                p.notice.theirs { "Warning: " @for line in warning.lines() { (visible(line)) br; } }
+            }
         }
+    };
+    let (open, rest) = warnings.split_at(warnings.len().min(OPEN_WARNINGS_MAX));
+    html! {
+        (list(open))
+        @if !rest.is_empty() { details { summary { (rest.len()) " more warnings" } (list(rest)) } }
     }
 }
 
@@ -171,6 +189,7 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
         n => format!("{} runs", grouped(n)),
     };
     let other_runs = failure.seeds.iter().skip(1);
+    let (fingerprint, cause) = insights.cause_of(failure);
     // Show the shrunk scenario expanded only if there are few failures.
     let is_open = page.summary.failures.len() <= 2;
     html! {
@@ -179,8 +198,11 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
             div.tags {
                 span { (visible(&failure.verdict)) " in " (runs) }
                 @if let Some(phase) = super::phase_label(failure) { span { (visible(&phase)) } }
-                span { "fingerprint " (visible(&failure.fingerprint)) }
+                span { "fingerprint " (visible(fingerprint)) }
+                @if let Some(cause) = cause { span { "cause " (visible(&cause.fingerprint)) } }
+                @if page.summary.new_failures.as_ref().is_some_and(|it| it.contains(&failure.fingerprint)) { span { "new" } }
             }
+            @if let Some(cause) = cause { p.theirs { b { "Cause: " } (visible(&super::describe_cause(cause))) } }
             p.message.theirs { (visible(&format_message(&failure.message))) }
             @if let Some(saved) = failure.saved.as_ref().filter(|_| page.drawn.contains(&failure.fingerprint)) {
                 p { a href={ "./" (visible(saved)) "/report.html" } { "Open the report of this run" } }
@@ -200,6 +222,12 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
                 details open[is_open] {
                     summary { @if failure.is_minimal { "Minimal failing scenario" } @else { "Reduced failing scenario" } }
                     pre.scenario { (visible(scenario)) }
+                }
+            }
+            @if let Some(acceptance) = cause.and_then(|it| it.acceptance.as_ref()) {
+                details {
+                    summary { "Accept this cause" }
+                    pre.command { (visible(&acceptance.to_toml())) }
                 }
             }
             @if let Some(saved) = &failure.saved {

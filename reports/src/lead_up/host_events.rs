@@ -7,8 +7,10 @@
 use super::facts::{Facts, Rank};
 use super::run::{Run, distance, program_lane};
 use super::subjects::Subject;
+use crate::fault_names::named;
 use crate::hosts::focus::AFTERMATH_US;
 use crate::text::PROGRAM;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
 use zabsim_types::internal::committed_log::TxnKind;
@@ -38,6 +40,7 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
         add_fault_during(run, lane, period, Rank::Related, facts);
         add_crash(run, subject, facts);
         add_output(run, subject, facts);
+        add_refusal(run, subject, facts);
     }
     if let Some(first) = subjects.first() {
         add_failover(run, first.pivot, facts);
@@ -131,7 +134,9 @@ fn deleted_nodes(run: &Run<'_>, id: &str) -> String {
 fn add_lost_connection(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) -> Option<Time> {
     let entries = || entries_of(run, subject).filter(|entry| entry.topic == Topic::Connection);
     let losses = entries().filter(|entry| {
-        entry.at >= subject.since && matches!(entry.event(), TimelineEvent::ConnectionLost { .. })
+        // The end of the run closes every connection.
+        (subject.since..run.programs_end()).contains(&entry.at)
+            && matches!(entry.event(), TimelineEvent::ConnectionLost { .. })
     });
     let lost = losses.min_by_key(|entry| entry.at.0.abs_diff(subject.pivot.0))?;
     let back = entries().find(|entry| {
@@ -178,7 +183,8 @@ fn add_fault_during(
             until if until > run.at => ", still active at the violation".into(),
             until => format!(", until {until}"),
         };
-        facts.fault(rank, fault.since, &format!("{}{end}", fault.what));
+        let what = named(&fault.label, &fault.what);
+        facts.fault(rank, fault.since, &format!("{what}{end}"));
     }
 }
 
@@ -203,12 +209,59 @@ fn add_failover(run: &Run<'_>, time: Time, facts: &mut Facts) {
 /// Adds the subject's failure that is closest to its pivot, among those before the violation.
 fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     let failures = entries_of(run, subject).filter(|entry| {
-        entry.at >= subject.since
+        (entry.at >= subject.since || run.is_about_data())
             && entry.at.as_ms() < run.violation.at_ms
             && matches!(entry.event(), TimelineEvent::ProgramFailed { .. })
     });
-    if let Some(entry) = failures.min_by_key(|entry| entry.at.0.abs_diff(subject.pivot.0)) {
-        facts.event(Rank::Related, entry.at, describe(entry));
+    let Some(failure) = failures.min_by_key(|entry| entry.at.0.abs_diff(subject.pivot.0)) else {
+        return;
+    };
+    // The host's other entry at that time is the effect of a power loss on its disk.
+    let at_failure = |it: &&TimelineEntry| it.at == failure.at && it.topic == Topic::Process;
+    let rank = if run.is_about_data() {
+        Rank::Key
+    } else {
+        Rank::Related
+    };
+    let mut calls = run.calls_of(subject.host).filter(|_| run.is_about_data());
+    if let Some(call) = calls.rfind(|it| it.since <= failure.at && it.request.is_update()) {
+        facts.event(
+            rank,
+            call.since,
+            format!("{}: {}", subject.name, call.describe()),
+        );
+    }
+    for entry in entries_of(run, subject).filter(at_failure) {
+        facts.event(rank, entry.at, describe(entry));
+    }
+}
+
+/// Adds the reason why the servers reject the subject, if it has seen a later zxid than they have.
+fn add_refusal(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
+    let mut connections = run.hosts[subject.host]
+        .sessions
+        .iter()
+        .flat_map(|it| &it.connections);
+    let is_connected =
+        connections.any(|it| it.until.as_ms() >= run.at.min(run.programs_end()).as_ms());
+    let has_refused = run
+        .report
+        .reached
+        .iter()
+        .any(|it| it.mark == "refused-from-future");
+    let seen = run.calls_of(subject.host).filter_map(|it| it.zxid).max();
+    let states = run.recording.states.iter().filter(|it| it.at <= run.at);
+    let latest = BTreeMap::from_iter(states.map(|it| (it.server, it.state.committed)));
+    if let Some((seen, latest)) = seen.zip(latest.into_values().max())
+        && has_refused
+        && !is_connected
+        && seen > latest
+    {
+        facts.state(format!(
+            "The servers refuse {}, because it has seen zxid {seen}, which is later than their \
+             {latest}. After servers lose data, a client must create a new ZooKeeper handle.",
+            subject.name
+        ));
     }
 }
 
@@ -219,9 +272,17 @@ fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     if run.violation.check == PROGRAM && process.is_some_and(|name| name == subject.name) {
         return;
     }
+    // The output after a lost item is about other items.
+    let until = if run.has_lost_item() {
+        subject.pivot
+    } else {
+        run.at
+    };
     let lines = |topics: &'static [Topic]| {
         let entries = entries_of(run, subject).rev();
-        entries.filter(move |entry| topics.contains(&entry.topic) && entry.at >= subject.recent)
+        entries.filter(move |entry| {
+            topics.contains(&entry.topic) && (subject.recent..=until).contains(&entry.at)
+        })
     };
     let both = &[Topic::Output, Topic::ErrorOutput];
     let error = lines(both).find(|entry| names_error(&entry.text()));
@@ -244,7 +305,7 @@ fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
 }
 
 /// Whether a line of a program's output looks like an error message, and not like a stack frame.
-pub(crate) fn names_error(line: &str) -> bool {
+pub fn names_error(line: &str) -> bool {
     let is_frame = line.contains("\tat ") || line.contains("    at ");
     let line = line.to_lowercase();
     !is_frame && ERROR_WORDS.iter().any(|word| line.contains(word))

@@ -18,7 +18,7 @@ mod tests;
 mod tree;
 
 pub use calls::ClientHistory;
-pub(crate) use host_events::names_error;
+pub use host_events::names_error;
 
 use facts::Facts;
 use run::Run;

@@ -172,6 +172,9 @@ fn add_foreign_deletion(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts)
 /// violation is that no program claims a resource, every copy of the last holder's program counts
 /// as waiting.
 fn add_waiters(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
+    if run.has_lost_item() {
+        return;
+    }
     let is_waiting = |name: &str| {
         subjects.iter().any(|subject| match subject.claim {
             Some(_) => without_copy_number(subject.name) == without_copy_number(name),

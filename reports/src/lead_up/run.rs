@@ -3,7 +3,7 @@
 use super::calls::{Call, ClientHistory};
 use crate::hosts::lanes::{self, Host, client_name};
 use crate::leader_terms::{Term, terms};
-use crate::violation::cause;
+use crate::violation::{cause, failed_check_command};
 use std::collections::BTreeMap;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::{RunReport, Verdict, Violation};
@@ -13,7 +13,8 @@ use zabsim_types::{ProcessId, ProgramId, SessionId, Time, Zxid};
 
 /// The codes of violations in which something failed to happen. Their checks wait for a deadline,
 /// so the cause can be long before the violation.
-const OVERDUE_CODES: [&str; 7] = [
+const OVERDUE_CODES: [&str; 8] = [
+    "never-processed",
     "vacant",
     "missing-znode",
     "too-few-children",
@@ -93,6 +94,27 @@ impl<'a> Run<'a> {
     /// Whether the violation is that something did not happen in time.
     pub(super) fn is_overdue(&self) -> bool {
         self.report.verdict == Verdict::Stuck || OVERDUE_CODES.contains(&self.cause.code.as_str())
+    }
+
+    /// The time at which the programs were stopped, if the violation was found only then. Otherwise a
+    /// time after the violation.
+    pub(super) fn programs_end(&self) -> Time {
+        match self.is_about_data() {
+            true => Time::from_ms(self.violation.at_ms),
+            false => self.at.plus(1),
+        }
+    }
+
+    /// Whether the violation is that a submitted item was never processed.
+    pub(super) fn has_lost_item(&self) -> bool {
+        self.cause.code == "never-processed"
+    }
+
+    /// Whether the violation is about data, which any host may have lost long before.
+    pub(super) fn is_about_data(&self) -> bool {
+        self.has_lost_item()
+            || self.violation.check.starts_with("history:")
+            || failed_check_command(self.report).is_some()
     }
 
     /// The call that committed as `zxid`. `None` if no client requested it before the violation.

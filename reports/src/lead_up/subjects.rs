@@ -8,6 +8,8 @@ use crate::hosts::focus::{AFTERMATH_US, Focus};
 use crate::hosts::lanes::Claim;
 use zabsim_types::Time;
 use zabsim_types::cause::without_copy_number;
+use zabsim_types::internal::run::TimelineEntry;
+use zabsim_types::timeline::TimelineEvent;
 
 /// The maximum number of programs whose events are listed.
 const SUBJECTS_MAX: usize = 4;
@@ -94,6 +96,14 @@ fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
             None => run.is_overdue(),
         };
         hosts.extend(all().filter(|host| is_checked(&programs[*host].name)));
+    }
+    if run.is_about_data() {
+        let is_failure =
+            |it: &&TimelineEntry| matches!(it.event(), TimelineEvent::ProgramFailed { .. });
+        let failures = run.report.timeline.iter().filter(is_failure);
+        let failed = failures.filter_map(|it| all().find(|host| programs[*host].name == it.who));
+        // The first host reports the violation, and the others may only have received the data.
+        hosts.splice(hosts.len().min(1)..hosts.len().min(1), failed);
     }
     if !hosts.is_empty() {
         // Also add the programs whose session expired recently, because the program that notices a

@@ -1,16 +1,17 @@
 //! Decides which failures of a campaign are new, by comparing it with earlier campaigns.
 //!
-//! A group of failed runs is new if any of its symptoms is. Campaigns of earlier releases described
+//! A group of failed runs is new if any of its symptoms or causes is. Earlier releases described
 //! failures differently, so this module recomputes their fingerprints. An old failure whose
 //! fingerprint cannot be recomputed is called *coarse*. A current failure that resembles a coarse
 //! one gets a note, but still counts as new.
 
 use super::files::{SUMMARY, journal_in};
+use super::known_causes::KnownCauses;
 use super::merge::merge;
 use super::merge::upgrade::SavedRuns;
 use super::record::FailureRecord;
 use super::results::{Results, SummaryAdditions};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::Symptom;
 use zabsim_format::internal::library::read_bounded;
@@ -18,7 +19,7 @@ use zabsim_runner::internal::stored;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::insights::{Insights, OtherFailure};
+use zabsim_types::internal::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
 use zabsim_types::internal::symptom::{has_other_failures, symptom};
 use zabsim_types::text::quoted;
 use zabsim_types::visible::shown;
@@ -33,6 +34,10 @@ pub struct Baseline {
     symptoms: BTreeSet<Symptom>,
     /// The old failures whose fingerprints could not be recomputed.
     coarse: Vec<Failure>,
+    /// The causes of the symptoms for which a campaign has recorded any.
+    causes: BTreeMap<Symptom, KnownCauses>,
+    /// The results of the properties in the last campaign that has recorded them.
+    properties: BTreeMap<String, PropertyCounts>,
 }
 
 impl Baseline {
@@ -45,6 +50,8 @@ impl Baseline {
             fingerprints: BTreeSet::new(),
             symptoms: BTreeSet::new(),
             coarse: Vec::new(),
+            causes: BTreeMap::new(),
+            properties: BTreeMap::new(),
         };
         for campaign in campaigns {
             let file = match campaign.is_dir() {
@@ -56,9 +63,22 @@ impl Baseline {
                 read_bounded(&file, BYTES_MAX, "campaign summary").map_err(describe_error)?;
             let invalid = |error| describe_error(format!("invalid campaign summary: {error}"));
             let earlier: Summary = serde_json::from_str(&text).map_err(invalid)?;
-            let SummaryAdditions { other_symptoms } =
-                serde_json::from_str(&text).map_err(invalid)?;
+            let SummaryAdditions {
+                other_symptoms,
+                causes,
+                properties,
+            } = serde_json::from_str(&text).map_err(invalid)?;
+            if !properties.is_empty() {
+                known.properties = properties;
+            }
             let mut failures = earlier.failures;
+            for failure in &failures {
+                let causes = causes.get(&failure.fingerprint);
+                if let Some((symptom, causes)) = parsed_symptom(failure).zip(causes) {
+                    let known = known.causes.entry(symptom).or_default();
+                    causes.iter().for_each(|it| known.add(it));
+                }
+            }
             // One failure of an old summary may cover runs that now have different fingerprints,
             // but the summary stores only one run's message. The journal has every run's message,
             // so use the journal too if it is readable.
@@ -128,14 +148,34 @@ impl Baseline {
         new.map(|(_, other)| other)
     }
 
+    /// Returns the causes that earlier campaigns found for `failure`, unless they recorded none.
+    fn causes_of(&self, failure: &Failure) -> Option<&KnownCauses> {
+        self.causes.get(&parsed_symptom(failure)?)
+    }
+
+    fn is_new_cause(&self, failure: &Failure, cause: &FailureCause) -> bool {
+        self.causes_of(failure)
+            .is_some_and(|it| !it.contains(cause))
+    }
+
     fn is_new(&self, failure: &Failure, insights: &Insights) -> bool {
-        !self.knows_first(failure, insights) || self.new_other(failure, insights).is_some()
+        let mut causes = insights.causes(&failure.fingerprint).iter();
+        !self.knows_first(failure, insights)
+            || self.new_other(failure, insights).is_some()
+            || causes.any(|it| self.is_new_cause(failure, it))
     }
 
     /// Marks the new failures, and rewrites the results if `dir` is given. Returns the notes about
     /// those failures.
     pub fn mark(&self, results: &mut Results, dir: Option<&Path>) -> Result<String, String> {
         self.mark_summary(&mut results.summary, &results.insights);
+        for failure in &results.summary.failures {
+            let details = results.insights.failures.get_mut(&failure.fingerprint);
+            for cause in details.into_iter().flat_map(|it| &mut it.causes) {
+                cause.is_new = self.is_new_cause(failure, cause);
+            }
+        }
+        (results.insights.earlier_properties).clone_from(&self.properties);
         let notes = self.notes(&results.summary, &results.insights);
         dir.map_or(Ok(()), |dir| results.write(dir, &notes))?;
         Ok(notes)
@@ -151,17 +191,22 @@ impl Baseline {
     }
 
     /// Returns a paragraph for each new failure that resembles a coarse failure, or that occurs in
-    /// the runs of a known one.
+    /// the runs of a known one, and for each known failure whose causes could not be compared.
     pub(super) fn notes(&self, summary: &Summary, insights: &Insights) -> String {
         let notes = summary.failures.iter().filter_map(|new| {
             if self.knows_first(new, insights) {
-                let (id, other) = (
-                    &new.fingerprint,
-                    quoted(&self.new_other(new, insights)?.message),
-                );
-                return Some(format!(
-                    "\nFailure {id} is known, but its runs have a new one: {other}\n"
-                ));
+                let id = &new.fingerprint;
+                let other = self.new_other(new, insights).map(|it| {
+                    let other = quoted(&it.message);
+                    format!("\nFailure {id} is known, but its runs have a new one: {other}\n")
+                });
+                let is_unchecked = !insights.causes(id).is_empty() && self.causes_of(new).is_none();
+                return other.or(is_unchecked.then(|| {
+                    format!(
+                        "\nwarning: failure {id} counts as known by its fingerprint alone, because \
+                         the earlier campaigns recorded no causes for it\n"
+                    )
+                }));
             }
             let old = self.coarse.iter().find(|old| resembles(new, old))?;
             Some(format!(
@@ -174,6 +219,10 @@ impl Baseline {
         });
         shown(&String::from_iter(notes))
     }
+}
+
+fn parsed_symptom(failure: &Failure) -> Option<Symptom> {
+    Symptom::parse(&symptom(&failure.check, &failure.shape, &failure.phase)?)
 }
 
 /// Whether only a digest describes the other failures in a group's runs.

@@ -7,6 +7,7 @@ use zabsim_driver::internal::{Failure, Outcome, RunResult};
 use zabsim_reports::internal::failed_check_command;
 use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::run::checklist::Checklist;
+use zabsim_simulator::internal::account::{accepted_uses, property_statuses};
 use zabsim_simulator::internal::has_failed_at_startup;
 use zabsim_types::internal::run::Verdict;
 
@@ -54,6 +55,14 @@ pub(super) fn record(
             None => _ = assertions.insert(reached.mark.clone(), reached.count),
         }
     }
+    let programs = &finished.generated.programs;
+    if let Some(inputs) = finished.inputs.as_ref().filter(|_| !programs.is_empty()) {
+        record.properties = property_statuses(programs, report, inputs);
+        record.accepted = accepted_uses(report);
+    }
+    if record.failure.is_none() {
+        record.circumstances = finished.circumstances.hashes();
+    }
     record.missed = checklist.missed(finished);
     record.downtime.clone_from(&report.downtime);
     record.new.warnings.clone_from(&result.warnings);
@@ -77,6 +86,8 @@ fn violation(failure: &Failure, finished: &Finished) -> FailureRecord {
     if !generated.programs.is_empty() {
         record.property = failed_check_command(report).map(String::from);
         record.others.clone_from(&failure.others);
+        record.circumstances.clone_from(&report.circumstances);
+        record.circumstances.remedy = None;
         record.at_startup = inputs.as_ref().is_some_and(|it| {
             has_failed_at_startup(&generated.programs, &generated.plan, (report, history), it)
         });

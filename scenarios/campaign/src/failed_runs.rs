@@ -6,14 +6,16 @@
 use super::MINIMAL;
 use super::files::is_saved;
 use super::record::{Derived, FailureRecord, RunRecord};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
-use zabsim_driver::internal::{Example, Group, Groups};
+use zabsim_driver::internal::{Cause, Causes, Example, Group, Groups, PassingRuns};
 use zabsim_reports::internal::typed;
 use zabsim_runner::internal::shrink::is_minimal;
 use zabsim_types::campaign::{FailedRun, Failure};
-use zabsim_types::internal::insights::{FailureDetails, OtherFailure};
+use zabsim_types::cause::{self, digest};
+use zabsim_types::internal::circumstances::{Acceptance, circumstance_hash};
+use zabsim_types::internal::insights::{FailureCause, FailureDetails, OtherFailure};
 
 /// The number of a group's runs whose scenarios are kept, apart from the examples. One symptom can
 /// have several causes.
@@ -28,6 +30,10 @@ pub(super) struct FailedRuns {
     groups: Groups<Failed>,
     /// The [`FailureDetails::property`] of each group that has one, by its symptom.
     properties: BTreeMap<String, String>,
+    /// The circumstances of each group's runs, by its symptom.
+    causes: BTreeMap<String, Causes<Failed>>,
+    /// The circumstances of the passing runs, by the name of their scenario.
+    passing: BTreeMap<String, PassingRuns>,
 }
 
 /// A failed run. Runs are ordered by their number of events.
@@ -60,6 +66,17 @@ impl Failed {
             verdict: record.verdict.clone(),
             derived_file: record.derived.map(Derived::file),
         }
+    }
+
+    /// Returns the paths of the saved run and of its shrunk scenario if they exist in `campaign_dir`,
+    /// and whether that scenario is minimal.
+    fn files(&self, campaign_dir: &Path) -> (Option<String>, Option<String>, bool) {
+        let saved = saved_run_dir(&self.failure.fingerprint, &self.run);
+        let minimal =
+            Some(format!("{saved}/{MINIMAL}")).filter(|it| campaign_dir.join(it).exists());
+        let is_minimal = (minimal.as_ref()).is_some_and(|it| is_minimal(&campaign_dir.join(it)));
+        let saved = Some(saved).filter(|it| is_saved(&campaign_dir.join(it)));
+        (saved, minimal, is_minimal)
     }
 
     fn to_save(&self) -> ToSave {
@@ -118,31 +135,53 @@ impl FailedRuns {
         record.failure.as_ref().is_some_and(|failure| {
             let (symptoms, run) = (failure.symptoms(), Failed::of(describe(), record, failure));
             let group = self.groups.get(&symptoms.first);
+            let causes = self.causes.get(&symptoms.first);
             group.is_none_or(|it| it.runs < FIRST_FAILURES_KEPT || it.may_keep(&run, &symptoms))
+                || causes.is_some_and(|it| it.may_keep(&run, &failure.circumstances))
         })
     }
 
-    /// Adds a run if it failed. `describe` names the run.
-    pub(super) fn add(&mut self, record: &RunRecord, describe: impl Fn() -> FailedRun) {
+    /// Adds a run of `scenario`. `describe` names the run.
+    pub(super) fn add(
+        &mut self,
+        scenario: &str,
+        record: &RunRecord,
+        describe: impl Fn() -> FailedRun,
+    ) {
         let Some(failure) = &record.failure else {
+            if record.has_passed() && !record.properties.is_empty() {
+                let passing = self.passing.entry(scenario.into()).or_default();
+                passing.add(&record.circumstances);
+            }
             return;
         };
-        let symptoms = failure.symptoms();
-        self.groups
-            .insert(Failed::of(describe(), record, failure), &symptoms);
+        let (symptoms, run) = (failure.symptoms(), Failed::of(describe(), record, failure));
+        let causes = self.causes.entry(symptoms.first.clone()).or_default();
+        causes.insert(run.clone(), failure.circumstances.clone());
+        self.groups.insert(run, &symptoms);
         if let Some(property) = &failure.property {
             let kept = self.properties.entry(symptoms.first).or_default();
             *kept = property.max(kept).clone();
         }
     }
 
-    /// Returns the run that represents each group, and one for each failure without its own group.
-    pub(super) fn to_save(&self) -> Vec<ToSave> {
-        self.groups
-            .to_save()
-            .into_iter()
-            .map(Failed::to_save)
-            .collect()
+    fn causes_of(&self, group: &Group<Failed>) -> Vec<Cause<'_, Failed>> {
+        let scenarios = BTreeSet::from_iter(group.examples.iter().map(Example::test));
+        let passing = Vec::from_iter(scenarios.iter().filter_map(|it| self.passing.get(*it)));
+        self.causes[&group.symptom].separate(&passing)
+    }
+
+    /// Returns the run that represents each group, one for each failure without its own group, and
+    /// the first `examples` of each cause.
+    pub(super) fn to_save(&self, examples: usize) -> Vec<ToSave> {
+        let mut runs = self.groups.to_save();
+        let causes = self.groups.all().iter().flat_map(|it| self.causes_of(it));
+        for run in causes.flat_map(|it| it.examples.into_iter().take(examples)) {
+            if !runs.contains(&run) {
+                runs.push(run);
+            }
+        }
+        runs.into_iter().map(Failed::to_save).collect()
     }
 
     /// Returns the summary's entries. They refer to the saved runs and shrunk scenarios that exist
@@ -150,15 +189,10 @@ impl FailedRuns {
     pub(super) fn summarize(&self, campaign_dir: &Path) -> Vec<Failure> {
         let summarize = |group: &Group<Failed>| {
             let Failed {
-                run,
-                failure,
-                verdict,
-                ..
+                failure, verdict, ..
             } = group.representative().clone();
             let failure = Arc::unwrap_or_clone(failure);
-            let saved = saved_run_dir(&failure.fingerprint, &run);
-            let minimal =
-                Some(format!("{saved}/{MINIMAL}")).filter(|it| campaign_dir.join(it).exists());
+            let (saved, minimal, is_minimal) = group.representative().files(campaign_dir);
             Failure {
                 fingerprint: failure.fingerprint,
                 check: failure.check,
@@ -168,10 +202,8 @@ impl FailedRuns {
                 runs: group.runs,
                 seeds: group.examples.iter().map(|it| it.run.clone()).collect(),
                 message: failure.message,
-                saved: Some(saved).filter(|it| is_saved(&campaign_dir.join(it))),
-                is_minimal: minimal
-                    .as_ref()
-                    .is_some_and(|it| is_minimal(&campaign_dir.join(it))),
+                saved,
+                is_minimal,
                 minimal,
             }
         };
@@ -185,7 +217,7 @@ impl FailedRuns {
     }
 
     /// Returns the details of the groups that have any, by fingerprint.
-    pub(super) fn details(&self) -> BTreeMap<String, FailureDetails> {
+    pub(super) fn details(&self, campaign_dir: &Path) -> BTreeMap<String, FailureDetails> {
         let details = self.groups.all().iter().map(|group| {
             let others = group.others.iter().map(|(symptom, it)| {
                 let other = OtherFailure {
@@ -195,14 +227,53 @@ impl FailedRuns {
                 };
                 (symptom.clone(), other)
             });
+            let causes = self.causes_of(group).into_iter();
             let details = FailureDetails {
                 property: self.properties.get(&group.symptom).cloned(),
                 others: others.collect(),
+                causes: Vec::from_iter(
+                    causes.map(|it| describe_cause(&group.symptom, it, campaign_dir)),
+                ),
             };
             (group.representative().failure.fingerprint.clone(), details)
         });
         details
             .filter(|(_, it)| *it != FailureDetails::default())
             .collect()
+    }
+}
+
+/// Describes a cause of the failure with this `symptom`.
+fn describe_cause(
+    symptom: &str,
+    mut cause: Cause<'_, Failed>,
+    campaign_dir: &Path,
+) -> FailureCause {
+    // A merge can divide the runs differently, so the shards may have saved another example.
+    let mut examples = cause.examples.iter();
+    let saved = examples.position(|it| it.files(campaign_dir).0.is_some());
+    cause.examples[..=saved.unwrap_or(0)].rotate_right(1);
+    let first = cause.examples[0];
+    let (failure, (saved, minimal, is_minimal)) = (&first.failure, first.files(campaign_dir));
+    let members = Vec::from_iter(cause.members.iter().map(|it| it.texts.clone()));
+    FailureCause {
+        fingerprint: digest([symptom, cause.circumstance.unwrap_or_default()]),
+        circumstance: cause.circumstance.map(String::from),
+        evidence: cause.evidence,
+        runs: cause.runs,
+        seeds: cause.examples.iter().map(|it| it.run.clone()).collect(),
+        message: failure.message.clone(),
+        saved,
+        minimal,
+        is_minimal,
+        acceptance: cause::Cause::parse(&failure.shape)
+            .map(|it| Acceptance::suggested(&failure.check, it, cause.circumstance)),
+        seen: members
+            .iter()
+            .flatten()
+            .map(|it| circumstance_hash(it))
+            .collect(),
+        is_new: false,
+        members,
     }
 }

@@ -93,7 +93,8 @@ impl Campaign {
         time: Duration,
         log: &mut dyn Write,
     ) -> Result<(), String> {
-        let failures = &ended.results.summary.failures;
+        let insights = &ended.results.insights;
+        let failures = insights.by_cause(ended.results.summary.clone()).failures;
         let mut pending = Vec::new();
         for run in self.totals.to_save() {
             let file = ended.dir.join(&run.dir).join(MINIMAL);
@@ -114,6 +115,8 @@ impl Campaign {
             runs.push(ToShrink {
                 scenario: self.generate(&stored, seed)?,
                 check: failures[index].check.clone(),
+                circumstance: (failures[index].saved.as_ref())
+                    .and_then(|it| insights.circumstance_to_keep(it).map(String::from)),
                 named: stored.name,
                 seed,
                 file,
@@ -137,6 +140,8 @@ struct ToShrink {
     seed: u64,
     /// The name of the violated check.
     check: String,
+    /// The circumstance that tells the run's cause from the others of its failure, if any.
+    circumstance: Option<String>,
     /// The destination of the shrunk scenario.
     file: PathBuf,
 }
@@ -162,6 +167,7 @@ fn shrink_all(
             scenario: &run.scenario,
             named: &run.named,
             seed: run.seed,
+            circumstance: run.circumstance.as_deref(),
             budget: BUDGET,
             runner: &shrink_runs,
         };

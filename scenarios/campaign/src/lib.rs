@@ -48,12 +48,14 @@ mod insights;
 #[doc(hidden)]
 pub mod internal;
 mod journal;
+mod known_causes;
 mod landmark_filter;
 mod lifecycle;
 mod merge;
 mod pool;
 mod program_versions;
 mod progress;
+mod properties;
 mod record;
 mod results;
 mod resume;

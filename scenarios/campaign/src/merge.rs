@@ -28,6 +28,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_runner::internal::host_files;
 use zabsim_simulator::internal::seed_text;
+use zabsim_types::campaign::SEEDS_KEPT;
 
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
@@ -69,7 +70,7 @@ fn write_campaign(
     remarks: &mut Vec<String>,
 ) -> Result<Results, String> {
     let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
-    for ToSave { dir: saved, .. } in merger.totals.to_save() {
+    for ToSave { dir: saved, .. } in merger.totals.failed.to_save(SEEDS_KEPT) {
         let campaign_dirs = journals.iter().filter_map(|journal| journal.parent());
         let source = campaign_dirs
             .map(|campaign_dir| campaign_dir.join(&saved))

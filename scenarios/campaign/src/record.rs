@@ -4,13 +4,15 @@ use super::findings::{Findings, is_default};
 use super::run_metrics::Metrics;
 use super::seeds::hex;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_driver::internal::Symptoms;
 use zabsim_simulator::internal::guide::Strategy;
 use zabsim_simulator::internal::seed_text;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::downtime::Downtime;
+use zabsim_types::internal::insights::PropertyStatus;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// The subdirectory with the scenarios of derived runs that failed or had a new warning.
@@ -70,6 +72,15 @@ pub struct RunRecord {
     /// The time in which the ensemble, the claims and the services were unavailable.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) downtime: Downtime,
+    /// The result of each property of the programs, by name.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) properties: BTreeMap<String, PropertyStatus>,
+    /// For each `[[accept]]` entry, by its label: 1 if the run has used it, and otherwise 0.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) accepted: BTreeMap<String, u64>,
+    /// The hashes of the circumstances of a passing run with programs.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) circumstances: BTreeSet<u32>,
     /// The findings that no earlier line of the journal has.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) new: Findings,
@@ -114,6 +125,9 @@ pub struct FailureRecord {
     /// The messages of the run's other failures, by symptom. Empty if the run has no programs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) others: BTreeMap<String, String>,
+    /// The circumstances of the violation, without a remedy. Empty unless it is an application's.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) circumstances: Circumstances,
 }
 
 impl FailureRecord {

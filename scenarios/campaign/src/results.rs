@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use zabsim_reports::internal::{junit, render_campaign_with, typed};
 use zabsim_support::atomic_file::replace;
 use zabsim_types::campaign::Summary;
-use zabsim_types::internal::insights::Insights;
+use zabsim_types::internal::insights::{FailureCause, Insights, PropertyCounts};
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::{shown, visible_json};
 
@@ -80,6 +80,12 @@ pub(super) struct SummaryAdditions {
     /// The symptoms of the other failures in each group's runs, by the group's fingerprint.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) other_symptoms: BTreeMap<String, Vec<String>>,
+    /// The causes of each group of an application, by the group's fingerprint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) causes: BTreeMap<String, Vec<FailureCause>>,
+    /// The results of the programs' properties, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) properties: BTreeMap<String, PropertyCounts>,
 }
 
 /// The contents of `summary.json`.
@@ -112,8 +118,16 @@ impl Results {
             .iter()
             .filter(|it| !it.1.others.is_empty());
         let symptoms = groups.map(|(id, it)| (id.clone(), it.others.keys().cloned().collect()));
+        let groups = insights
+            .failures
+            .iter()
+            .filter(|it| !it.1.causes.is_empty());
         let additions = SummaryAdditions {
             other_symptoms: symptoms.collect(),
+            causes: groups
+                .map(|(id, it)| (id.clone(), it.causes.clone()))
+                .collect(),
+            properties: insights.properties.clone(),
         };
         let (stored, coverage) = (StoredSummary { summary, additions }, &insights.coverage);
         for (name, is_empty, json) in [
@@ -148,9 +162,9 @@ impl Results {
     }
 }
 
-/// Returns the summary to show. A campaign that aims at programs keeps only their own marks,
-/// because those of zabsim's servers say nothing about an application. A failed check command
-/// appears as a failed property, although its verdict and exit code are those of a crashed program.
+/// Returns the summary to show, with one failure for each cause. A campaign of programs keeps only
+/// their own marks, because those of zabsim's servers say nothing about an application. A failed check
+/// command appears as a failed property, although its verdict and exit code are those of a crash.
 pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
     let mut shown = summary.clone();
     for failure in &mut shown.failures {
@@ -164,19 +178,26 @@ pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
         }
     }
     shown.verdicts.retain(|_, runs| *runs > 0);
-    if insights.coverage.has_programs() {
+    if insights.coverage.has_programs() || !insights.properties.is_empty() {
         for (mark, _) in zabsim_simulator::internal::marks() {
             shown.probes.remove(mark);
             shown.never_reached.retain(|it| it != mark);
         }
     }
-    shown
+    insights.by_cause(shown)
 }
 
 /// Renders a campaign's results as JUnit XML.
 fn render_junit(summary: &Summary, insights: &Insights) -> Result<String, String> {
     let mut shown = shown_summary(summary, insights);
     for failure in &mut shown.failures {
+        let cause = insights
+            .cause_of(failure)
+            .1
+            .and_then(|it| it.circumstance.clone());
+        failure
+            .message
+            .extend(cause.map(|it| format!("\nCause: {it}")));
         for other in insights.unlisted_failures(summary, failure) {
             let (message, command) = (&other.message, typed(&other.run.reproduce));
             failure.message += &format!("\nTogether with: {message} ({command})");

@@ -195,6 +195,7 @@ fn to_attempt(
         preemptions: Vec::new(),
         aims: Vec::new(),
         situation: Default::default(),
+        circumstances: Default::default(),
         violation: Violation {
             check: fingerprint.check.clone(),
             at_ms: candidate.plan.safety_us / 1_000,

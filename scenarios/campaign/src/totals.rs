@@ -8,6 +8,7 @@ use super::findings::FindingTotals;
 use super::header::Header;
 use super::header_index::HeaderIndex;
 use super::insights::InsightTotals;
+use super::properties::PropertyTotals;
 use super::record::RunRecord;
 use super::results::{Results, Warnings};
 use super::run_metrics::Metrics;
@@ -30,6 +31,7 @@ type MarkPair = (Arc<str>, Arc<str>);
 #[derive(Debug, Default)]
 pub struct Totals {
     insights: InsightTotals,
+    properties: PropertyTotals,
     commits: BTreeSet<String>,
     runs: u64,
     verdicts: BTreeMap<String, u64>,
@@ -164,7 +166,8 @@ impl Totals {
         let identity = &header_index.identities[line.scenario];
         let describe = || header_index.describe(line, &self.campaign_dir);
         self.unexercised.add(identity, line, describe);
-        self.failed.add(line, describe);
+        self.failed.add(scenario, line, describe);
+        self.properties.add(scenario, line);
         self.findings
             .add(&line.new, |it| header_index.describe_warning(line, it));
         let is_slower = |last: &Reverse<SlowRun>| line.wall_ms >= last.0.wall_ms;
@@ -205,7 +208,9 @@ impl Totals {
                 ..self.summary(wall_ms, campaign_dir)
             },
             insights: Insights {
-                failures: self.failed.details(),
+                failures: self.failed.details(campaign_dir),
+                properties: self.properties.counts(),
+                accepted: self.properties.accepted.clone(),
                 coverage: self.findings.coverage.clone(),
                 ..self.insights.finish()
             },
@@ -314,9 +319,9 @@ impl Totals {
         details.join(", ")
     }
 
-    /// Returns the run with the fewest events for each failure.
+    /// Returns the run with the fewest events for each failure and each cause.
     pub fn to_save(&self) -> Vec<ToSave> {
-        self.failed.to_save()
+        self.failed.to_save(1)
     }
 
     /// Builds the summary. It refers to the saved runs and minimal scenarios that exist in

@@ -1,17 +1,20 @@
 //! `zabsim explain`: describes the failure of a saved run in prose.
 
 mod cause;
+mod saved_files;
 
 use super::Output;
 use super::run::report_line;
 use super::saved_run::excerpt;
 use super::saved_run::{
-    Execution, Reopened, SavedRun, describe_writes, recording_of, violated_guarantee,
+    Execution, Reopened, SavedRun, campaign_circumstance, describe_writes, recording_of,
+    violated_guarantee,
 };
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use zabsim_reports::internal::{ClientHistory, explain_with_history, seed, typed};
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::shell_word;
+use zabsim_types::internal::circumstances::Acceptance;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -54,6 +57,8 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         report.scenario,
         seed(&report.seed)
     ));
+    let dir = saved.file.parent().unwrap_or(Path::new(""));
+    output.print(&saved_files::needed_faults(dir).unwrap_or_default());
     output.print(&explain_with_history(
         report,
         recording_of(&finished)?,
@@ -61,6 +66,19 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         violated_guarantee(report),
         &describe_writes(&finished),
     ));
+    if let Some((violation, cause)) = report.violation.as_ref().zip(report.cause())
+        && !report.circumstances.is_empty()
+    {
+        let mut hosts = cause.presentation().hosts;
+        hosts.extend(cause.context.get("process").cloned());
+        output.print(&saved_files::logged_errors(dir, &hosts));
+        let chosen = campaign_circumstance(dir);
+        let when = chosen.as_deref().or(report.circumstances.first());
+        let entry = Acceptance::suggested(&violation.check, cause, when).to_toml();
+        output.print(&format!(
+            "\nIf this is harmless, accept it in the scenario or test:\n{entry}"
+        ));
+    }
     let run = shell_word(&arguments.run);
     output.print(&format!(
         "\nReport     zabsim report {run}    interactive timeline of every message\n"

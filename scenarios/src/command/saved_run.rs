@@ -457,6 +457,7 @@ impl SavedRun {
             generated: self.scenario.clone(),
             inputs: self.inputs.clone(),
             captured,
+            circumstances: Default::default(),
         };
         let remark = remark.map(|remark| format!("{}: {remark}", self.file.display()));
         Reopened { finished, remark }
@@ -491,6 +492,16 @@ pub(super) fn first_difference<T: PartialEq>(one: &[T], other: &[T]) -> Option<u
         .take_while(|(one, other)| one == other);
     let same = same.count();
     (same < one.len().max(other.len())).then_some(same)
+}
+
+/// Returns the circumstance by which a campaign has told the cause of the saved run in `dir` from
+/// others, if it has.
+pub(super) fn campaign_circumstance(dir: &Path) -> Option<String> {
+    let dir = dir.canonicalize().ok()?;
+    let campaign = dir.parent()?.parent()?;
+    let saved = dir.strip_prefix(campaign).ok()?.to_str()?;
+    let insights = zabsim_campaign::internal::read_insights(campaign).ok()?;
+    insights.circumstance_to_keep(saved).map(String::from)
 }
 
 /// Whether `dir` holds a run without a report, because the run hung or aborted its process.

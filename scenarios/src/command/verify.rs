@@ -98,12 +98,16 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
                 failure.situation.clear();
             }
             failure.may_stretch = !arguments.no_stretch;
+            let source = saved_source(&path, fixed.is_some(), output);
+            failure.decisive = source.as_ref().and_then(|it| it.1.clone());
             if let Some(fixed) = &fixed {
                 failure.scenario = failure.scenario.with_processes_of(fixed)?;
             }
             super::toolchain::use_current(&mut failure.scenario)?;
             failure.scenario.check_resolved(commands::resolve)?;
             failure.scenario.load_tree()?;
+            let original = source.map(|it| it.0).filter(Scenario::has_random_faults);
+            failure.original = original.and_then(|it| it.with_processes_of(&failure.scenario).ok());
             failures.push((path, Failure::Scenario(failure.into())));
         }
     }
@@ -205,7 +209,8 @@ fn failures_of_campaign(dir: &Path) -> Result<Vec<PathBuf>, String> {
         shell_word(dir)
     );
     let summary = read_summary(&dir.join(SUMMARY)).map_err(|reason| reason + &hint)?;
-    let failures = summary
+    let failures = read_insights(dir)?
+        .by_cause(summary)
         .failures
         .into_iter()
         .filter(|it| it.check != NOT_EXERCISED);
@@ -290,6 +295,34 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
     Ok(KnownFailure::of_run(&finished))
 }
 
+/// Returns the scenario of an application's saved run before its faults were generated, and the
+/// violation's decisive circumstance. Warns if the user has edited that scenario's file since.
+fn saved_source(
+    path: &Path,
+    has_replacement: bool,
+    output: &mut Output<'_>,
+) -> Option<(Scenario, Option<String>)> {
+    let is_run = path.is_dir() || has_extension(path, "json");
+    let saved = is_run
+        .then(|| SavedRun::read(path, Execution::FORBIDDEN))?
+        .ok()?;
+    let file = saved.report.scenario_file.as_ref()?;
+    if let Ok(current) = find_named(file.as_ref())
+        && !has_replacement
+        && current.plan.name == saved.scenario.plan.name
+        && (&current.programs, &current.accepted)
+            != (&saved.scenario.programs, &saved.scenario.accepted)
+    {
+        output.warning(&format!(
+            "{file} has changed since this failure, but the saved settings are being verified\n\
+             hint: if the fix is in that file, pass --with {}",
+            shell_word(file)
+        ));
+    }
+    let decisive = saved.report.circumstances.decisive().map(String::from);
+    Some((saved.scenario, decisive))
+}
+
 fn to_json(path: &Path, mut result: Value) -> String {
     result.as_object_mut().map(|it| it.remove("text"));
     result["failure"] = path.to_string_lossy().into();
@@ -307,7 +340,7 @@ fn render(path: &Path, result: &Value, reproduce: &str) -> String {
         if result["text"]["stretched"] == true {
             text += "Note       this variation may have longer faults; --no-stretch keeps their length\n";
         }
-    } else if result["reached"] == 0 {
+    } else if result["reached"] == 0 && result["verdict"] != Verdict::Pass.word() {
         text += "Next       if the fix removed that situation, test the new code with `zabsim campaign`\n";
     }
     text + "\n"

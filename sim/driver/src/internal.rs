@@ -1,5 +1,6 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
+pub use crate::causes::{Cause, Causes, PassingRuns};
 pub use crate::deadline::{Deadline, parse_time_limit};
 pub use crate::derive::{Derivable, Moves, logarithmic_us};
 pub use crate::error::Error;
@@ -15,7 +16,7 @@ pub use crate::skips::Skips;
 pub use crate::subject::Subject;
 pub use crate::symptoms::{Symptom, Symptoms, fingerprint_of};
 pub use crate::tally::{SetOutcome, Summary, Tally};
-pub use crate::verify::{run_variations, verification_json};
+pub use crate::verify::{run_other_faults, run_variations, verification_json};
 
 pub mod cargo {
     pub use crate::cargo::*;

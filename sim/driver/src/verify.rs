@@ -2,7 +2,7 @@
 
 use crate::pool::{Job, Worker, in_order};
 use serde_json::{Value, json};
-use std::ops::ControlFlow::Continue;
+use std::ops::ControlFlow::{Break, Continue};
 use std::sync::{Mutex, PoisonError};
 use zabsim_simulator::internal::Checkpoints;
 use zabsim_simulator::internal::verification::{Outcome, Variation, Verification, Verifier};
@@ -41,6 +41,23 @@ pub fn run_variations<'a, T: Send + 'a>(
     })
 }
 
+/// Adds `runs` with other random faults to a `result` without a failure, until the failure recurs.
+pub fn run_other_faults<'a, T: Send + 'a>(
+    result: &mut Verification<T>,
+    threads: usize,
+    runs: &mut dyn Iterator<Item = Job<'a, Outcome<T>>>,
+) {
+    if result.failures.is_empty() {
+        in_order(threads, runs, &mut |outcome| {
+            result.add_other(outcome);
+            match result.failures.is_empty() {
+                true => Continue(()),
+                false => Break(()),
+            }
+        });
+    }
+}
+
 /// Returns the fields of `zabsim verify --json`, and those that only its text needs below `text`.
 /// `violation` describes the first failed variation.
 pub fn verification_json<T>(result: &Verification<T>, violation: Option<&str>) -> Value {
@@ -51,6 +68,7 @@ pub fn verification_json<T>(result: &Verification<T>, violation: Option<&str>) -
         "runs": result.runs,
         "reached": result.reached,
         "aimed_again": result.is_aimed_again,
+        "other_runs": result.other_runs,
         "failed": failed,
         "failed_otherwise": failed_otherwise,
         "violation": violation,

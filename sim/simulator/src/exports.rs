@@ -26,6 +26,7 @@ pub use crate::faults::{
     fault_free_start_us, generate_faults, generate_host_faults, generate_program_faults, validate,
     validate_entries,
 };
+pub use crate::record::circumstances::RunCircumstances;
 pub use crate::record::downtime::add_application_downtime;
 pub use crate::record::recording::{PICTURE, recording_of_saved_run};
 pub use crate::record::stored_waits::longest_first;

@@ -12,6 +12,7 @@
 //! Each run has its own OS thread. The madsim async runtime seeds the `HashMap` keys only once per
 //! thread, so a reused thread would keep the keys of an earlier run.
 
+mod acceptance;
 pub mod account;
 pub(crate) mod catalog;
 mod certain_failure;
@@ -40,6 +41,7 @@ use crate::environment::program::Program;
 use crate::environment::real_time;
 use crate::environment::server_process::Software;
 use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
+use crate::record::circumstances::RunCircumstances;
 use crate::record::redaction::Redaction;
 use crate::record::trace::TraceLine;
 use crate::simulator::{Branches, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
@@ -94,6 +96,7 @@ impl RunOptions {
             starting_tree: self.context.starting_tree.clone(),
             secrets: self.context.secrets.clone(),
             machine_problem: self.context.machine_problem.clone(),
+            accepted: self.context.accepted.clone(),
             checkpoints: None,
         };
         RunOptions { context, ..*self }
@@ -126,6 +129,8 @@ pub struct RunOutcome {
     /// The tree that precedes `log`. `None` if the servers started empty. Servers that lose all
     /// their data start from this tree again.
     pub starting_tree: Option<Arc<InitialTree>>,
+    /// What happened to the programs.
+    pub circumstances: RunCircumstances,
     /// The secrets that were removed from `inputs`.
     pub(crate) redaction: Redaction,
 }
@@ -234,6 +239,7 @@ fn simulate_with(
         starting_tree,
         secrets,
         machine_problem,
+        accepted,
         checkpoints,
     } = options.context;
     let (mut plan, capture) = (plan.clone(), capture.for_new_run());
@@ -279,7 +285,7 @@ fn simulate_with(
             .recorder
             .set_capture(capture.clone(), options.record);
         let ending = catch_panic(&mut simulator, driver);
-        let mut outcome = conclude(simulator, ending, started);
+        let mut outcome = conclude(simulator, ending, accepted, started);
         outcome.captured = capture.update(std::mem::take);
         (outcome.redaction).apply_to_actions(&mut outcome.captured.host_activity);
         outcome

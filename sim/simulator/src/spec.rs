@@ -43,7 +43,7 @@ pub use deployment::{Deployment, IpVersions, Platform};
 pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, hint_warnings};
 pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
-pub use inference::{Continuation, Inference, InferredProperty, Loss, Signal};
+pub use inference::{AcceptedLoss, Continuation, Inference, InferredProperty, Loss, Signal};
 pub use process::{FileSource, Layers, ProcessSettings};
 pub use relocation::Relocation;
 pub use settings::{Ensemble, Environment};

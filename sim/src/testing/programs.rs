@@ -24,6 +24,7 @@ use zabsim_simulator::internal::{
     ambient, check_properties, check_required_holders, validate_host_targets, validate_programs,
 };
 use zabsim_types::Time;
+use zabsim_types::internal::circumstances::Acceptance;
 use zabsim_types::internal::run::Verdict;
 
 /// Starts configuring a test of unmodified programs.
@@ -60,6 +61,7 @@ impl Setup {
             patterns: PatternBudget::default(),
             seeds: (1..=100).collect(),
             is_strict: false,
+            accepted: Vec::new(),
         }
     }
 }
@@ -73,6 +75,7 @@ impl Setup {
 pub struct Programs {
     pub(super) setup: Setup,
     pub(super) specs: Vec<ProgramSpec>,
+    accepted: Vec<Acceptance>,
     /// Tracks the total size of this test's regular expressions, which is limited.
     patterns: PatternBudget,
     seeds: Vec<u64>,
@@ -373,6 +376,7 @@ impl Programs {
         let Variation { plan, seed, aimed } = variation;
         let servers = plan.ensemble.real_servers.as_ref();
         context.secrets = Some(Secrets::default().into_mask(&self.specs, servers));
+        context.accepted.clone_from(&self.accepted);
         let options = RunOptions {
             context,
             ..RunOptions::default()
@@ -392,6 +396,7 @@ impl Programs {
         let has_passed = outcome.report.verdict == Verdict::Pass;
         check_recovery(comparison.filter(|_| has_passed), &mut outcome);
         outcome.report.as_expected &= outcome.report.verdict == Verdict::Pass;
+        outcome.circumstances.add_to_report(&mut outcome.report);
         outcome
     }
 }

@@ -70,15 +70,11 @@ pub fn first_overlap(history: &[HistoryEvent], unaware: &[Unaware]) -> Option<(T
     first
 }
 
-/// Returns every violation, each with the check's name. The check itself reports only the first.
-pub fn all_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(String, Diagnosis)> {
+/// Returns every violation with its time. The check itself reports only the first.
+pub fn all_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(Time, Diagnosis)> {
     let mut all = Vec::new();
     each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
-        all.extend(
-            overlap
-                .violation_at
-                .map(|_| (CHECK.name.into(), overlap.diagnosis())),
-        );
+        all.extend(overlap.violation_at.map(|at| (at, overlap.diagnosis())));
     });
     all
 }

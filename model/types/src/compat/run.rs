@@ -129,6 +129,9 @@ impl Released for RunReport {
             about_parts: None,
             noteworthy_checks: Vec::new(),
             downtime: Default::default(),
+            circumstances: Default::default(),
+            accepted: Vec::new(),
+            scenario_file: None,
             inferred_cause: None,
         }
     }

@@ -1,10 +1,11 @@
 //! The results of a campaign that its released summary has no fields for.
 
+use super::circumstances::Acceptance;
 use super::fault_coverage::FaultCoverage;
 use super::symptom::symptom;
 use crate::campaign::{FailedRun, Failure, Spread, Summary};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The availability of a campaign's servers and programs, and the progress of its search.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -32,6 +33,15 @@ pub struct Insights {
     /// Further facts about the summary's failures, by fingerprint.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failures: BTreeMap<String, FailureDetails>,
+    /// The results of the declared and inferred properties of programs, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub properties: BTreeMap<String, PropertyCounts>,
+    /// The same for the latest earlier campaign, if one was given that recorded them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub earlier_properties: BTreeMap<String, PropertyCounts>,
+    /// The number of runs that used each `[[accept]]` entry, by its label.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub accepted: BTreeMap<String, u64>,
     /// The faults that were aimed at programs. They have their own file.
     #[serde(skip)]
     pub coverage: FaultCoverage,
@@ -59,6 +69,67 @@ impl Insights {
         unlisted.map(|(_, other)| other).collect()
     }
 
+    /// Returns `summary` with one failure for each cause. The first cause of a failure keeps that
+    /// failure's fingerprint, and the others have their own.
+    pub fn by_cause(&self, mut summary: Summary) -> Summary {
+        for failure in std::mem::take(&mut summary.failures) {
+            let causes = self.causes(&failure.fingerprint);
+            if causes.len() < 2 {
+                summary.failures.push(failure);
+                continue;
+            }
+            let mut new = summary.new_failures.as_mut();
+            let is_new = (new.as_ref()).is_some_and(|it| it.contains(&failure.fingerprint));
+            let has_new_cause = causes.iter().any(|it| it.is_new);
+            for (index, cause) in causes.iter().enumerate() {
+                let id = match index {
+                    0 => &failure.fingerprint,
+                    _ => &cause.fingerprint,
+                };
+                if let Some(new) = new.as_mut().filter(|_| is_new) {
+                    new.retain(|it| it != id);
+                    new.extend((cause.is_new || !has_new_cause).then(|| id.clone()));
+                }
+                summary.failures.push(Failure {
+                    fingerprint: id.clone(),
+                    runs: cause.runs,
+                    seeds: cause.seeds.clone(),
+                    message: cause.message.clone(),
+                    saved: cause.saved.clone(),
+                    minimal: cause.minimal.clone(),
+                    is_minimal: cause.is_minimal,
+                    ..failure.clone()
+                });
+            }
+        }
+        (summary.failures).sort_by_key(|it| std::cmp::Reverse(it.runs));
+        summary
+    }
+
+    /// Returns the causes of the failure with this fingerprint. Empty unless it is an application's.
+    pub fn causes(&self, fingerprint: &str) -> &[FailureCause] {
+        self.failures.get(fingerprint).map_or(&[], |it| &it.causes)
+    }
+
+    /// Returns the fingerprint of the failure and the cause for an entry of [`Insights::by_cause`].
+    pub fn cause_of<'a>(&'a self, entry: &'a Failure) -> (&'a str, Option<&'a FailureCause>) {
+        let id = &entry.fingerprint;
+        let later = self.failures.iter().find_map(|(failure, details)| {
+            let cause = details.causes.iter().find(|it| it.fingerprint == *id)?;
+            Some((&**failure, Some(cause)))
+        });
+        later.unwrap_or((id, self.causes(id).first()))
+    }
+
+    /// Returns the circumstance that shrinking must keep for the run that is saved in `dir`, which is
+    /// relative to the campaign. It is the one that tells the run's cause from the others.
+    pub fn circumstance_to_keep(&self, dir: &str) -> Option<&str> {
+        let several = self.failures.values().filter(|it| it.causes.len() > 1);
+        let mut causes = several.flat_map(|it| &it.causes);
+        let cause = causes.find(|it| it.saved.as_deref() == Some(dir))?;
+        (cause.circumstance.as_deref()).filter(|_| cause.evidence != CauseEvidence::None)
+    }
+
     /// Returns what else went wrong in the runs of a failure, each with its symptom.
     pub fn other_failures(
         &self,
@@ -78,6 +149,98 @@ pub struct FailureDetails {
     pub property: Option<String>,
     /// The other failures in these runs, by symptom.
     pub others: BTreeMap<String, OtherFailure>,
+    /// The causes, starting with that of the failure's first run. Empty unless it is an application's.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<FailureCause>,
+}
+
+/// The runs of a failure that have one circumstance in common.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct FailureCause {
+    /// The ID, which depends only on the failure's symptom and the circumstance.
+    pub fingerprint: String,
+    /// The circumstance, or `None` if the runs need none to fail.
+    pub circumstance: Option<String>,
+    /// The reason why this circumstance was chosen.
+    pub evidence: CauseEvidence,
+    /// The number of runs.
+    pub runs: u64,
+    /// The runs with the fewest events, starting with the one that represents the cause.
+    pub seeds: Vec<FailedRun>,
+    /// The violation message of the first run in `seeds`.
+    pub message: String,
+    /// As [`Failure::saved`].
+    pub saved: Option<String>,
+    /// As [`Failure::minimal`].
+    pub minimal: Option<String>,
+    /// As [`Failure::is_minimal`].
+    pub is_minimal: bool,
+    /// The entry that would accept these runs.
+    pub acceptance: Option<Acceptance>,
+    /// The hashes of all circumstances of these runs.
+    pub seen: BTreeSet<u32>,
+    /// Whether earlier campaigns were given, and had the failure only with other causes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_new: bool,
+    /// The distinct lists of circumstances of these runs. They are not stored.
+    #[serde(skip)]
+    pub members: Vec<Vec<String>>,
+}
+
+/// The reason why a circumstance stands for a cause.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CauseEvidence {
+    /// It is a cause in itself, such as the name of an exception.
+    Decisive,
+    /// Runs with it fail more often than others.
+    Statistics {
+        /// The number of passing runs that had it too.
+        passed_with: u64,
+        /// The number of all passing runs.
+        passed: u64,
+    },
+    /// No circumstance predicts the failure, so the most telling one was taken.
+    None,
+}
+
+/// The result of one property in one run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PropertyStatus {
+    /// It was checked, and had no violation.
+    Held,
+    /// It had a violation that no entry accepts.
+    Failed,
+    /// It had only accepted violations.
+    Accepted,
+    /// The run gave its check nothing to examine.
+    NotExercised,
+}
+
+/// The number of runs with each [`PropertyStatus`] of one property.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct PropertyCounts {
+    /// The runs in which it held.
+    pub held: u64,
+    /// The runs in which it failed.
+    pub failed: u64,
+    /// The runs in which it had only accepted violations.
+    pub accepted: u64,
+    /// The other runs of its scenario.
+    pub not_exercised: u64,
+}
+
+impl PropertyCounts {
+    /// Returns the result of all runs together.
+    pub fn status(&self) -> PropertyStatus {
+        match (self.failed, self.accepted, self.held) {
+            (1.., _, _) => PropertyStatus::Failed,
+            (_, 1.., _) => PropertyStatus::Accepted,
+            (_, _, 1..) => PropertyStatus::Held,
+            _ => PropertyStatus::NotExercised,
+        }
+    }
 }
 
 /// A failure that a run had in addition to the one that it reports.

@@ -2,6 +2,7 @@
 
 pub mod access;
 pub mod api_log;
+pub mod circumstances;
 pub mod committed_log;
 pub mod facts;
 pub mod fault_coverage;

@@ -62,6 +62,7 @@ impl Released for Scenario {
             expect: self.expect.to_engine(),
             seed: self.seed,
             strict: false,
+            accepted: Vec::new(),
             variables: Default::default(),
             fault_selection: Default::default(),
         }

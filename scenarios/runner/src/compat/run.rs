@@ -85,6 +85,7 @@ impl From<&Finished> for engine::Finished {
             inputs: finished.inputs.to_engine(),
             generated: finished.drawn.to_engine(),
             captured: Default::default(),
+            circumstances: Default::default(),
         }
     }
 }

@@ -102,6 +102,7 @@ pub fn shrink(
     on_improved: &mut dyn FnMut(&Shrunk) -> bool,
 ) -> Result<Shrunk, NotShrunk> {
     let request = engine::Request {
+        circumstance: None,
         scenario: &request.scenario.to_engine(),
         named: request.named,
         seed: request.seed,

@@ -40,8 +40,8 @@ use zabsim_simulator::internal::seed_text;
 use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
 use zabsim_simulator::internal::{
-    ExternalSettings, Live, NOT_EXERCISED, Program, RecordedInputs, RunContext, RunOptions,
-    Runtime, Trace, machine,
+    ExternalSettings, Live, NOT_EXERCISED, Program, RecordedInputs, RunCircumstances, RunContext,
+    RunOptions, Runtime, Trace, machine,
 };
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::AboutParts;
@@ -72,6 +72,8 @@ pub struct Finished {
     pub generated: Scenario,
     /// The data that the context's capture left out or collected.
     pub captured: Captured,
+    /// What happened to the programs.
+    pub circumstances: RunCircumstances,
 }
 
 impl Finished {
@@ -235,6 +237,7 @@ pub fn run_as(
     context.machine_problem = resolved.as_ref().and_then(|it| it.as_ref().err().cloned());
     let (resolved, secrets) = resolved.and_then(Result::ok).unzip();
     context.secrets = secrets.filter(|_| !is_unmasked);
+    context.accepted.clone_from(&scenario.accepted);
     let resolved = resolved.as_ref().unwrap_or(&generated);
     let options = RunOptions {
         keep_trace,
@@ -295,6 +298,9 @@ pub fn run_as(
         expectations::measure_downtime(scenario, resolved, &mut outcome);
     }
     let mut report = outcome.report;
+    outcome.circumstances.add_to_report(&mut report);
+    let is_applications = !report.circumstances.is_empty();
+    report.scenario_file = is_applications.then(|| named.into());
     report.seed = seed_text(seed);
     report.version = build();
     // Take the `--warm-up` option from the original scenario. The generated plan does not show that
@@ -327,9 +333,11 @@ pub fn run_as(
     let mut violations = report.violation.iter();
     let is_unmet_expectation =
         violations.any(|found| [EXPECTATION, NOT_EXERCISED].contains(&&*found.check));
-    if let (Some(recording), Verdict::Fail, false) =
-        (&mut recording, report.verdict, is_unmet_expectation)
-    {
+    if let (Some(recording), Verdict::Fail, false) = (
+        &mut recording,
+        report.verdict,
+        is_unmet_expectation || is_applications,
+    ) {
         let (history, log) = (&outcome.history, outcome.log.as_ref());
         contradiction::add_evidence(recording, &|out| {
             let tree = loaded.as_ref().map(|loaded| &**loaded.start.tree());
@@ -353,6 +361,7 @@ pub fn run_as(
         inputs: outcome.inputs,
         generated,
         captured: outcome.captured,
+        circumstances: outcome.circumstances,
     }
 }
 

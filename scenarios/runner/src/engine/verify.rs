@@ -5,7 +5,9 @@ pub use verification::Situation;
 use super::header::{CAUSE_REMARK, SITUATION_REMARK, remark};
 use super::run::{Finished, RunSettings, run_as};
 use super::stored::with_current_error;
-use zabsim_driver::internal::{self as driver, Job, RunResult, Worker, run_variations};
+use zabsim_driver::internal::{
+    self as driver, Job, RunResult, Worker, run_other_faults, run_variations,
+};
 use zabsim_format::internal::format::Scenario;
 use zabsim_reports::internal::reason;
 use zabsim_simulator::internal::RecordedInputs;
@@ -13,8 +15,12 @@ use zabsim_simulator::internal::verification::{
     self, Condition, ObservedRun, Original, Outcome, Variation, Verifier,
 };
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::visible_json;
+
+/// The distance from a failure's seed to the seeds with other faults. Variations use those in between.
+const OTHER_SEEDS_OFFSET: u64 = 1 << 20;
 
 /// The results of a scenario's variations.
 pub type Verification = verification::Verification<FailedScenario>;
@@ -37,6 +43,10 @@ pub struct KnownFailure {
     pub situation: Situation,
     /// Whether variations may make faults last longer.
     pub may_stretch: bool,
+    /// The scenario whose random faults found the failure, if it is known.
+    pub original: Option<Scenario>,
+    /// The decisive circumstance of the violation, if it has one.
+    pub decisive: Option<String>,
 }
 
 impl KnownFailure {
@@ -47,6 +57,8 @@ impl KnownFailure {
             cause: finished.report.cause().map(with_current_error),
             situation: situation_of_failure(finished),
             may_stretch: true,
+            original: None,
+            decisive: None,
         }
     }
 
@@ -72,6 +84,8 @@ impl KnownFailure {
             cause,
             situation,
             may_stretch: true,
+            original: None,
+            decisive: None,
         })
     }
 
@@ -105,27 +119,55 @@ impl KnownFailure {
         if let Some(aimed) = &variation.aimed {
             (scenario.random, scenario.fault_selection) = (Some("standard".into()), aimed.clone());
         }
+        self.execute(verifier, scenario, variation.seed, worker).0
+    }
+
+    /// Runs the original scenario with the `number`th seed that is unrelated to the failure's.
+    fn run_other_faults(
+        &self,
+        verifier: &Verifier,
+        (original, number): (&Scenario, u64),
+        worker: &Worker,
+    ) -> Outcome<FailedScenario> {
+        let seed = (verifier.original.run.seed).wrapping_add(OTHER_SEEDS_OFFSET + number);
+        let (mut outcome, circumstances) = self.execute(verifier, original.clone(), seed, worker);
+        if let Outcome::Failed(failed) = &mut outcome {
+            // The property may also fail for a cause that the fix was never about.
+            failed.is_same &= circumstances.decisive() == self.decisive.as_deref();
+            failed.is_stretched = false;
+        }
+        outcome
+    }
+
+    fn execute(
+        &self,
+        verifier: &Verifier,
+        mut scenario: Scenario,
+        seed: u64,
+        worker: &Worker,
+    ) -> (Outcome<FailedScenario>, Circumstances) {
         scenario.expect.verdict = Verdict::Pass;
         let mut finished = worker.execute(|context| {
             let settings = RunSettings {
                 context,
                 ..RunSettings::default()
             };
-            run_as(&scenario, &scenario.plan.name, variation.seed, settings)
+            run_as(&scenario, &scenario.plan.name, seed, settings)
         });
         // A host that skips its test or exits early shows nothing about the fix.
-        let result = RunResult::of(
-            variation.seed,
-            &finished.report,
-            finished.inputs.as_ref(),
-            false,
-        );
+        let result = RunResult::of(seed, &finished.report, finished.inputs.as_ref(), false);
         finished.report.as_expected &= matches!(result.outcome, driver::Outcome::Passed);
         let run = observed(&finished);
-        verifier.evaluate(&run, || FailedScenario {
-            scenario: scenario.with_listed_aims(run.aims.iter().copied()),
+        let outcome = verifier.evaluate(&run, || FailedScenario {
+            scenario: Scenario {
+                seed: Some(seed),
+                ..scenario
+                    .generate(seed)
+                    .with_listed_aims(run.aims.iter().copied())
+            },
             reason: reason(&finished.report),
-        })
+        });
+        (outcome, finished.report.circumstances.clone())
     }
 }
 
@@ -156,7 +198,8 @@ pub fn situation_comment(situation: &Situation) -> String {
 }
 
 /// Runs variations until `wanted` have reached the situation or the failure recurs, and calls
-/// `on_progress` between batches.
+/// `on_progress` between batches. Then tries as many runs of the original scenario, because a fix may
+/// cover only the faults of one run.
 pub fn verify(
     failure: &KnownFailure,
     wanted: u64,
@@ -167,5 +210,13 @@ pub fn verify(
     let prepare = |variation| -> Job<'_, _> {
         Box::new(move |worker| failure.run(verifier, &variation, worker))
     };
-    run_variations(verifier, wanted, threads, &prepare, on_progress)
+    let mut result = run_variations(verifier, wanted, threads, &prepare, on_progress);
+    // Other faults can last longer than those of the failure.
+    if let Some(original) = failure.original.as_ref().filter(|_| failure.may_stretch) {
+        let mut runs = (0..wanted).map(|number| -> Job<'_, _> {
+            Box::new(move |worker| failure.run_other_faults(verifier, (original, number), worker))
+        });
+        run_other_faults(&mut result, threads, &mut runs);
+    }
+    result
 }

@@ -68,8 +68,10 @@ pub fn shrink(
             is_minimal: false,
         }
     };
+    let mut search = Search::new(cases, failure.fingerprint.clone(), case.seed, limits.runs);
+    search.keep_cause(&failure.circumstances, None);
     let mut shrinker = Shrinker {
-        search: Search::new(cases, failure.fingerprint.clone(), case.seed, limits.runs),
+        search,
         passes: cases,
         best: Found {
             scenario: case.clone(),

@@ -5,6 +5,7 @@ use zabsim_simulator::internal::spec::Aim;
 use zabsim_simulator::internal::verification::{ObservedRun, Situation, situation_of_failure};
 use zabsim_simulator::internal::{NOT_EXERCISED, RecordedInputs};
 use zabsim_types::fingerprint::Fingerprint;
+use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::run::Violation;
 use zabsim_types::internal::symptom::has_same_first_failure;
 use zabsim_types::timeline::Preemption;
@@ -27,6 +28,8 @@ pub struct FailingRun {
     pub aims: Vec<(Time, Aim)>,
     /// The conditions under which the run failed.
     pub situation: Situation,
+    /// The circumstances of the violation.
+    pub circumstances: Circumstances,
 }
 
 impl FailingRun {
@@ -49,6 +52,7 @@ impl FailingRun {
             violation,
             history: Vec::new(),
             situation: situation_of_failure(run),
+            circumstances: report.circumstances.clone(),
         })
     }
 

@@ -9,6 +9,7 @@ use crate::pool::{Job, in_order};
 use std::ops::ControlFlow::{Break, Continue};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use zabsim_types::fingerprint::Fingerprint;
+use zabsim_types::internal::circumstances::Circumstances;
 
 /// The maximum number of seeds to try for one candidate.
 pub const SEEDS: u64 = 16;
@@ -34,6 +35,10 @@ pub trait Trials<S> {
 pub struct Search<'a, S> {
     trials: &'a dyn Trials<S>,
     wanted: Fingerprint,
+    /// The circumstance that a candidate must keep, if any.
+    circumstance: Option<String>,
+    /// Whether a candidate must keep the cause, and not only the fingerprint.
+    keeps_cause: bool,
     /// The first of the [`SEEDS`] consecutive seeds that candidates are tried with.
     first_seed: u64,
     runs_left: u64,
@@ -63,11 +68,21 @@ impl<'a, S: Clone> Search<'a, S> {
         Search {
             trials,
             wanted,
+            circumstance: None,
+            keeps_cause: false,
             first_seed,
             runs_left: runs,
             runs: 0,
             is_stopped: false,
         }
+    }
+
+    /// Makes the search keep the cause of a violation with these `circumstances`. That is the
+    /// decisive one, or else `chosen`.
+    pub fn keep_cause(&mut self, circumstances: &Circumstances, chosen: Option<&str>) {
+        let chosen = chosen.filter(|it| circumstances.contains(it));
+        self.circumstance = circumstances.decisive().or(chosen).map(String::from);
+        self.keeps_cause = true;
     }
 
     /// Whether no run is left.
@@ -104,7 +119,16 @@ impl<'a, S: Clone> Search<'a, S> {
             .map(|job| -> Job<'_, _> {
                 let (index, seed) = place(job);
                 let run = self.trials.prepare(&candidates[index], seed, &self.wanted);
-                Box::new(move |worker| run(worker).inspect(|_| has_failure.store(true, Relaxed)))
+                let (kept, keeps_cause) = (self.circumstance.as_deref(), self.keeps_cause);
+                // A decisive circumstance is another cause, even if the original run had none.
+                let has_cause = move |it: &FailingRun| match kept {
+                    Some(kept) => it.circumstances.contains(kept),
+                    None => !(keeps_cause && it.circumstances.is_decisive),
+                };
+                Box::new(move |worker| {
+                    let failure = run(worker).filter(has_cause);
+                    failure.inspect(|_| has_failure.store(true, Relaxed))
+                })
             });
         let (mut runs, mut failure) = (0, None);
         in_order(self.trials.threads(), &mut jobs, &mut |result| {

@@ -13,7 +13,7 @@
 //! POSIX orders only changes to metadata that depend on each other, and no writes.
 
 use super::cache::{Append, CachedFile, Page, page_of};
-use super::files::{open_for_writing, restore_bytes, undo_contents};
+use super::files::{open_for_writing, path_of, restore_bytes, undo_contents};
 use super::journal::{Entry, Journal};
 use super::mappings::Mappings;
 use super::{Disk, EXT4_COMMIT_US, Sync};
@@ -31,8 +31,11 @@ use zabsim_types::Time;
 
 const SECTORS: usize = (PAGE_BYTES / SECTOR_BYTES) as usize;
 
+/// The maximum number of files that the description of a power loss names.
+const DAMAGE_LISTED_MAX: usize = 4;
+
 /// The numbers of unsynced writes and changes to metadata that a crash lost, tore and kept.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Loss {
     /// The changes that were undone completely.
     pub lost: usize,
@@ -40,18 +43,24 @@ pub struct Loss {
     pub torn: usize,
     /// The changes that survived completely.
     pub kept: usize,
+    /// The damage to each file, as in `emptied /data/log`.
+    pub damage: BTreeSet<String>,
 }
 
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let all = self.lost + self.torn + self.kept;
-        match all {
-            0 => write!(f, "nothing was unsynced"),
-            _ => write!(
-                f,
-                "of {all} unsynced changes {} are lost, {} torn",
-                self.lost, self.torn
-            ),
+        if all == 0 {
+            return write!(f, "nothing was unsynced");
+        }
+        let Loss { lost, torn, .. } = self;
+        write!(f, "of {all} unsynced changes, {lost} lost and {torn} torn")?;
+        for damage in self.damage.iter().take(DAMAGE_LISTED_MAX) {
+            write!(f, "; {damage}")?;
+        }
+        match self.damage.len().saturating_sub(DAMAGE_LISTED_MAX) {
+            0 => Ok(()),
+            more => write!(f, "; and {more} more"),
         }
     }
 }
@@ -133,6 +142,7 @@ impl Disk {
             lost: changes(&lost),
             torn: 0,
             kept: changes(&kept),
+            damage: BTreeSet::new(),
         };
         let progress = Progress {
             now,
@@ -144,9 +154,17 @@ impl Disk {
         let mut unnamed = LookupSet::new();
         for entry in lost.iter().rev() {
             self.files.undo_name_or_mode(&entry.change)?;
-            if let FileEvent::Linked { file, .. } = entry.change {
-                unnamed.insert(file);
-            }
+            let (damage, path) = match &entry.change {
+                FileEvent::Linked { file, path, .. } => {
+                    unnamed.insert(*file);
+                    ("removed", path)
+                }
+                FileEvent::Renamed { to, .. } => ("undid the rename to", to),
+                FileEvent::Unlinked { path, .. } => ("restored", path),
+                _ => continue,
+            };
+            let name = self.files.name_of(path_of(path));
+            loss.damage.insert(format!("{damage} {name}"));
         }
         let mut named = self.files.index()?;
         named.retain(|_, path| self.files.contains(path));
@@ -160,6 +178,7 @@ impl Disk {
             }
         }
         loss.kept -= undone.lost + undone.torn;
+        loss.damage.extend(undone.damage);
         self.cache.clear();
         self.files.remove_temporary_files()?;
         Ok(loss)
@@ -239,7 +258,14 @@ impl Disk {
                 Unsynced::Torn | Unsynced::Kept => torn,
                 Unsynced::Drawn => power_loss.sample_written(file),
             };
+            let undone = loss.lost + loss.torn;
             power_loss.undo_file(path, file, resizes, written, &mut loss)?;
+            if loss.lost + loss.torn > undone || !resizes.is_empty() {
+                let is_empty = path.metadata().is_ok_and(|it| it.len() == 0);
+                let damage = if is_empty { "emptied" } else { "damaged" };
+                let name = self.files.name_of(path);
+                loss.damage.insert(format!("{damage} {name}"));
+            }
         }
         Ok(loss)
     }

@@ -44,13 +44,19 @@ impl Files {
 
     /// Returns the name of a file for messages: relative to the host's directory, or the path of
     /// the machine's file of which it is a copy.
-    fn name_of(&self, path: &Path) -> String {
-        let Ok(copy) = path.strip_prefix(&self.changes) else {
-            return path
-                .strip_prefix(&self.directory)
-                .unwrap_or(path)
-                .display()
-                .to_string();
+    pub(super) fn name_of(&self, path: &Path) -> String {
+        let own = path.strip_prefix(&self.directory).unwrap_or(path);
+        // The directory of a host with an image has only its root and its volumes.
+        let has_image = || {
+            let mut entries = self.directory.read_dir().into_iter().flatten().flatten();
+            entries.all(|it| it.file_name() == "root" || it.file_name() == "volumes")
+        };
+        let copy = match path.strip_prefix(&self.changes) {
+            Ok(copy) => copy,
+            Err(_) if own.parent() != Some(Path::new("")) && has_image() => {
+                own.strip_prefix("volumes").unwrap_or(own)
+            }
+            Err(_) => return own.display().to_string(),
         };
         match copy.strip_prefix("root") {
             Ok(original) => format!("/{}", original.display()),

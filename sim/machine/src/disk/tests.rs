@@ -354,6 +354,9 @@ fn the_reported_counts_are_true() {
                 _ => actual.torn += 1,
             }
         }
+        if actual.kept < 8 {
+            actual.damage.insert("damaged log".into());
+        }
         assert_eq!(loss, actual, "seed {seed}");
     }
 }

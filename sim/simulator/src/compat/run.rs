@@ -95,6 +95,7 @@ impl RunOutcome {
             inputs: self.inputs.to_engine(),
             server_logs: self.server_logs.clone(),
             captured: Default::default(),
+            circumstances: Default::default(),
             redaction: Default::default(),
             starting_tree: ambient::starting_tree().map(|start| start.tree().clone()),
         };

@@ -1,6 +1,7 @@
 //! Records of what happened in a run, for reports and for checks.
 
 pub(crate) mod activity;
+pub(crate) mod circumstances;
 pub(crate) mod claims;
 pub(crate) mod client_timeline;
 pub(crate) mod committed_log;

@@ -5,6 +5,7 @@ use crate::environment::starting_tree::StartingTree;
 use crate::simulator::Checkpoints;
 use crate::spec::limits::Capture;
 use crate::spec::secrets::Mask;
+use zabsim_types::internal::circumstances::Acceptance;
 
 /// How one execution is observed and accelerated, and the data that it starts from.
 #[derive(Default)]
@@ -19,6 +20,8 @@ pub struct RunContext {
     pub secrets: Option<Mask>,
     /// A problem of the real machine that keeps the processes from starting, if there is one.
     pub machine_problem: Option<String>,
+    /// The violations that do not fail a run with programs.
+    pub accepted: Vec<Acceptance>,
     /// Not public, because an execution with checkpoints may have to be repeated.
     pub(crate) checkpoints: Option<Checkpoints>,
 }

@@ -102,6 +102,8 @@ pub(super) fn run_monitored(
         record_bytes_max: RECORD_BYTES_MAX,
     };
     let recovery_us = recovery_us(&programs, held);
+    // A violation that the scenario accepts must not end the run.
+    let may_end_early = may_end_early && options.context.accepted.is_empty();
     let drive = move |simulator: &mut Simulator| {
         let watch = FailureWatch::new(&programs, seed).filter(|_| may_end_early);
         run_phases(
@@ -445,7 +447,10 @@ pub fn check_required_holders(
     let vacancies = all_held(programs, held).filter_map(|held| {
         holders::vacancy(&outcome.history, &held.what, held.within_us, &[fault_free])
     });
-    let vacancies = Vec::from_iter(vacancies);
+    let mut vacancies = Vec::from_iter(vacancies);
+    let circumstances = &outcome.circumstances;
+    vacancies
+        .retain(|it| !circumstances.accept(report, "no-holder", it.due.min(end), &it.diagnosis()));
     // Of simultaneous vacancies, the one with the fewest contenders best locates the bug.
     let contenders = |what: &str| programs.iter().filter(|it| it.may_claim(what)).count();
     if let Some(first) = vacancies

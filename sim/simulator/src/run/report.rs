@@ -1,9 +1,11 @@
 //! Builds the report of a finished run.
 
+use super::acceptance::{ONE_HOLDER, withdraw_accepted};
 use super::history_checks::check_options;
 use super::verdict::FinalChecks;
-use super::{RunOutcome, Trace, start_date_hint};
+use super::{RunOutcome, Trace, start_date_hint, violation_of};
 use crate::environment::real_time;
+use crate::record::circumstances::{RecordedRun, RunCircumstances};
 use crate::record::claims;
 use crate::record::client_timeline;
 use crate::record::coverage::history_marks;
@@ -17,6 +19,7 @@ use std::time::{Duration, Instant};
 use zabsim_model::Options;
 use zabsim_model::internal::all_overlaps;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::circumstances::{Acceptance, Accepted};
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{
     RUN_SCHEMA, Reached, RunReport, TimelineEntry, Topic, Verdict, Violation,
@@ -30,6 +33,7 @@ use zabsim_types::{HistoryEvent, Time};
 pub(super) fn conclude(
     mut simulator: Simulator,
     mut ending: Ending,
+    accepted: Vec<Acceptance>,
     started: Instant,
 ) -> RunOutcome {
     let starting_tree = simulator.initial_tree().cloned();
@@ -52,9 +56,19 @@ pub(super) fn conclude(
     let (verdict, found) = checks.verdict(&simulator, ending);
     let (violation, cause) = found.unzip();
     let mut program_failures = simulator.program_failures();
+    let mut findings = simulator.program_findings();
+    findings.extend(
+        checks
+            .undecided(&simulator)
+            .map(|it| (Verdict::Undecided, it)),
+    );
     if verdict == Verdict::Fail && simulator.clients.accept_external() {
-        program_failures.extend(all_overlaps(simulator.recorder.history(), &options.unaware));
+        for (at, found) in all_overlaps(simulator.recorder.history(), &options.unaware) {
+            program_failures.push((ONE_HOLDER.into(), found.clone()));
+            findings.push((Verdict::Fail, violation_of(ONE_HOLDER, at.as_ms(), found)));
+        }
     }
+    let orders = simulator.clients.take_past_orders();
     let untriggered = simulator.untriggered();
     let (events, virtual_ms) = (simulator.recorder.trace().events(), simulator.now.as_ms());
     let mut records = simulator.recorder.take_records();
@@ -65,7 +79,7 @@ pub(super) fn conclude(
         add_violation(&mut timeline, violation, cause, &records.history, &programs);
     }
     let timeline = add_clients(timeline, &simulator, &records.history, &options, &programs);
-    let recording = simulator.recorder.take_diagram().map(|recorder| {
+    let mut recording = simulator.recorder.take_diagram().map(|recorder| {
         let lanes = (
             simulator.servers.len() as u8,
             simulator.clients.len() as u32,
@@ -134,11 +148,29 @@ pub(super) fn conclude(
         about_parts: None,
         noteworthy_checks: Vec::new(),
         downtime: Default::default(),
+        circumstances: Default::default(),
+        accepted: accepted.into_iter().map(Accepted::unused).collect(),
+        scenario_file: None,
         inferred_cause: None,
     };
     if let Some(cause) = cause {
         report.set_cause(cause);
         report.set_failures(program_failures);
+    }
+    let circumstances = inputs.as_ref().map_or_else(Default::default, |inputs| {
+        RunCircumstances::of(&RecordedRun {
+            report: &report,
+            history: &records.history,
+            inputs,
+            lanes: &programs,
+            orders: &orders,
+        })
+    });
+    if withdraw_accepted(&mut report, &circumstances, findings)
+        && let Some(recording) = &mut recording
+    {
+        recording.violation.clone_from(&report.violation);
+        recording.evidence.clear();
     }
     report.downtime.ensemble = downtime::of_ensemble(&report, &records.pauses);
     let teardown = inputs.as_ref().map(|inputs| inputs.end);
@@ -147,7 +179,8 @@ pub(super) fn conclude(
     if let (Some(log), Some(inputs)) = (&checks.log, &inputs) {
         let nodes = (starting_tree.as_deref(), log);
         let (history, limit) = (&records.history, plan.ensemble.rules.frame_bytes_max);
-        let suspects = hints::add_to_report(&mut report, history, nodes, inputs, &programs, limit);
+        let hosts = (&programs[..], &circumstances);
+        let suspects = hints::add_to_report(&mut report, history, nodes, inputs, hosts, limit);
         capture.update(|it| it.suspected_leaks = suspects);
     }
     let start = plan.start_date.unwrap_or(Date::DEFAULT);
@@ -163,6 +196,7 @@ pub(super) fn conclude(
         server_logs,
         captured: Default::default(),
         starting_tree,
+        circumstances,
         redaction,
     }
 }

@@ -11,7 +11,7 @@ use zabsim_invariants::internal::check_reports;
 use zabsim_model::{CommittedLog, Options};
 use zabsim_types::cause::Cause;
 use zabsim_types::diagnosis;
-use zabsim_types::internal::run::{CheckReport, Verdict};
+use zabsim_types::internal::run::{CheckReport, LIMITATION, Verdict};
 
 /// The results of the checks at the end of a run.
 #[derive(Default)]
@@ -92,6 +92,13 @@ impl FinalChecks {
         None
     }
 
+    /// Returns the reason why the run could not be simulated or checked completely, if there is one.
+    pub(super) fn undecided(&self, simulator: &Simulator) -> Option<Finding> {
+        let limitation = simulator.control.limitation().cloned();
+        let limitation = limitation.map(|it| violation_of(LIMITATION, simulator.now.as_ms(), it));
+        limitation.or_else(|| self.undecided.clone())
+    }
+
     /// Returns the verdict, and its reason unless the run has passed.
     pub(super) fn verdict(
         &self,
@@ -102,9 +109,7 @@ impl FinalChecks {
         let problem = machine::diagnose();
         let is_disturbed = problem.is_some();
         let limitation = problem.or_else(|| simulator.control.limitation().cloned());
-        let limitation = limitation.map(|diagnosis| {
-            violation_of(zabsim_types::internal::run::LIMITATION, at_ms, diagnosis)
-        });
+        let limitation = limitation.map(|diagnosis| violation_of(LIMITATION, at_ms, diagnosis));
         match (self.violation.clone(), ending) {
             _ if is_disturbed => (Verdict::Undecided, limitation),
             (_, Ending::Panicked(diagnosis)) => (

@@ -5,6 +5,7 @@
 use super::HintLevel;
 use serde::{Deserialize, Serialize};
 use zabsim_types::Time;
+use zabsim_types::internal::run::Violation;
 
 /// A kind of evidence that a system works.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -93,6 +94,17 @@ impl InferredProperty {
     }
 }
 
+/// The loss of an inferred property that an `[[accept]]` entry covers.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct AcceptedLoss {
+    /// The name of the property.
+    pub property: String,
+    /// The index of the entry.
+    pub entry: usize,
+    /// The violation that the run would have reported. `None` if it only follows from another loss.
+    pub violation: Option<Violation>,
+}
+
 /// An inferred property that did not hold again.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Loss {
@@ -126,6 +138,9 @@ pub struct Inference {
     pub properties: Vec<InferredProperty>,
     /// The properties that did not hold again, the most telling first.
     pub losses: Vec<Loss>,
+    /// The losses that the scenario accepts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<AcceptedLoss>,
     /// The problem that kept the properties from being inferred or checked, if any.
     pub obstacle: Option<String>,
     /// Set if the recorded run is a continuation of the run that its seed describes.

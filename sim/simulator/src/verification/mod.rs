@@ -14,6 +14,7 @@ pub use variation::{Original, Variation};
 
 use crate::run::programs::NOT_EXERCISED;
 use crate::spec::secrets::may_stand_for;
+use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::{RunReport, Verdict};
 use zabsim_types::internal::symptom::essential;
@@ -127,13 +128,25 @@ impl Verifier {
             found.any(|it| {
                 known.code == it.code
                     && known.fields.iter().all(|(name, value)| {
-                        it.fields
-                            .get(name)
-                            .is_some_and(|it| may_stand_for(it, value))
+                        it.fields.get(name).is_some_and(|it| {
+                            may_stand_for(it, value) || name == "error" && is_edited(it, value)
+                        })
                     })
             })
         })
     }
+}
+
+/// Whether two errors have the same text, and their stack frames are versions of one source line.
+fn is_edited(one: &str, other: &str) -> bool {
+    let (Some(one), Some(other)) = (one.split_once(" @ "), other.split_once(" @ ")) else {
+        return false;
+    };
+    let [old, new] = [one.1, other.1].map(|frame| {
+        let words = frame.split(|c: char| !c.is_alphanumeric() && c != '_');
+        BTreeSet::from_iter(words.filter(|it| !it.is_empty()))
+    });
+    one.0 == other.0 && 2 * old.intersection(&new).count() > old.union(&new).count()
 }
 
 /// The results of a failure's variations.
@@ -149,6 +162,8 @@ pub struct Verification<T> {
     never_met: Situation,
     /// Whether the variations aim their faults, because a site of the failure no longer exists.
     pub is_aimed_again: bool,
+    /// The number of further runs with other random faults.
+    pub other_runs: u64,
 }
 
 impl<T> Verification<T> {
@@ -160,6 +175,7 @@ impl<T> Verification<T> {
             never_met: situation.clone(),
             situation,
             is_aimed_again: false,
+            other_runs: 0,
         }
     }
 
@@ -202,11 +218,25 @@ impl<T> Verification<T> {
         }
     }
 
+    /// Adds a run with other random faults. It counts only if the same failure recurs in it.
+    pub fn add_other(&mut self, outcome: Outcome<T>) {
+        self.other_runs += 1;
+        if let Outcome::Failed(failed @ FailedVariation { is_same: true, .. }) = outcome {
+            self.failures.insert(0, failed);
+        }
+    }
+
+    /// Whether the fix has removed a site of the failure, so that only other faults could test it.
+    fn has_lost_site(&self) -> bool {
+        let is_site = |it: &Condition| matches!(it, Condition::FaultAt(..));
+        self.other_runs > 0 && self.never_met.iter().any(is_site)
+    }
+
     /// Returns `Pass` if the failure is fixed, `Fail` if it is not, and otherwise `Undecided`.
     pub fn verdict(&self) -> Verdict {
         match self.failures.first() {
             Some(failure) if failure.is_same => Verdict::Fail,
-            None if self.reached > 0 => Verdict::Pass,
+            None if self.reached > 0 || self.has_lost_site() => Verdict::Pass,
             _ => Verdict::Undecided,
         }
     }
@@ -219,12 +249,21 @@ impl<T> Verification<T> {
 
     /// Describes the numbers of variations in one line.
     pub fn counts(&self) -> String {
-        let (same, others) = self.failure_counts();
+        let (mut same, others) = self.failure_counts();
+        // Other faults are tried only if no variation has failed, and only until one fails.
+        let recurs = self.other_runs > 0 && std::mem::take(&mut same) > 0;
         let mut text = format!(
             "{} of {} variations reached the situation, and {same} of them failed",
             self.reached, self.runs
         );
         text.extend((others > 0).then(|| format!("; {others} failed in another way")));
+        text.extend((self.other_runs > 0).then(|| match recurs {
+            true => "; but it recurs with other faults".to_string(),
+            false => format!(
+                "; nor does it recur in {} runs with other faults",
+                self.other_runs
+            ),
+        }));
         text
     }
 

@@ -4,6 +4,7 @@
 
 use super::Programs;
 use std::time::Duration;
+use zabsim_driver::internal::cargo::parse_accepted;
 use zabsim_simulator::internal::spec::{
     DeliberateExit, Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness,
     RestartPolicy, Signal, Trigger,
@@ -81,6 +82,35 @@ impl Programs {
             host.deliberate_exits
                 .push(DeliberateExit::new(code, prints))
         })
+    }
+
+    /// Accepts violations of any program, so that they do not fail the test. `entries` has the
+    /// `[[accept]]` tables that `zabsim explain` prints for a failure.
+    ///
+    /// ```no_run
+    /// zabsim::programs()
+    ///     .start("app", 2, ["target/debug/app", "{servers}"])
+    ///     .claims("leader", "became leader", "stepped down")
+    ///     .accept(
+    ///         r#"
+    ///         [[accept]]
+    ///         property = "one-holder"
+    ///         when = "app was paused, and released its claim soon after resuming"
+    ///         reason = "The store checks fencing tokens."
+    ///         "#,
+    ///     )
+    ///     .run();
+    /// ```
+    ///
+    /// # Panics
+    /// If the text is invalid.
+    #[track_caller]
+    pub fn accept(mut self, entries: &str) -> Programs {
+        match parse_accepted(entries) {
+            Ok(entries) => self.accepted.extend(entries),
+            Err(problem) => panic!("invalid [[accept]] entries: {problem}"),
+        }
+        self
     }
 
     /// Requires the program to be running and ready at the end of the run.

@@ -4,6 +4,7 @@
 //! `zabsim run` exits with 0 for a pass, 1 for a violation, 2 for invalid input, 3 for a stuck run,
 //! 5 if a program failed, and 6 if the result is undecided.
 
+mod accepted;
 mod aimed;
 mod claims;
 mod client;

@@ -1,6 +1,7 @@
 //! Reads `extends`, which starts a scenario from other scenarios or from Compose files.
 //!
-//! Tables merge key by key, and programs merge by name. Any other value replaces the earlier one.
+//! Tables merge key by key, programs merge by name, and `[[accept]]` entries add up. Any other value
+//! replaces the earlier one.
 
 use super::reader::{Base, FormatError, Source, Table};
 use super::{BYTES_MAX, compose};
@@ -91,6 +92,9 @@ fn merge_tables<'a>(table: &mut DeTable<'a>, changes: DeTable<'a>, parent: &str)
         ) {
             (Some(DeValue::Table(old)), DeValue::Table(new)) if !is_whole => {
                 merge_tables(old, new, name)
+            }
+            (Some(DeValue::Array(old)), DeValue::Array(new)) if name == "accept" => {
+                new.into_iter().for_each(|it| old.push(it))
             }
             (Some(DeValue::Array(old)), DeValue::Array(new)) if name == "program" => {
                 let name_of = |it: &Spanned<DeValue<'_>>| {

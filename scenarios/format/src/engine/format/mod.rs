@@ -7,6 +7,7 @@
 //! [`Scenario::generate`] resolves the random parts for one seed into a concrete scenario, which
 //! can be written out too.
 
+mod accept;
 mod acl;
 mod action;
 #[cfg(test)]
@@ -77,6 +78,7 @@ use zabsim_simulator::internal::spec::{
 };
 use zabsim_simulator::internal::{ProgramSpec, parse_seed};
 use zabsim_support::suggest::did_you_mean;
+use zabsim_types::internal::circumstances::Acceptance;
 pub use zabsim_types::text::duration as duration_text;
 use zabsim_types::text::quoted;
 use zabsim_types::{ServerId, SyncMode};
@@ -141,6 +143,8 @@ pub struct Scenario {
     pub warnings: ParserWarnings,
     /// Whether the warnings about what the runs left untested are errors.
     pub strict: bool,
+    /// The violations that do not fail a run (`[[accept]]`).
+    pub accepted: Vec<Acceptance>,
     /// The sources of the values that processes receive, but that the scenario does not store.
     pub variables: Variables,
 }
@@ -420,6 +424,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         expect,
         seed: top.get("seed").map(|v| read_seed(&v)).transpose()?,
         variables: variables::read(top)?,
+        accepted: accept::read(top)?,
         strict: top.get("strict").map_or(Ok(false), |v| v.bool())?,
     };
     if let Some(value) = top.get("expect") {

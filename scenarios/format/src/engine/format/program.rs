@@ -186,6 +186,7 @@ impl Scenario {
             self.plan.ensemble.real_servers = Some(servers.clone());
         }
         self.variables.extend(other.variables.clone());
+        self.accepted.clone_from(&other.accepted);
         validate_programs(&self.programs)
             .map_err(|it| it.to_string())
             .and(Ok(self))

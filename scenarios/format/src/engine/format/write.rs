@@ -59,7 +59,7 @@ impl Scenario {
             }
         }
         self.write_expect(&mut out);
-        out
+        out + &super::accept::write(&self.accepted)
     }
 
     /// Writes the ensemble, settings, workloads and script. Omits defaults, except for `servers`,

@@ -48,6 +48,7 @@ impl Released for Attempt {
                 preemptions: Vec::new(),
                 aims: Vec::new(),
                 situation: Default::default(),
+                circumstances: Default::default(),
             })),
             Attempt::Otherwise(unmet) => engine::Attempt::Otherwise(unmet),
             Attempt::NoRun => engine::Attempt::NoRun,

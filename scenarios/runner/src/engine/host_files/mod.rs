@@ -8,11 +8,13 @@
 
 mod index;
 mod listing;
+mod log_files;
 mod selection;
 pub(crate) mod stacks;
 #[cfg(test)]
 mod tests;
 
+pub use log_files::{LogFile, log_files};
 pub use stacks::{default_stop, dump_stacks, save_stacks};
 
 use index::{Index, KeptFile, OmittedFile};

@@ -240,7 +240,12 @@ impl Run<'_> {
             disruptions,
             programs_end,
         });
-        let (found, unchecked) = claim_checks::check_claims(generated, history, timing);
+        let (mut found, unchecked) = claim_checks::check_claims(generated, history, timing);
+        let circumstances = &outcome.circumstances;
+        found.retain(|it| {
+            it.verdict != Verdict::Fail
+                || !circumstances.accept(report, "one-holder", it.at, &it.diagnosis)
+        });
         findings.unexercised.extend(unchecked);
         if report.verdict == Verdict::Pass {
             let check = |verdict| match verdict {

@@ -75,6 +75,8 @@ pub struct Request<'a> {
     pub named: &'a str,
     /// The seed with which the scenario failed.
     pub seed: u64,
+    /// The circumstance that tells the run's cause from others of its failure, if a campaign found one.
+    pub circumstance: Option<&'a str>,
     /// The maximum number of runs.
     pub budget: u64,
     /// Executes the runs. Its parallelism does not affect the result.
@@ -199,6 +201,7 @@ pub fn shrink(
     let fingerprint = original.fingerprint.clone();
     let passes = &Scenarios(runner);
     let mut search = Search::new(passes, fingerprint.clone(), seed, request.budget.max(1));
+    search.keep_cause(&original.circumstances, request.circumstance);
     let generated = expectations::keep_relevant(&request.scenario.generate(seed), &fingerprint);
     // A run that hung reports no aimed faults, so the last candidate leaves them to the seed.
     let aims = original.aims.iter().map(|(_, aim)| aim);

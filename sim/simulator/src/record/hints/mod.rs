@@ -17,6 +17,7 @@ mod watches;
 
 use crate::environment::external::RecordedInputs;
 use crate::record::activity::{Activity, Findings, path_shape};
+use crate::record::circumstances::RunCircumstances;
 use crate::spec::{HINTS, Hint, HintLevel, Signal, SuspectedLeak};
 use std::collections::BTreeSet;
 use usage::Usage;
@@ -48,7 +49,7 @@ pub(crate) fn add_to_report(
     history: &[HistoryEvent],
     (tree, log): (Option<&InitialTree>, &CommittedLog),
     inputs: &RecordedInputs,
-    lanes: &[ProgramLane],
+    (lanes, circumstances): (&[ProgramLane], &RunCircumstances),
     frame_bytes_max: usize,
 ) -> BTreeSet<SuspectedLeak> {
     if lanes.iter().all(|lane| lane.clients.is_empty()) {
@@ -79,7 +80,7 @@ pub(crate) fn add_to_report(
 
     for (hint, misuse) in raised {
         let (host, name) = (&activity.hosts[misuse.host], hint.name());
-        if host.level(hint) == HintLevel::Off || !reported.insert((hint, misuse.host)) {
+        if host.level(hint) == HintLevel::Off || reported.contains(&(hint, misuse.host)) {
             continue;
         }
         let summary = format!("{} {}", misuse.message, reference(hint));
@@ -90,10 +91,14 @@ pub(crate) fn add_to_report(
                 .about_path(misuse.path)
                 .with("program", &host.program)
                 .with("path", path_shape(misuse.path));
-            report.record_violation_with(name, misuse.at, found, Verdict::Fail);
-            report.as_expected = false;
+            if !circumstances.accept(report, name, misuse.at, &found) {
+                report.record_violation_with(name, misuse.at, found, Verdict::Fail);
+                report.as_expected = false;
+                reported.insert((hint, misuse.host));
+            }
             continue;
         }
+        reported.insert((hint, misuse.host));
         let check = report
             .checks
             .iter_mut()

@@ -14,16 +14,19 @@ mod goals;
 mod programming_error;
 mod restarts;
 pub(crate) mod startup;
+mod statuses;
 mod warnings;
 
 pub use activity::Activity;
 pub use gap::{Gap, Rule, Severity};
 pub use goals::{Goal, TestSetup, missed_goals};
 pub use restarts::check_restarts;
+pub use statuses::property_statuses;
 pub use warnings::{ReportedWarnings, Warning, warnings_of, warnings_of_programs};
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::internal::circumstances::describe_use;
 use zabsim_types::internal::fault_coverage::FaultCoverage;
 use zabsim_types::internal::run::RunReport;
 
@@ -51,6 +54,9 @@ pub struct Account {
     /// The names of the inferred properties.
     #[serde(default)]
     inferred: BTreeSet<String>,
+    /// The number of runs that used each `[[accept]]` entry, by its label.
+    #[serde(default)]
+    accepted: BTreeMap<String, u64>,
 }
 
 impl Account {
@@ -61,6 +67,7 @@ impl Account {
             runs: 1,
             has_failed: !report.as_expected,
             gaps,
+            accepted: accepted_uses(report),
             ..Account::default()
         };
         if let Some(activity) = activity {
@@ -98,6 +105,7 @@ impl Account {
             (&mut self.faults, other.faults),
             (&mut self.examined, other.examined),
             (&mut self.marks, other.marks),
+            (&mut self.accepted, other.accepted),
         ] {
             for (name, count) in counts {
                 *totals.entry(name).or_default() += count;
@@ -140,8 +148,12 @@ impl Account {
         };
         let coverage = self.coverage.summary();
         let inferred = (!self.inferred.is_empty()).then(|| list(self.inferred.iter().cloned()));
+        let accepted = self.accepted.iter();
+        let accepted =
+            accepted.map(|(label, runs)| format!("Accepted   {}\n", describe_use(label, *runs)));
+        let accepted = String::from_iter(accepted);
         Some(format!(
-            "Connected  {}\nFaults     {}\nExamined   {}\n{}{}",
+            "Connected  {}\nFaults     {}\nExamined   {}\n{}{accepted}{}",
             list(self.connected.as_ref()?.iter().cloned()),
             counted(&self.faults),
             counted(&self.examined),
@@ -149,6 +161,15 @@ impl Account {
             coverage.map_or(String::new(), |it| format!("Coverage   {it}\n"))
         ))
     }
+}
+
+/// Returns 1 for each `[[accept]]` entry that a run has used and 0 for the others, by label.
+pub fn accepted_uses(report: &RunReport) -> BTreeMap<String, u64> {
+    let mut uses = BTreeMap::new();
+    for it in &report.accepted {
+        *uses.entry(it.entry.label()).or_default() |= u64::from(it.violations > 0);
+    }
+    uses
 }
 
 /// The messages about what a set of runs left untested. The set fails if there is an error.

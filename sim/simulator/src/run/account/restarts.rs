@@ -156,7 +156,9 @@ pub fn check_restarts(
         return;
     }
     let events = RunEvents::of(programs, plan, report, inputs);
-    let failures = hidden_failures(&events, &outcome.redaction);
+    let mut failures = hidden_failures(&events, &outcome.redaction);
+    let circumstances = &outcome.circumstances;
+    failures.retain(|it| !circumstances.accept(report, "program", it.at, &it.diagnosis()));
     let mut fatal = failures
         .iter()
         .filter(|it| is_strict && it.blame != Blame::MayBeIntended);

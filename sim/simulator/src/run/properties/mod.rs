@@ -7,6 +7,7 @@
 //! This module reads only recorded data, so a replay without the programs gives the same results,
 //! unless a property depends on a masked secret.
 
+mod acceptance;
 mod masking;
 mod observe;
 
@@ -15,10 +16,12 @@ use crate::record::redaction::Redaction;
 use crate::run::{RunOutcome, machine};
 use crate::spec::ProgramKind;
 use crate::spec::programs::{ProgramSpec, regex};
+use acceptance::remove_accepted;
 use std::collections::BTreeMap;
 use zabsim_properties::history::Model;
 use zabsim_properties::internal::sanitizers;
 use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expectations};
+use zabsim_types::Time;
 use zabsim_types::internal::run::{CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
@@ -144,13 +147,18 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     let Some(inputs) = outcome.inputs.as_ref().filter(|_| !programs.is_empty()) else {
         return;
     };
-    let redaction = &outcome.redaction;
-    let mut found = evaluate(programs, inputs, outcome, redaction);
-    if !redaction.mask().is_empty() {
-        let has_failed = found.results.iter().any(|(_, it)| !it.failures.is_empty());
-        let masked = (has_failed && redaction.has_originals())
-            .then(|| evaluate(programs, inputs, outcome, &Redaction::default()).results);
-        masking::remove_secrets(&mut found.results, masked.as_deref(), redaction.mask());
+    let mut found = evaluate_masked(programs, inputs, outcome, None);
+    if !outcome.report.accepted.is_empty() {
+        // The checks read the report, so the accepted violations are counted in a copy.
+        let mut report = outcome.report.clone();
+        let later = |since| evaluate_masked(programs, inputs, outcome, Some(since)).results;
+        remove_accepted(
+            &mut found.results,
+            &mut report,
+            &outcome.circumstances,
+            &later,
+        );
+        outcome.report.accepted = report.accepted;
     }
     let report = &mut outcome.report;
     if let Some(entry) = found.warning {
@@ -171,15 +179,39 @@ struct Findings {
     warning: Option<TimelineEntry>,
 }
 
-/// Evaluates the properties and assertions on `inputs`, after undoing the masking of `restored`.
+/// Like [`evaluate`], on the programs' real output. The results contain no secrets.
+fn evaluate_masked(
+    programs: &[ProgramSpec],
+    inputs: &RecordedInputs,
+    outcome: &RunOutcome,
+    since: Option<Time>,
+) -> Findings {
+    let (redaction, nothing) = (&outcome.redaction, Redaction::default());
+    let evaluate = |restored| evaluate(programs, inputs, outcome, restored, since);
+    let mut found = evaluate(redaction);
+    if !redaction.mask().is_empty() {
+        let has_failed = found.results.iter().any(|(_, it)| !it.failures.is_empty());
+        let masked = (has_failed && redaction.has_originals()).then(|| evaluate(&nothing).results);
+        masking::remove_secrets(&mut found.results, masked.as_deref(), redaction.mask());
+    }
+    found
+}
+
+/// Evaluates the properties and assertions on `inputs`, after undoing the masking of `restored`. With
+/// `since`, ignores the lines, claims and fault-free periods that began by that time.
 fn evaluate(
     programs: &[ProgramSpec],
     inputs: &RecordedInputs,
     outcome: &RunOutcome,
     restored: &Redaction,
+    since: Option<Time>,
 ) -> Findings {
     let needs_output = programs.iter().any(|it| !it.host.expectations.is_empty());
-    let (mut run, claim_events) = observe::observe(inputs, outcome, restored, needs_output);
+    let (mut run, mut claim_events) = observe::observe(inputs, outcome, restored, needs_output);
+    if let Some(since) = since {
+        run.discard_until(since);
+        claim_events.retain(|it| it.0 > since);
+    }
     let jobs = programs
         .iter()
         .map(|program| (program, &program.host))

@@ -123,6 +123,7 @@ impl Executor<'_> {
             self.clients.definition,
             tree,
             context.secrets.is_some(),
+            &context.accepted,
         )
     }
 

@@ -12,6 +12,7 @@
 //! A run that passes, or fails another check, is therefore the same as without this module. A run
 //! that does not recover is replaced by its continuation. The result is recorded as the last input.
 
+mod acceptance;
 mod control;
 mod execution;
 mod extraction;
@@ -200,7 +201,13 @@ impl Comparison<'_> {
             if !requirements::requires_recovery(self.executor.plan, &continued) {
                 continue;
             }
-            let losses = seen.losses(&suspicion);
+            let mut losses = seen.losses(&suspicion);
+            let entries = &outcome.report.accepted;
+            (found.accepted).extend(acceptance::remove_accepted(
+                &mut losses,
+                &continued,
+                entries,
+            ));
             if losses
                 .iter()
                 .any(|it| it.property.level == HintLevel::Error)

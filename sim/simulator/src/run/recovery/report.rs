@@ -10,7 +10,9 @@ use crate::spec::{Hint, HintLevel, Inference, InferredProperty, Loss, Signal};
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::facts::ClaimName;
-use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{
+    CheckReport, RunReport, TimelineEntry, Topic, Verdict, Violation,
+};
 use zabsim_types::text::{quoted, rounded_duration, short};
 use zabsim_types::timeline::TimelineEvent;
 
@@ -29,8 +31,16 @@ const HANDOVER_US: u64 = 100_000;
 /// Adds a check for each property, and a violation or a warning for the most telling loss. The other
 /// losses usually follow from that one.
 pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &RecordedInputs) {
-    let is_lost =
-        |it: &&InferredProperty| found.losses.iter().any(|l| l.property.name() == it.name());
+    for loss in &found.accepted {
+        let entry = report.accepted.get_mut(loss.entry);
+        if let Some((entry, violation)) = entry.zip(loss.violation.clone()) {
+            entry.add(violation);
+        }
+    }
+    let is_lost = |it: &&InferredProperty| {
+        found.losses.iter().any(|l| l.property.name() == it.name())
+            || found.accepted.iter().any(|l| l.property == it.name())
+    };
     let held = found.properties.iter().filter(|it| !is_lost(it));
     (report.checks).extend(held.map(|it| check(it.name(), it.evidence())));
     if let Some(obstacle) = &found.obstacle {
@@ -88,7 +98,7 @@ fn minutes(us: u64) -> String {
     }
 }
 
-fn diagnose(loss: &Loss, found: &Inference, inputs: &RecordedInputs) -> Diagnosis {
+pub(super) fn diagnose(loss: &Loss, found: &Inference, inputs: &RecordedInputs) -> Diagnosis {
     let property = &loss.property;
     let since = loss
         .since

@@ -18,7 +18,15 @@ pub(super) fn requires_recovery(plan: &Plan, outcome: &RunOutcome) -> bool {
             upgrades.insert(*id, *is_new);
         }
     }
+    // A program that has failed for good is like a fault that never heals.
+    let has_lost_program = outcome.report.accepted.iter().any(|it| {
+        let code = it.entry.violation.get("code");
+        it.violations > 0
+            && it.entry.property == "program"
+            && code.is_none_or(|it| it != "restarted")
+    });
     !outcome.report.faults.is_empty()
+        && !has_lost_program
         && plan.heals_completely()
         // Another version of a program has another steady state.
         && !upgrades.values().any(|is_new| *is_new)

@@ -51,6 +51,8 @@ pub(crate) struct External {
     pub(super) accepted: Vec<ConnectionId>,
     /// Pending instructions for the programs' processes.
     pub(super) orders: Vec<(ProgramId, HostOrder)>,
+    /// All instructions so far, with their times.
+    pub(super) past_orders: Vec<(Time, ProgramId, HostOrder)>,
 }
 
 /// The client's end of an external connection.
@@ -123,6 +125,7 @@ impl External {
             programs: Vec::new(),
             accepted: Vec::new(),
             orders: Vec::new(),
+            past_orders: Vec::new(),
         }
     }
 
@@ -176,6 +179,12 @@ impl Clients {
     /// Takes the instructions that faults have issued for the programs' hosts.
     pub(in crate::simulator) fn take_host_orders(&mut self) -> Vec<(ProgramId, HostOrder)> {
         std::mem::take(&mut self.external_mut().orders)
+    }
+
+    /// Takes all instructions that faults have given to the programs' hosts, with their times.
+    pub(crate) fn take_past_orders(&mut self) -> Vec<(Time, ProgramId, HostOrder)> {
+        let external = self.external.as_mut();
+        external.map_or_else(Vec::new, |it| std::mem::take(&mut it.past_orders))
     }
 
     /// Returns the link number of an external connection, or `None` if it is closed.

@@ -41,7 +41,9 @@ impl Simulator {
     /// Queues an instruction for the host of the program at `index`.
     pub(in crate::simulator) fn order_program(&mut self, index: usize, order: HostOrder) {
         let program = ProgramId(index as u32 + 1);
-        self.clients.external_mut().orders.push((program, order));
+        let external = self.clients.external_mut();
+        external.orders.push((program, order));
+        external.past_orders.push((self.now, program, order));
     }
 
     /// Issues an instruction for every program, whether or not it is running.

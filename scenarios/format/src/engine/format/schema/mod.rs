@@ -24,6 +24,7 @@ pub fn json_schema() -> Value {
     let seed = || either(integer(), text());
     let warm_up = keys([("seed", seed()), ("duration", duration())]);
     let branch = keys([("parent_seed", seed()), ("at", duration())]);
+    let accept = keys([("property when reason", text()), ("violation", map(text()))]);
     let mut top = keys([
         ("name about tree zoo_cfg", text()),
         ("extends", one_or_more(text())),
@@ -51,6 +52,10 @@ pub fn json_schema() -> Value {
             list(documented("[[branch]]", &["at", "parent_seed"], branch)),
         ),
         ("expect", expectations()),
+        (
+            "accept",
+            one_or_more(documented("[[accept]]", &["property", "reason"], accept)),
+        ),
     ]);
     top.extend(settings(SETTINGS));
     let mut schema = documented("", &[], top);

@@ -114,6 +114,19 @@ impl Simulator {
             .collect()
     }
 
+    /// Returns everything that went wrong with any program, except for what follows from an exit.
+    pub(crate) fn program_findings(&self) -> Vec<(Verdict, Finding)> {
+        let mut all = Vec::from_iter(self.failed_programs().chain(self.crash_loops()));
+        let process = |(_, (_, cause)): &(Verdict, Finding)| cause.context.get("process").cloned();
+        let unmet = self.programs().iter().filter_map(unmet_requirement);
+        for found in unmet.chain(self.outages()) {
+            if found.1.1.code == "deadlock" || all.iter().all(|it| process(it) != process(&found)) {
+                all.push(found);
+            }
+        }
+        all
+    }
+
     /// Returns the start of each crash loop that has kept a service down until the end.
     fn crash_loops(&self) -> impl Iterator<Item = (Verdict, Finding)> {
         let loops = self.programs().iter().filter_map(|program| {
@@ -142,34 +155,8 @@ impl Simulator {
             .programs()
             .iter()
             .filter_map(|program| Some((program.unmet_requirement.as_ref()?, program)));
-        let ((at, event), program) = unmet.min_by_key(|((at, _), _)| *at)?;
-        let (verdict, code) = match event {
-            HostEvent::Deadlocked { .. } => (Verdict::Stuck, "deadlock"),
-            HostEvent::NeverReady => (Verdict::Stuck, "never-ready"),
-            HostEvent::NotFinished => (Verdict::Stuck, "not-finished"),
-            _ => (Verdict::Crashed, "not-running"),
-        };
-        let mut violation = Violation {
-            check: PROGRAM_CHECK.to_string(),
-            at_ms: at.as_ms(),
-            message: format!(
-                "{} {}",
-                program.name,
-                describe_program_event(&event.clone().into())
-            ),
-        };
-        if let (HostEvent::NotFinished, Some(line)) = (event, program.output.last_line()) {
-            violation.message += &format!(", and last printed: {line}");
-        }
-        if let (HostEvent::NotRunning, Some(outage)) = (event, &program.outage) {
-            let outage = describe_program_event(&outage.clone().into());
-            violation.message += &format!(": it {outage}");
-        }
-        let mut cause = Cause::new(code).with("program", &program.program);
-        cause
-            .context
-            .insert("process".into(), program.name.to_string());
-        Some((verdict, (violation, cause)))
+        let (_, program) = unmet.min_by_key(|((at, _), _)| *at)?;
+        unmet_requirement(program)
     }
 
     /// Returns the verdict and violation for each program that stayed unhealthy or never listened.
@@ -236,6 +223,38 @@ impl Simulator {
             )
         })
     }
+}
+
+/// Returns the verdict and violation for the first requirement that `program` has missed, if any.
+fn unmet_requirement(program: &ProgramProcess) -> Option<(Verdict, Finding)> {
+    let (at, event) = program.unmet_requirement.as_ref()?;
+    let (verdict, code) = match event {
+        HostEvent::Deadlocked { .. } => (Verdict::Stuck, "deadlock"),
+        HostEvent::NeverReady => (Verdict::Stuck, "never-ready"),
+        HostEvent::NotFinished => (Verdict::Stuck, "not-finished"),
+        _ => (Verdict::Crashed, "not-running"),
+    };
+    let mut violation = Violation {
+        check: PROGRAM_CHECK.to_string(),
+        at_ms: at.as_ms(),
+        message: format!(
+            "{} {}",
+            program.name,
+            describe_program_event(&event.clone().into())
+        ),
+    };
+    if let (HostEvent::NotFinished, Some(line)) = (event, program.output.last_line()) {
+        violation.message += &format!(", and last printed: {line}");
+    }
+    if let (HostEvent::NotRunning, Some(outage)) = (event, &program.outage) {
+        let outage = describe_program_event(&outage.clone().into());
+        violation.message += &format!(": it {outage}");
+    }
+    let mut cause = Cause::new(code).with("program", &program.program);
+    cause
+        .context
+        .insert("process".into(), program.name.to_string());
+    Some((verdict, (violation, cause)))
 }
 
 /// Returns the failure cause for the exit of the program `name`.

@@ -85,8 +85,15 @@ impl Simulator {
         let (outputs, requests) = connection.pump(can_respond);
         let (server, has_word) = (connection.server, connection.has_pending_word());
         let has_pending_fin = connection.has_received_fin && connection.id.is_some();
+        let oversized = connection.oversized_request.take();
         if let Some(problem) = connection.wire.take_problem() {
             self.report(host, Report::Warning(problem.to_string()));
+        }
+        // A client usually retries, and the size may differ each time.
+        if let Some(warning) = oversized
+            && !std::mem::replace(&mut self.instance(host).has_sent_oversized_request, true)
+        {
+            self.report(host, Report::Warning(warning));
         }
         for output in outputs {
             self.hosts()

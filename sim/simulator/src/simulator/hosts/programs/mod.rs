@@ -77,6 +77,8 @@ pub(crate) struct Instance {
     pub(crate) health: health::HealthReader,
     /// Whether the host has changed its address since its files were rendered.
     pub(crate) has_moved: bool,
+    /// Whether a request has exceeded the servers' frame limit.
+    pub(crate) has_sent_oversized_request: bool,
     /// The delay between a start and the first instruction, in microseconds.
     pub(crate) stagger_us: u64,
     /// The numbers of lines and of bytes of assertion SDK output, history and poll results so far,
@@ -148,6 +150,7 @@ impl Programs {
                         versions: spec.versions(index),
                         health: health::HealthReader::default(),
                         has_moved: false,
+                        has_sent_oversized_request: false,
                         stagger_us: slot * STAGGER_US + stream.below(STAGGER_US / 2),
                         triggered: Vec::new(),
                         has_site_fault: false,

@@ -7,8 +7,9 @@ use crate::environment::server_status::ServerStatus;
 use zabsim_machine::internal::GatewayOutput;
 use zabsim_programs::WINDOW;
 use zabsim_security::Connection;
+use zabsim_types::text::short;
 use zabsim_types::{ClientFrame, ServerFrame, ServerId, Time};
-use zabsim_wire::{Ending, Event, Word};
+use zabsim_wire::{Closed, Ending, Event, Word, opcode};
 
 /// Maximum number of bytes passed to the codec at a time.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -41,6 +42,10 @@ pub(crate) struct EnsembleConnection {
     has_reported_end: bool,
     /// The session timeout that the program requested in its handshake.
     requested_timeout_ms: u32,
+    /// The last bytes that were passed to the codec.
+    last_chunk: Vec<u8>,
+    /// The warning about a request that exceeded the frame limit, until it is reported.
+    pub(crate) oversized_request: Option<String>,
 }
 
 impl EnsembleConnection {
@@ -63,6 +68,8 @@ impl EnsembleConnection {
             has_received_fin: false,
             has_reported_end: false,
             requested_timeout_ms: 0,
+            last_chunk: Vec::new(),
+            oversized_request: None,
         }
     }
 
@@ -116,7 +123,9 @@ impl EnsembleConnection {
                 && (self.wire.codec.ending().is_some() || self.wire.codec.wants_bytes())
             {
                 let length = self.backlog.len().min(CHUNK_BYTES);
-                self.wire.receive(self.backlog.drain(..length).as_slice());
+                self.last_chunk.clear();
+                self.last_chunk.extend(self.backlog.drain(..length));
+                self.wire.receive(&self.last_chunk);
                 outputs.push(GatewayOutput::Read(length as u32));
                 has_progressed = true;
             }
@@ -185,8 +194,52 @@ impl EnsembleConnection {
                 }
                 return Some(ExternalInput::Frame(self.id?, frame));
             }
-            Event::Closed(_) => return self.id.take().map(ExternalInput::Close),
+            Event::Closed(reason) => {
+                // Before a handshake, a bad length is an unknown four-letter word.
+                if let Closed::BadLength {
+                    found: bytes @ 1..,
+                    most,
+                } = reason
+                    && self.requested_timeout_ms != 0
+                {
+                    let request = name_of_request(&self.last_chunk, bytes);
+                    self.oversized_request = Some(format!(
+                        "the server closed the connection, because {} has {bytes} bytes, and \
+                         frame_bytes_max (jute.maxbuffer) is {most}",
+                        request.as_deref().unwrap_or("a request")
+                    ));
+                }
+                return self.id.take().map(ExternalInput::Close);
+            }
         }
         None
     }
+}
+
+/// Names the request whose frame of `length` bytes begins in `chunk`. Returns `None` if the chunk is
+/// encrypted, or the request is of a kind that is rarely large.
+fn name_of_request(chunk: &[u8], length: i32) -> Option<String> {
+    let start = chunk.windows(4).position(|it| it == length.to_be_bytes())?;
+    // The length is followed by the xid, the opcode and the length of the path.
+    let number = |index: usize| {
+        Some(i32::from_be_bytes(
+            *chunk.get(start + 4 * index..)?.first_chunk()?,
+        ))
+    };
+    let name = match number(2)? {
+        opcode::CREATE | opcode::CREATE_2 | opcode::CREATE_CONTAINER | opcode::CREATE_TTL => {
+            "create"
+        }
+        opcode::SET_DATA => "setData",
+        opcode::MULTI => return Some("a multi".into()),
+        opcode::SET_WATCHES | opcode::SET_WATCHES_2 => return Some("setWatches".into()),
+        _ => return None,
+    };
+    let path = chunk
+        .get(start + 16..)?
+        .get(..usize::try_from(number(3)?).ok()?)?;
+    Some(format!(
+        "{name} {}",
+        short(String::from_utf8_lossy(path).into(), 100)
+    ))
 }

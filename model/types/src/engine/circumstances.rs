@@ -1,0 +1,207 @@
+//! The circumstances of a violation, and the entries that accept a violation in them.
+//!
+//! A *circumstance* is one thing that happened to a program, such as `app was paused`. Its text has
+//! no time, number or copy, so it is the same in every run. Scenarios and campaigns store these
+//! texts, so rewording one makes an accepted or known failure look new.
+
+use super::symptom::essential;
+use crate::cause::{Cause, digest};
+use crate::report::Violation;
+use crate::text::quoted;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The circumstance of a violation that preceded all faults.
+pub const NO_FAULT: &str = "no fault had fired";
+
+/// The key of [`Acceptance::violation`] for the code of a violation.
+const CODE: &str = "code";
+
+/// The circumstances of one violation.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Circumstances {
+    /// The circumstances, the most telling first. Empty unless an application's property failed.
+    pub texts: Vec<String>,
+    /// Whether the only text is a cause in itself, such as the name of an exception.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_decisive: bool,
+    /// A description of a well-known cause with its remedy, if this is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
+}
+
+impl Circumstances {
+    /// Whether the violation has no circumstances, because it is not an application's.
+    pub fn is_empty(&self) -> bool {
+        self.texts.is_empty()
+    }
+
+    /// Whether `text` is one of the circumstances.
+    pub fn contains(&self, text: &str) -> bool {
+        self.texts.iter().any(|it| it == text)
+    }
+
+    /// Returns the circumstance that is a cause in itself, if there is one.
+    pub fn decisive(&self) -> Option<&str> {
+        self.texts
+            .first()
+            .filter(|_| self.is_decisive)
+            .map(|it| &**it)
+    }
+
+    /// Returns the most telling circumstance, or `None` if the violation needs none.
+    pub fn first(&self) -> Option<&str> {
+        self.texts
+            .first()
+            .map(|it| &**it)
+            .filter(|it| *it != NO_FAULT)
+    }
+}
+
+/// Returns the short form in which campaigns count a circumstance. JSON tools preserve 32 bits.
+pub fn circumstance_hash(text: &str) -> u32 {
+    u32::from_str_radix(&digest([text])[8..], 16).expect("a digest is hexadecimal")
+}
+
+/// An `[[accept]]` entry: violations that do not fail a run.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Acceptance {
+    /// The name of the violated check.
+    pub property: String,
+    /// The code and the fields that the violation must have. It may have further fields.
+    #[serde(default)]
+    pub violation: BTreeMap<String, String>,
+    /// The circumstance that the violation must have. `None` means any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when: Option<String>,
+    /// The reason why the violation is acceptable.
+    pub reason: String,
+}
+
+impl Acceptance {
+    /// Returns the entry to suggest for a violation of `check`.
+    pub fn suggested(check: &str, cause: Cause, when: Option<&str>) -> Acceptance {
+        let Cause {
+            code, mut fields, ..
+        } = essential(cause);
+        fields.insert(CODE.into(), code);
+        Acceptance {
+            property: check.into(),
+            violation: fields,
+            when: when.map(String::from),
+            reason: "TODO: explain why this is acceptable".into(),
+        }
+    }
+
+    /// Checks that no text is blank.
+    pub fn validate(&self) -> Result<(), String> {
+        let texts = [
+            ("property", Some(&self.property)),
+            ("when", self.when.as_ref()),
+            ("reason", Some(&self.reason)),
+        ];
+        let is_blank = |text: &String| text.trim().is_empty();
+        match texts.iter().find(|it| it.1.is_some_and(is_blank)) {
+            Some((key, _)) => Err(format!(
+                "`{key}` of [[accept]] is empty\n\
+                 hint: paste the lines that `zabsim explain` prints, and write your reason"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether the entry is about this violation of `check`, apart from its circumstances.
+    pub fn describes(&self, check: &str, cause: &Cause) -> bool {
+        self.property == check && {
+            let found = Acceptance::suggested(check, cause.clone(), None).violation;
+            (self.violation.iter()).all(|(key, value)| found.get(key) == Some(value))
+        }
+    }
+
+    /// Names the entry in one line.
+    pub fn label(&self) -> String {
+        let when = self.when.as_ref().map(|it| format!(" when {it}"));
+        let (property, reason) = (&self.property, &self.reason);
+        format!("{property}{} ({reason})", when.unwrap_or_default())
+    }
+
+    /// Formats the entry as in a scenario file.
+    pub fn to_toml(&self) -> String {
+        let is_bare = |key: &str| {
+            !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+        };
+        let mut fields = Vec::from_iter(&self.violation);
+        fields.sort_by_key(|it| it.0 != CODE);
+        let fields = Vec::from_iter(fields.into_iter().map(|(key, value)| {
+            let key = if is_bare(key) { key } else { &quoted(key) };
+            format!("{key} = {}", quoted(value))
+        }));
+        let mut text = format!("[[accept]]\nproperty = {}\n", quoted(&self.property));
+        if !fields.is_empty() {
+            text += &format!("violation = {{ {} }}\n", fields.join(", "));
+        }
+        text.extend(
+            self.when
+                .iter()
+                .map(|it| format!("when = {}\n", quoted(it))),
+        );
+        text + &format!("reason = {}\n", quoted(&self.reason))
+    }
+}
+
+/// The violations of one run that an `[[accept]]` entry has covered.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Accepted {
+    /// The entry.
+    pub entry: Acceptance,
+    /// The number of violations, which is 0 if the run did not use the entry.
+    pub violations: u64,
+    /// The first of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first: Option<Violation>,
+}
+
+impl Accepted {
+    /// Returns an entry without violations.
+    pub fn unused(entry: Acceptance) -> Accepted {
+        Accepted {
+            entry,
+            violations: 0,
+            first: None,
+        }
+    }
+
+    /// Counts a violation.
+    pub fn add(&mut self, violation: Violation) {
+        self.violations += 1;
+        self.first.get_or_insert(violation);
+    }
+}
+
+/// Describes in how many `runs` the entry with this [`label`](Acceptance::label) was used.
+pub fn describe_use(label: &str, runs: u64) -> String {
+    match runs {
+        0 => format!("unused: {label}"),
+        1 => format!("in 1 run: {label}"),
+        _ => format!("in {runs} runs: {label}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_describes_only_violations_with_all_of_its_fields() {
+        let exit = |error: &str| Cause::new("exited").with("error", error);
+        let mut entry = Acceptance::suggested("program", exit("A"), None);
+        assert!(entry.describes("program", &exit("A").with("status", 1)));
+        assert!(!entry.describes("program", &exit("B")));
+        assert!(!entry.describes("program", &Cause::new("killed").with("error", "A")));
+        assert!(!entry.describes("holders", &exit("A")));
+        entry.violation.remove("error");
+        assert!(entry.describes("program", &exit("B")));
+    }
+}

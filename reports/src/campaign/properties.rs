@@ -1,0 +1,126 @@
+//! Renders the table of a campaign's declared and inferred properties.
+
+use crate::numbers::grouped;
+use crate::visible;
+use maud::{Markup, html};
+use zabsim_types::internal::circumstances::describe_use;
+use zabsim_types::internal::insights::{Insights, PropertyCounts, PropertyStatus};
+use zabsim_types::text::short;
+
+/// The headings of the columns that follow the name, the result and the change.
+const COUNTS: [&str; 4] = ["held", "failed", "accepted", "not exercised"];
+
+/// The maximum number of rows that the text has for properties that held.
+const HELD_ROWS_MAX: usize = 12;
+
+/// The number of rows that the HTML report shows before the failures, so that those stay in view.
+const OPEN_ROWS_MAX: usize = 5;
+
+/// The maximum width of a name in the text, in characters.
+const NAME_CHARS_MAX: usize = 44;
+
+struct Row<'a> {
+    name: &'a str,
+    status: PropertyStatus,
+    counts: [String; 4],
+    /// The change since the earlier campaign, or an empty string.
+    change: String,
+}
+
+fn word(status: PropertyStatus) -> &'static str {
+    match status {
+        PropertyStatus::Held => "held",
+        PropertyStatus::Failed => "FAILED",
+        PropertyStatus::Accepted => "accepted",
+        PropertyStatus::NotExercised => "not exercised",
+    }
+}
+
+/// Returns the rows, the failed properties first and those that held last.
+fn rows(insights: &Insights) -> Vec<Row<'_>> {
+    let earlier = &insights.earlier_properties;
+    let mut rows = Vec::from_iter(insights.properties.iter().map(|(name, it)| Row {
+        name,
+        status: it.status(),
+        counts: [it.held, it.failed, it.accepted, it.not_exercised].map(grouped),
+        change: match earlier.get(name) {
+            _ if earlier.is_empty() => String::new(),
+            None => "new".into(),
+            Some(before) => describe_change(before, it),
+        },
+    }));
+    rows.sort_by_key(|it| (it.status == PropertyStatus::Held, it.status as u8));
+    rows
+}
+
+fn describe_change(before: &PropertyCounts, now: &PropertyCounts) -> String {
+    let runs = before.held + before.failed + before.accepted + before.not_exercised;
+    match before.status() {
+        PropertyStatus::Failed => format!("failed in {} of {runs} before", before.failed),
+        status if status == now.status() => String::new(),
+        status => format!("{} before", word(status)),
+    }
+}
+
+/// Returns the table and the uses of the `[[accept]]` entries, or an empty string without programs.
+pub(super) fn text(insights: &Insights) -> String {
+    let mut rows = rows(insights);
+    let held = rows.iter().filter(|it| it.status == PropertyStatus::Held);
+    let omitted = held.count().saturating_sub(HELD_ROWS_MAX);
+    rows.truncate(rows.len() - omitted);
+    let name = |row: &Row<'_>| short(visible(row.name).replace('\n', " "), NAME_CHARS_MAX);
+    let Some(width) = rows.iter().map(|it| name(it).chars().count().max(8)).max() else {
+        return String::new();
+    };
+    let line = |name: &str, result: &str, counts: [&str; 4], change: &str| {
+        let [held, failed, accepted, other] = counts;
+        let counts = format!("{held:>6} {failed:>6} {accepted:>8} {other:>13}");
+        format!("{name:<width$}  {result:<13} {counts}  {change}")
+            .trim_end()
+            .to_owned()
+            + "\n"
+    };
+    let mut text = format!("\n{}", line("Property", "result", COUNTS, ""));
+    for row in &rows {
+        let counts = row.counts.each_ref().map(String::as_str);
+        text += &line(&name(row), word(row.status), counts, &row.change);
+    }
+    if omitted > 0 {
+        text += &format!("and {omitted} more that held; `zabsim report` lists all\n");
+    }
+    for (label, runs) in &insights.accepted {
+        text += &format!("Accepted   {}\n", visible(&describe_use(label, *runs)));
+    }
+    text
+}
+
+/// Renders the same as HTML. Only the first rows are open.
+pub(super) fn section(insights: &Insights) -> Markup {
+    let rows = rows(insights);
+    let (open, rest) = rows.split_at(rows.len().min(OPEN_ROWS_MAX));
+    html! {
+        @if !open.is_empty() { (table(open)) }
+        @if !rest.is_empty() {
+            details { summary { (rest.len()) " more properties" } (table(rest)) }
+        }
+        @for (label, runs) in &insights.accepted {
+            p.soft.theirs { "Accepted " (visible(&describe_use(label, *runs))) }
+        }
+    }
+}
+
+fn table(rows: &[Row<'_>]) -> Markup {
+    html! {
+        div.wide { table.properties {
+            thead { tr {
+                th { "property" } th { "result" } @for heading in COUNTS { th.number { (heading) } } th {}
+            } }
+            tbody { @for row in rows { tr {
+                td.theirs { (visible(row.name)) }
+                td.failed[row.status == PropertyStatus::Failed] { (word(row.status)) }
+                @for count in &row.counts { td.number { (count) } }
+                td { (row.change) }
+            } } }
+        } }
+    }
+}

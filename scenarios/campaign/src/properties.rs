@@ -1,0 +1,58 @@
+//! Counts the results of the programs' properties, and the uses of `[[accept]]` entries.
+
+use super::findings::program_key;
+use super::record::RunRecord;
+use std::collections::BTreeMap;
+use zabsim_types::internal::insights::{PropertyCounts, PropertyStatus};
+
+/// The totals, which do not depend on the order of the runs.
+#[derive(Debug, Default)]
+pub(super) struct PropertyTotals {
+    /// The number of runs that list properties, and their results, by scenario.
+    scenarios: BTreeMap<String, (u64, BTreeMap<String, PropertyCounts>)>,
+    /// The number of runs that used each entry, by its label.
+    pub(super) accepted: BTreeMap<String, u64>,
+}
+
+impl PropertyTotals {
+    pub(super) fn add(&mut self, scenario: &str, run: &RunRecord) {
+        for (label, uses) in &run.accepted {
+            *self.accepted.entry(label.clone()).or_default() += uses;
+        }
+        if run.properties.is_empty() {
+            return;
+        }
+        let (runs, all) = self.scenarios.entry(scenario.into()).or_default();
+        *runs += 1;
+        for (name, status) in &run.properties {
+            let counts = all.entry(name.clone()).or_default();
+            match status {
+                PropertyStatus::Held => counts.held += 1,
+                PropertyStatus::Failed => counts.failed += 1,
+                PropertyStatus::Accepted => counts.accepted += 1,
+                PropertyStatus::NotExercised => {}
+            }
+        }
+    }
+
+    /// Returns the counts by the property's name, which includes its scenario if there are several.
+    pub(super) fn counts(&self) -> BTreeMap<String, PropertyCounts> {
+        let all = self.scenarios.iter().flat_map(|(scenario, (runs, all))| {
+            all.iter().map(move |(name, counts)| {
+                let name = match self.scenarios.len() {
+                    1 => name.clone(),
+                    _ => program_key(name, scenario),
+                };
+                let not_exercised = runs - counts.held - counts.failed - counts.accepted;
+                (
+                    name,
+                    PropertyCounts {
+                        not_exercised,
+                        ..*counts
+                    },
+                )
+            })
+        });
+        all.collect()
+    }
+}

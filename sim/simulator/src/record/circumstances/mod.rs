@@ -1,0 +1,232 @@
+//! Finds the circumstances of an application's violation, and accepts it if the scenario says so.
+//!
+//! The result depends only on the run. A campaign then compares the circumstances of many runs, to
+//! tell the causes of a failure apart (see `causes.rs` in `zabsim-driver`).
+
+mod decisive;
+mod events;
+
+pub(crate) use events::RecordedRun;
+
+use crate::record::activity::path_shape;
+use crate::spec::{Hint, Signal};
+use events::{Event, Events, Kind};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use zabsim_types::cause::{Cause, Diagnosis};
+use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::internal::circumstances::{Accepted, Circumstances, NO_FAULT, circumstance_hash};
+use zabsim_types::internal::facts::facts_of;
+use zabsim_types::internal::run::{RunReport, Violation};
+use zabsim_types::{HistoryEvent, HistoryKind, Time};
+
+/// The codes of the violations that begin as soon as a second holder appears.
+const CONFLICTS: [&str; 4] = [
+    "overlapping-claims",
+    "too-many-holders",
+    "shared-and-exclusive",
+    "token-not-increasing",
+];
+
+/// The time before a conflict of holders in which an event is one of its circumstances, in
+/// microseconds. A pause or a disconnection counts until its end.
+const CONFLICT_LOOKBACK_US: u64 = 3_000_000;
+
+/// The same for a failure that a program reports itself, usually after a timeout.
+const REPORT_LOOKBACK_US: u64 = 30_000_000;
+
+/// The maximum number of circumstances of a violation.
+const TEXTS_MAX: usize = 64;
+
+/// The maximum number of circumstances of a whole run.
+const HASHES_MAX: usize = 1_024;
+
+/// What happened to the programs of a run. It is empty for a run without programs.
+#[derive(Clone, Debug, Default)]
+pub struct RunCircumstances {
+    events: Events,
+    /// The claims in the run's history.
+    claims: Vec<HistoryEvent>,
+}
+
+impl RunCircumstances {
+    pub(crate) fn of(run: &RecordedRun<'_>) -> RunCircumstances {
+        if run.lanes.is_empty() {
+            return RunCircumstances::default();
+        }
+        let is_claim = |it: &&HistoryEvent| matches!(it.kind, HistoryKind::Claim(_));
+        RunCircumstances {
+            events: Events::of(run),
+            claims: run.history.iter().filter(is_claim).cloned().collect(),
+        }
+    }
+
+    /// Returns the hashes of everything that happened in the run.
+    pub fn hashes(&self) -> BTreeSet<u32> {
+        let all = self.events.all.iter();
+        let texts = BTreeSet::from_iter(all.map(|((_, text), it)| (it.kind, text)));
+        let texts = texts.into_iter().take(HASHES_MAX);
+        texts.map(|(_, text)| circumstance_hash(text)).collect()
+    }
+
+    /// Sets the circumstances of the report's violation. Call this after the last check.
+    pub fn add_to_report(&self, report: &mut RunReport) {
+        if let Some((violation, cause)) = report.violation.as_ref().zip(report.cause()) {
+            let at = Time::from_ms(violation.at_ms);
+            report.circumstances = self.of_violation(&violation.check, at, &cause);
+        }
+    }
+
+    /// Whether one of the report's `[[accept]]` entries covers this violation of `check`. If so, it
+    /// is counted there.
+    pub fn accept(&self, report: &mut RunReport, check: &str, at: Time, found: &Diagnosis) -> bool {
+        let entry = self.accepting(&report.accepted, check, at, &found.cause);
+        if let Some(entry) = entry {
+            report.accepted[entry].add(Violation {
+                check: check.into(),
+                at_ms: at.as_ms(),
+                message: found.message.clone(),
+            });
+        }
+        entry.is_some()
+    }
+
+    /// Returns the index of the first of `entries` that covers this violation of `check`.
+    pub(crate) fn accepting(
+        &self,
+        entries: &[Accepted],
+        check: &str,
+        at: Time,
+        cause: &Cause,
+    ) -> Option<usize> {
+        let mut circumstances = None;
+        entries.iter().position(|Accepted { entry, .. }| {
+            entry.describes(check, cause) && {
+                let found =
+                    circumstances.get_or_insert_with(|| self.of_violation(check, at, cause));
+                !found.is_empty() && entry.when.as_ref().is_none_or(|it| found.contains(it))
+            }
+        })
+    }
+
+    /// Returns the circumstances of a violation of `check` at the time `at`.
+    pub(crate) fn of_violation(&self, check: &str, at: Time, cause: &Cause) -> Circumstances {
+        if self.events.hosts.is_empty() || !is_applications(check, cause) {
+            return Circumstances::default();
+        }
+        // A report keeps only the millisecond.
+        let at = Time::from_ms(at.as_ms()).plus(999);
+        let is_conflict = CONFLICTS.contains(&&*cause.code);
+        let decisive = match is_conflict {
+            true => decisive::late_release(&self.events, &self.claims, (at, cause)),
+            false => decisive::hidden_exception(&self.events, (at, cause)),
+        };
+        if let Some(decisive) = decisive {
+            return decisive;
+        }
+        let is_reported = cause.code == "forbidden-line"
+            || ["assertions", "sanitizers"].contains(&check)
+            || cause.fields.contains_key("error");
+        let lookback_us = match (is_conflict, is_reported) {
+            (true, _) => Some(CONFLICT_LOOKBACK_US),
+            (_, true) => Some(REPORT_LOOKBACK_US),
+            _ => None,
+        };
+        let mut ranked = self.ranked(check, at, cause, lookback_us);
+        // The program may only have noticed earlier damage, as a check command does.
+        if !ranked.iter().any(|it| it.0 < Kind::Fault) {
+            let mut earlier = self.ranked(check, at, cause, None);
+            earlier.retain(|it| it.0 <= Kind::Fault);
+            ranked.splice(..0, earlier);
+        }
+        let first = (self.first_fault().is_none_or(|it| it > at)).then_some(NO_FAULT);
+        let mut seen = BTreeSet::new();
+        let texts = first.into_iter().chain(ranked.iter().map(|it| it.1));
+        let texts = texts.filter(|it| seen.insert(*it)).take(TEXTS_MAX);
+        Circumstances {
+            texts: texts.map(String::from).collect(),
+            ..Circumstances::default()
+        }
+    }
+
+    fn first_fault(&self) -> Option<Time> {
+        let faults = self.events.all.values().filter(|it| it.kind == Kind::Fault);
+        faults.map(|it| it.periods[0].0).min()
+    }
+
+    /// Returns the events up to `at`, the most telling first. With `lookback_us`, returns only the
+    /// recent ones of the hosts that the violation names.
+    fn ranked(
+        &self,
+        check: &str,
+        at: Time,
+        cause: &Cause,
+        lookback_us: Option<u64>,
+    ) -> Vec<(Kind, &str)> {
+        let facts = facts_of(cause);
+        let program = (cause.fields.get("program").map(|it| &**it)).or(check.split(':').nth(1));
+        let named = Vec::from_iter(facts.hosts.iter().chain(cause.context.get("process")));
+        let is_named = |host: usize| {
+            let host = &self.events.hosts[host];
+            match named.is_empty() {
+                true => program.is_none_or(|it| it == host.program),
+                false => named.contains(&&host.name),
+            }
+        };
+        let paths = Vec::from_iter(facts.paths.iter().map(|it| path_shape(it)));
+        let is_about_path = |event: &Event| {
+            let mut rests = paths.iter().filter_map(|it| event.subject.strip_prefix(it));
+            matches!(event.kind, Kind::NoReply | Kind::ErrorReply)
+                && rests.any(|it| it.is_empty() || it.starts_with('/'))
+        };
+        let routine = self.routine(at);
+        let mut ranked = Vec::new();
+        for ((host, text), event) in &self.events.all {
+            let Some(last) = event
+                .periods
+                .iter()
+                .filter(|it| it.0 <= at)
+                .map(|it| it.1)
+                .max()
+            else {
+                continue;
+            };
+            let is_named = host.is_none_or(is_named);
+            let is_recent = lookback_us.is_none_or(|us| is_named && at.since(last) <= us);
+            // The violation's own report is common to all of its causes.
+            let is_symptom = event.kind == Kind::Line
+                && lookback_us.is_some()
+                && is_symptom(&event.subject, last, at, cause);
+            if is_recent && !is_symptom && !routine.contains(&**text) {
+                let first = is_about_path(event).then_some(Reverse(last));
+                let rank = (first.is_none(), first, event.kind, !is_named, Reverse(last));
+                ranked.push((rank, &**text));
+            }
+        }
+        ranked.sort();
+        Vec::from_iter(ranked.into_iter().map(|(rank, text)| (rank.2, text)))
+    }
+
+    /// Returns the requests and lines that preceded all faults, unless the time `at` does too.
+    fn routine(&self, at: Time) -> BTreeSet<&str> {
+        let first_fault = self.first_fault().filter(|it| *it <= at);
+        let all = self.events.all.iter();
+        let routine = all.filter(|(_, it)| {
+            it.kind > Kind::Fault && first_fault.is_some_and(|fault| it.periods[0].0 < fault)
+        });
+        routine.map(|((_, text), _)| &**text).collect()
+    }
+}
+
+/// Whether a line that was last printed at `printed` reports the violation at `at` itself.
+fn is_symptom(line: &str, printed: Time, at: Time, cause: &Cause) -> bool {
+    let is_quoted = |field: &String| field.contains(line.trim_end_matches('…'));
+    at.as_ms() - printed.as_ms() <= 1 || cause.fields.values().any(is_quoted)
+}
+
+/// Whether `check` verifies an application, and not ZooKeeper or the scenario.
+fn is_applications(check: &str, cause: &Cause) -> bool {
+    Fingerprint::of_cause(check, cause, EnsemblePhase::Unknown).ignores_phase()
+        || Signal::of(check).is_some()
+        || Hint::ALL.iter().any(|it| it.name() == check)
+}

@@ -1,0 +1,272 @@
+"""One entry for each cause of a failure, and `[[accept]]` entries that hide no other."""
+
+import json
+import re
+import tomllib
+
+import pytest
+from images import KILL, fault, job, service
+from looping_app import EXPIRE, EXPIRE_ALL, REGISTER, app
+
+# Each run triggers one of two bugs, or none. The flaws print nothing that tells them apart.
+TWO_BUGS = """
+import os
+choice = os.urandom(1)[0] % 4
+def step(zk, second):
+    if second == 3 and choice < 2:
+        zk.call(*[(DELETE, '/gone', -1), (SET, '/gone', 0, -1)][choice])
+    if second == 4 and choice < 2:
+        print('wrong total')
+run(step)
+"""
+LEADER = """
+time.sleep(1 if name == 'app-1' else 4)
+print('leads')
+time.sleep(2)
+time.sleep({delay})
+print('resigns')
+time.sleep(10)
+if {again}:
+    time.sleep(5 if name == 'app-2' else 0)
+    print('leads')
+time.sleep(999)
+"""
+PAUSE = fault({"pause": "app-1"}, at=2, lasts=3)
+AFTER_PAUSE = "app was paused, and released its claim soon after resuming"
+
+
+def campaign(project, *arguments, out="found", code=1):
+    """Return the text and the JSON of a campaign's summary."""
+    project.zabsim("campaign", "app.toml", "--no-shrink", "--out", out, *arguments, code=code)
+    text, summary = (project.directory / out / f"summary.{it}" for it in ("txt", "json"))
+    return text.read_text(), json.loads(summary.read_text())
+
+
+def causes(summary):
+    return {it["circumstance"]: it for group in summary["causes"].values() for it in group}
+
+
+def printed_entries(text):
+    entries = re.findall(r"\[\[accept\]\]\n(?:.*\n)+?\s*reason = .*", text)
+    return tomllib.loads("\n".join(entries))["accept"]
+
+
+def two_bugs(project, **keys):
+    program = app(TWO_BUGS, copies=1, expect=[{"never_prints": "^wrong"}])
+    project.scenario(program, servers=1, **keys)
+
+
+def leader(project, delay=0.8, again=False, faults=(PAUSE,), **keys):
+    claims = {"what": "leader", "from": "leads", "until": "resigns"}
+    program = app(LEADER.format(delay=delay, again=again), claims=claims)
+    project.scenario(program, servers=1, fault=list(faults), **keys)
+
+
+def test_each_bug_has_an_entry_and_accepting_it_leaves_the_other(project):
+    two_bugs(project)
+    text, summary = campaign(project, "--seeds", "1..24")
+    found = causes(summary)
+    assert sorted(found) == ["app got NoNode for delete /gone", "app got NoNode for setData /gone"]
+    assert len(summary["failures"]) == 1
+    assert text.startswith("Result     FAIL: 2 failures in 24 runs\n")
+    assert len({it["saved"] for it in found.values()}) == 2
+    failed = summary["failures"][0]["runs"]
+    assert re.search(rf"never-prints:app +FAILED +{24 - failed} +{failed} +0 +0\n", text)
+
+    for number, entry in enumerate(printed_entries(text)):
+        two_bugs(project, accept=[entry, entry | {"when": "app lost its disk"}])
+        text, summary = campaign(project, "--seeds", "1..24", out=f"accepted-{number}")
+        assert list(causes(summary)) == [it for it in found if it != entry["when"]]
+        assert f"Accepted   in {found[entry['when']]['runs']} runs: never-prints:app when" in text
+        assert "Accepted   unused: never-prints:app when app lost its disk" in text
+
+
+def test_shards_have_the_causes_of_one_campaign_and_new_seeds_add_none(project):
+    two_bugs(project)
+    whole = causes(campaign(project, "--seeds", "1..24")[1])
+    for shard in "12":
+        campaign(project, "--seeds", "1..24", "--shard", f"{shard}/2", out=shard)
+    project.zabsim("merge", "1", "2", "--out", "all", code=1)
+    assert causes(json.loads((project.directory / "all/summary.json").read_text())) == whole
+
+    known = ["--after", "found", "--allow-known"]
+    text, _ = campaign(project, "--seeds", "25..40", *known, out="next", code=0)
+    assert text.startswith("Result     nothing new")
+    assert " of 24 before\n" in text
+
+
+def test_a_known_overlap_after_a_pause_hides_no_other(project):
+    leader(project)
+    _, summary = campaign(project, "--seeds", "1..2")
+    assert list(causes(summary)) == [AFTER_PAUSE]
+    explanation = project.zabsim("explain", f"found/{summary['failures'][0]['saved']}")
+    assert "`grace`" in explanation and "fencing" in explanation
+
+    leader(project, delay=20)
+    known = ["--seeds", "1..2", "--after", "found", "--allow-known"]
+    assert campaign(project, *known, out="new")[1]["new_failures"]
+
+    del summary["causes"]
+    project.write("found/summary.json", json.dumps(summary))
+    assert "by its fingerprint alone" in campaign(project, *known, out="older", code=0)[0]
+
+
+def test_an_accepted_overlap_neither_ends_the_run_nor_hides_a_later_one(project):
+    accept = [{"property": "one-holder", "when": AFTER_PAUSE, "reason": "fenced"}]
+    leader(project, accept=accept)
+    output = project.zabsim("run", "app.toml", "--out", "saved")
+    assert "pass: every violation is accepted" in output and "Accepted   one-holder at" in output
+    assert project.zabsim("replay", "saved").startswith("same")
+
+    leader(project, again=True, accept=accept)
+    report = json.loads(project.zabsim("run", "app.toml", "--json", code=1).splitlines()[0])
+    assert report["violation"]["at_ms"] > 20_000
+    assert report["accepted"][0]["violations"] == 1
+
+
+def test_an_accepted_line_hides_no_later_one_with_other_circumstances(project):
+    text = "run(lambda zk, second: not fresh and second == 0 and print('wrong'))"
+    program = app(text, copies=1, expect=[{"never_prints": "^wrong"}])
+    accept = [{"property": "never-prints:app", "when": "app lost its session", "reason": "known"}]
+    keys = {"servers": 1, "duration": "60s", "accept": accept}
+    project.scenario(program, fault=[EXPIRE_ALL], **keys)
+    project.zabsim("run", "app.toml")
+    project.scenario(program, fault=[EXPIRE_ALL, fault({"client_move": ["app"]}, at=50)], **keys)
+    assert "never-prints:app at 5" in project.zabsim("run", "app.toml", code=1)
+
+
+@pytest.mark.parametrize("program, keys, code", [
+    (app(REGISTER.format(recovers=False)), {}, 1),
+    (app(REGISTER.format(recovers=False), expect=[{"znode": "/{name}"}]), {}, 1),
+    (app("run(lambda *_: fresh or sys.exit('gave up'))"), {}, 5),
+    (app("run(lambda *_: print('up') if fresh else missing)", restart="1s",
+         expect=[{"prints": "^up"}]), {"strict": True}, 5),
+    (app("run(lambda zk, _: create(zk, '/' + name), 9999)", expect=[{"znode": "/{name}"}]), {}, 1),
+])
+def test_the_lines_that_explain_prints_accept_the_failure(project, program, keys, code):
+    keys |= {"servers": 1, "fault": [EXPIRE]}
+    project.scenario(program, **keys)
+    project.zabsim("run", "app.toml", "--out", "saved", code=code)
+    [entry] = printed_entries(project.zabsim("explain", "saved"))
+    project.scenario(program, accept=[entry | {"when": "app lost power"}], **keys)
+    project.zabsim("run", "app.toml", code=code)
+    project.scenario(program, accept=[entry], **keys)
+    report = json.loads(project.zabsim("run", "app.toml", "--json").splitlines()[0])
+    assert report["verdict"] == "pass" and report["accepted"][0]["violations"] == 1
+
+
+def test_exceptions_before_the_same_last_line_are_different_causes(project):
+    script = """
+        [ $(($(busybox od -An -N1 -tu1 /dev/urandom) % 2)) = 0 ] && kind=Lease || kind=Index
+        echo "shop.${kind}Exception: broken"
+        for part in $(busybox seq 30); do echo "INFO stopped $part"; done
+        echo "ERROR closed"; exit 1"""
+    project.scenario(job(script))
+    _, summary = campaign(project, "--seeds", "1..8", code=5)
+    names = ["IndexException", "LeaseException"]
+    assert sorted(causes(summary)) == [f"app exited after {it}" for it in names]
+
+
+@pytest.mark.parametrize("entry, problem", [
+    ({"property": "program"}, "reason"),
+    ({"property": "program", "reason": " "}, "`reason` of [[accept]] is empty"),
+    ({"property": "program", "reason": "known", "after": "a pause"}, "after"),
+])
+def test_an_invalid_entry_is_rejected(project, entry, problem):
+    project.scenario(job("true"), accept=[entry])
+    assert problem in project.zabsim("run", "app.toml", code=2)
+
+
+def test_explain_quotes_the_log_file_and_names_the_damaged_file(project):
+    script = """echo "plugin not found" >&2; [ -e /data/layout ] || echo 3 >/data/layout
+        read version </data/layout || { echo "ERROR empty layout" >>/data/app.log; exit 70; }"""
+    power_loss = fault({"crash": "app", "unsynced": "lost"}, at=8, lasts=1)
+    project.scenario(service(script), fault=[power_loss])
+    project.zabsim("run", "app.toml", "--out", "saved", code=5)
+    explanation = project.zabsim("explain", "saved")
+    assert "app failed with exit code 70.\n" in explanation
+    assert "emptied /data/layout" in explanation and "ERROR empty layout" in explanation
+
+
+def test_explain_follows_a_lost_item_to_a_host_that_crashed(project):
+    items = {"submitted": r"put (?<item>\d)", "processed": r"got (?<item>\d)"}
+    writer = service("echo put 1", name="writer", expect=[items])
+    faults = [fault(KILL | {"crash": "store"}, lasts=1), fault({"pause": "writer"}, at=8, lasts=1)]
+    project.scenario(writer, service("true", name="store"), fault=faults)
+    project.zabsim("run", "app.toml", "--out", "saved", code=1)
+    assert "store was killed" in project.zabsim("explain", "saved")
+    project.zabsim("shrink", "saved", "--budget", "12")
+    assert "The shrunk scenario fails without faults" in project.zabsim("explain", "saved")
+
+
+def test_an_oversized_request_is_named(project):
+    program = app("run(lambda zk, _: zk.call(SET, '/', 5000, bytes(5000), -1))", copies=1)
+    project.scenario(program, servers=1, frame_bytes_max=4096)
+    output = project.zabsim("run", "app.toml")
+    assert re.search(r"setData / has 50\d\d bytes, and frame_bytes_max .* is 4096", output)
+
+
+def test_explain_says_why_rebuilt_servers_refuse_a_client(project):
+    program = app("""
+        zk = Session(server)
+        while True:
+            try:
+                zk.call(SET, '/', 0, -1)
+                print('answered')
+            except (OSError, EOFError):
+                try:
+                    zk.attach(server)
+                except (OSError, EOFError):
+                    pass
+            time.sleep(0.5)""", copies=1, expect=[{"prints": "^answered", "every": "15s"}])
+    wipe = fault({"wipe": "servers"}, at=6, lasts=1)
+    project.scenario(program, servers=1, fault=[wipe], expect={"data_loss": True})
+    project.zabsim("run", "app.toml", "--out", "saved", code=1)
+    explanation = project.zabsim("explain", "saved")
+    assert "The servers refuse app" in explanation and "contradict" not in explanation
+
+
+def test_verify_recognizes_an_edited_line_and_notices_an_edited_scenario(project):
+    source = "total = int('x', base=10)\n"
+    program = app("", copies=1) | {"run": [*app("")["run"][:2], str(project.write("a.py", source))]}
+    project.scenario(program)
+    project.zabsim("run", "app.toml", "--out", "saved", code=5)
+    project.write("a.py", source.replace("base=10", "10"))
+    output = project.zabsim("verify", "saved", "--runs", "2", code=1)
+    assert "NOT FIXED" in output and "has changed" not in output
+    project.scenario(program | {"restart": "1s"})
+    assert "pass --with app.toml" in project.zabsim("verify", "saved", "--runs", "2", code=1)
+
+
+def test_verify_rejects_a_fix_that_covers_only_the_faults_of_one_run(project):
+    source = """
+        import os
+        if os.path.exists('started') and not {is_fixed}:
+            print('wrong')
+        open('started', 'w').close()
+        run(lambda zk, _: fresh or print('wrong'))"""
+    file = project.directory / "a.py"
+
+    def program(is_fixed):
+        whole = app(source.format(is_fixed=is_fixed), copies=1, kind="service", restart="1s")
+        file.write_text(whole["run"][3])
+        run = [*whole["run"][:2], str(file), "{servers}"]
+        return whole | {"run": run, "expect": [{"never_prints": "^wrong"}]}
+
+    random = {"profile": "standard", "kinds": ["kill", "expire"]}
+    project.scenario(program(False), servers=1, random=random)
+    lines = project.zabsim("run", "app.toml", "--seeds", "1..8", "--json", code=1).splitlines()
+    reports = [json.loads(it) for it in lines if it.startswith("{")]
+    seed = next(it["seed"] for it in reports if "app was killed" in str(it.get("circumstances")))
+    project.zabsim("run", "app.toml", "--seed", seed, "--out", "saved", code=1)
+    project.zabsim("shrink", "saved", "--budget", "20")
+    program(True)
+    assert "recurs with other faults" in project.zabsim("verify", "saved", "--runs", "8", code=1)
+
+
+def test_a_lost_reply_is_called_a_lost_reply(project):
+    program = app("run(lambda zk, _: zk.call(SET, '/', 0, -1) if fresh else sys.exit(1))", copies=1)
+    project.scenario(program, servers=1, random={"profile": "standard", "kinds": ["lose-reply"]})
+    assert "lost reply (" in project.zabsim("run", "app.toml", "--out", "saved", code=5)
+    explanation = project.zabsim("explain", "saved")
+    assert "lost reply (" in explanation and "app got no reply to setData /" in explanation
