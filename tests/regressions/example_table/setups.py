@@ -146,6 +146,7 @@ SETUPS: dict[str, Callable[..., None]] = {
     "sdk": sdk,
     "applications": applications,
     "recovery-go": partial(build_go, "tests/recovery", f"{BUILT}/recovery/", "-trimpath", "./..."),
+    "causes": partial(build_go, "tests/causes", f"{BUILT}/causes/", "-trimpath", "./..."),
     "recovery-java": recovery_java,
     "classic-races": classic_races,
     "public-race": public_race,

@@ -8,6 +8,7 @@ from tasklib.paths import ROOT
 
 from . import evidence, scenarios
 from . import expectations as expect
+from .causes import CAUSES
 from .databases import database, etcd, postgresql, redis
 from .expectations import Fails, FailsWith, Known, NoHints, Passes, PassesAnywhere, PassesTwice
 from .recovery import RECOVERY
@@ -295,5 +296,5 @@ def correct_examples() -> list[Row]:
 SUITES["correct-examples"] = Suite(
     "Look for false alarms in 20 seeds of each correct example, and 5 of each gallery entry.",
     correct_examples())
-# This suite is not among the correct examples, so that running them reveals no held-out result.
-SUITES["recovery"] = RECOVERY
+# These suites are not among the correct examples, so that running them reveals no held-out result.
+SUITES |= {"recovery": RECOVERY, "causes": CAUSES}

@@ -181,6 +181,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Measure how well default checks find failures to recover",
             ),
             task(
+                "causes",
+                EXAMPLE_TABLE,
+                "Check that accepting one bug hides no other",
+            ),
+            task(
                 "races",
                 EXAMPLE_TABLE,
                 "Measure how well zabsim finds thread races",
