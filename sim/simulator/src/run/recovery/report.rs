@@ -10,9 +10,7 @@ use crate::spec::{Hint, HintLevel, Inference, InferredProperty, Loss, Signal};
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::facts::ClaimName;
-use zabsim_types::internal::run::{
-    CheckReport, RunReport, TimelineEntry, Topic, Verdict, Violation,
-};
+use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::text::{quoted, rounded_duration, short};
 use zabsim_types::timeline::TimelineEvent;
 
