@@ -124,15 +124,93 @@ def test_an_accepted_overlap_neither_ends_the_run_nor_hides_a_later_one(project)
     assert report["accepted"][0]["violations"] == 1
 
 
-def test_an_accepted_line_hides_no_later_one_with_other_circumstances(project):
-    text = "run(lambda zk, second: not fresh and second == 0 and print('wrong'))"
-    program = app(text, copies=1, expect=[{"never_prints": "^wrong"}])
-    accept = [{"property": "never-prints:app", "when": "app lost its session", "reason": "known"}]
+@pytest.mark.parametrize("check, prints, expect", [
+    ("never-prints:app", "'' if fresh else 'wrong'", {"never_prints": "^wrong"}),
+    ("items:app", "'item 1'",
+     {"submitted": "item (?<item>.)", "processed": "item (?<item>.)", "exactly_once": True}),
+])
+def test_an_accepted_line_hides_no_later_one_with_other_circumstances(
+        project, check, prints, expect):
+    program = app(f"run(lambda zk, second: second or print({prints}))", copies=1, expect=[expect])
+    accept = [{"property": check, "when": "app lost its session", "reason": "known"}]
     keys = {"servers": 1, "duration": "60s", "accept": accept}
     project.scenario(program, fault=[EXPIRE_ALL], **keys)
     project.zabsim("run", "app.toml")
     project.scenario(program, fault=[EXPIRE_ALL, fault({"client_move": ["app"]}, at=50)], **keys)
-    assert "never-prints:app at 5" in project.zabsim("run", "app.toml", code=1)
+    assert f"{check} at 5" in project.zabsim("run", "app.toml", code=1)
+
+
+def shell(*scripts, **keys):
+    """Return a program whose copies each run one of `scripts`, and then idle."""
+    cases = " ".join(f"{number}) {it};;" for number, it in enumerate(scripts, 1))
+    run = ["sh", "-c", f"case {{host.index}} in {cases} esac; sleep 999"]
+    return {"name": "app", "run": run, "copies": len(scripts)} | keys
+
+
+CLAIM = {"what": "leader", "from": r"leads(?: (?<token>\d+))?", "until": "resigns"}
+PROMPT, LATE = (f"echo leads; sleep 3; {it} echo resigns" for it in ("", "sleep 1;"))
+TICKS = "for i in $(seq {}); do echo tick; sleep 1; done"
+
+
+@pytest.mark.parametrize("check, when, program, later", [
+    ("one-holder", AFTER_PAUSE,
+     shell(first, "sleep 5; echo leads", "sleep 8; echo leads", claims=CLAIM), "app-2 and app-3")
+    for first in (PROMPT, LATE)
+] + [
+    ("holders", AFTER_PAUSE,
+     shell(LATE, "echo leads", "sleep 5; echo leads", "sleep 30; echo leads",
+           claims=CLAIM | {"holders": 2}), "holders at 30"),
+    ("fencing-tokens", "app was paused",
+     shell("echo leads 10; sleep 3; sleep 2; echo leads 9; sleep 40; echo leads 3", "true",
+           claims=CLAIM | {"fencing": True}), "with token 3"),
+    ("never-prints:app", "app was paused",
+     shell("sleep 3; for i in $(seq 300); do echo wrong; sleep 0.01; done; sleep 40; echo wrong",
+           "true", expect=[{"never_prints": "^wrong"}]), "never-prints:app at 5"),
+])
+def test_an_accepted_pause_hides_no_other_violation(project, check, when, program, later):
+    accept = [{"property": check, "when": when, "reason": "known"}]
+    faults = [fault({"pause": "app-1"}, at=1, lasts=12),
+              fault({"client_clock_jump": ["app-1"], "by": "1s"}, at=54)]
+    project.scenario(program, servers=0, duration="60s", fault=faults, accept=accept)
+    assert later in project.zabsim("run", "app.toml", code=1)
+
+
+def test_an_accepted_stall_hides_none_of_another_copy(project):
+    program = shell(f"{TICKS.format(4)}; echo compacting; sleep 8; {TICKS.format(99)}",
+                    TICKS.format(30), expect=[{"prints": "^tick", "every": "5s", "each": True}])
+    accept = [{"property": "prints:app", "when": "app printed 'compacting'", "reason": "known"}]
+    project.scenario(program, servers=0, duration="60s", accept=accept)
+    assert "app-2 printed no line" in project.zabsim("run", "app.toml", code=1)
+
+
+def test_an_accepted_check_command_is_listed_and_leaves_the_recovery_checks_on(project):
+    audit = {"name": "audit", "kind": "check", "run": ["false"]}
+    accept = [{"property": "program", "violation": {"program": it}, "reason": "known"}
+              for it in ("audit", "gone")]
+    keys = {"servers": 1, "fault": [EXPIRE], "accept": accept}
+    project.scenario(app(REGISTER.format(recovers=True)), audit, **keys)
+    text, _ = campaign(project, "--seeds", "1..2", code=0)
+    assert re.search(r"check:audit +accepted", text)
+    assert 'unused: program { program = "gone" }' in text
+    project.scenario(app(REGISTER.format(recovers=False)), audit, **keys)
+    project.zabsim("run", "app.toml", code=1)
+
+
+def test_accepting_a_failure_does_not_verify_a_fix(project):
+    project.scenario(job("exit 1"))
+    project.zabsim("run", "app.toml", "--out", "saved", code=5)
+    project.scenario(job("exit 1"), accept=printed_entries(project.zabsim("explain", "saved")))
+    assert "NOT FIXED" in project.zabsim("verify", "saved", "--with", "app.toml", code=1)
+
+
+def test_explain_quotes_no_log_file_of_a_run_with_secrets(project):
+    project.write(".env", "DB_PASSWORD=correct-horse\n")
+    program = shell("echo ERROR login failed with $PASSWORD > app.log; exit 1",
+                    environment={"PASSWORD": "{variable:DB_PASSWORD}"})
+    project.scenario(program, variables={"DB_PASSWORD": {"dotenv": ".env"}})
+    project.zabsim("run", "app.toml", "--out", "saved", code=5)
+    explanation = project.zabsim("explain", "saved")
+    assert "app.log of app has errors" in explanation and "horse" not in explanation
 
 
 @pytest.mark.parametrize("program, keys, code", [

@@ -99,7 +99,7 @@ pub fn is_setup_complete(line: &str) -> bool {
 pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
     let (mut marks, mut failed) = (BTreeMap::new(), BTreeMap::new());
     let (mut examined, mut invalid) = (0, None);
-    let mut beyond_limit = None;
+    let (mut beyond_limit, mut repeats) = (None, Vec::new());
     for line in run
         .assertions
         .iter()
@@ -130,9 +130,11 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
         };
         let name = assertion_name(kind, &assertion.message);
         if assertion.hit && is_violated {
-            failed
-                .entry(name.clone())
-                .or_insert_with(|| (line.at, describe_failure(who, &name, &line.text)));
+            let found = (line.at, describe_failure(who, &name, &line.text));
+            match failed.contains_key(&name) {
+                true => repeats.push(found),
+                false => _ = failed.insert(name.clone(), found),
+            }
         }
         if assertion.must_hit {
             *marks.entry(name).or_default() += u64::from(assertion.hit && is_covered);
@@ -150,7 +152,9 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
         }
     }
     let evaluation = Evaluation::new(examined, "assertion results that SDKs reported");
-    let evaluation = evaluation.failing(failed.into_values().chain(invalid));
+    let evaluation = evaluation
+        .failing(failed.into_values().chain(invalid))
+        .repeating(repeats);
     match beyond_limit {
         Some((at, found)) => (evaluation.undecided(at, found), marks),
         None => (evaluation, marks),

@@ -142,7 +142,7 @@ impl<'a> Claims<'a> {
         // period. Within an instant, ends sort before starts.
         edges.sort_unstable();
         let mut active: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
-        let failure = edges.into_iter().find_map(|(at, starts, index)| {
+        let failures = edges.into_iter().filter_map(|(at, starts, index)| {
             let period = &self.periods[index];
             let active = active.entry(&period.what).or_default();
             if !starts {
@@ -158,7 +158,7 @@ impl<'a> Claims<'a> {
                     .with("claim", &period.what),
             ))
         });
-        Evaluation::new(examined, "counted, shared or polled claims").failing(failure)
+        Evaluation::new(examined, "counted, shared or polled claims").failing_first(failures)
     }
 
     /// Checks that each acquisition has a higher token than all earlier ones of its resource. The
@@ -167,12 +167,12 @@ impl<'a> Claims<'a> {
         let mut highest: BTreeMap<&str, (i128, &Period<'_>)> = BTreeMap::new();
         // The first period with each token of each resource.
         let mut first_uses: BTreeMap<(&str, i128), &Period<'_>> = BTreeMap::new();
-        let mut fenced = self
+        let fenced = self
             .periods
             .iter()
             .filter(|period| period.holder.options.fencing);
         let evaluation = Evaluation::new(fenced.clone().count(), "fencing tokens");
-        evaluation.failing(fenced.find_map(|period| {
+        evaluation.failing_first(fenced.filter_map(|period| {
             let (who, what, at) = (period.holder.name, excerpt(&period.what), period.from);
             let text = period.token.as_deref().unwrap_or_default();
             let token = text

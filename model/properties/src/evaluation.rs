@@ -24,6 +24,8 @@ pub struct Evaluation {
     pub detail: String,
     /// The distinct failures. Empty if the property holds.
     pub failures: Vec<Failure>,
+    /// Further violations of the same kinds. They matter only if all `failures` are accepted.
+    pub repeats: Vec<Failure>,
 }
 
 /// A violation of a property, or the reason why it is undecided.
@@ -45,31 +47,43 @@ impl Evaluation {
             examined: examined as u64,
             detail: detail.into(),
             failures: Vec::new(),
+            repeats: Vec::new(),
         }
     }
 
     /// Adds violations, each with the time at which it became certain.
     pub(crate) fn failing(mut self, found: impl IntoIterator<Item = (Time, Diagnosis)>) -> Self {
-        let failure = |(at, diagnosis)| Failure {
-            at,
-            diagnosis,
-            verdict: Verdict::Fail,
-        };
-        self.failures.extend(found.into_iter().map(failure));
+        self.failures.extend(found.into_iter().map(violation));
         self
     }
 
-    /// Adds the first violation with each cause. If there are too many, the last entry reports that.
+    /// Adds violations as repeats.
+    pub(crate) fn repeating(mut self, found: impl IntoIterator<Item = (Time, Diagnosis)>) -> Self {
+        self.repeats.extend(found.into_iter().map(violation));
+        self
+    }
+
+    /// Adds the first of the violations as a failure, and the others as repeats.
+    pub(crate) fn failing_first(self, mut found: impl Iterator<Item = (Time, Diagnosis)>) -> Self {
+        self.failing(found.next()).repeating(found)
+    }
+
+    /// Adds the first violation with each cause as a failure, and the others as repeats. If there are
+    /// too many causes, the last failure reports that.
     pub(crate) fn failing_once_each(self, found: impl Iterator<Item = (Time, Diagnosis)>) -> Self {
-        let mut shapes = BTreeSet::new();
-        let mut distinct = found.filter(|(_, it)| shapes.insert(it.cause.shape()));
+        let (mut shapes, mut repeats) = (BTreeSet::new(), Vec::new());
+        let mut distinct = found.filter_map(|it| {
+            if shapes.insert(it.1.cause.shape()) {
+                return Some(it);
+            }
+            repeats.push(it);
+            None
+        });
         let listed = self.failing(distinct.by_ref().take(DISTINCT_MAX));
         let message = format!("there are more than {DISTINCT_MAX} distinct failures");
-        listed.failing(
-            distinct
-                .next()
-                .map(|(at, _)| (at, Diagnosis::new("too-many-failures", message))),
-        )
+        let excess = distinct.next();
+        let excess = excess.map(|(at, _)| (at, Diagnosis::new("too-many-failures", message)));
+        listed.failing(excess).repeating(repeats)
     }
 
     /// Adds a reason why the property can be neither confirmed nor refuted.
@@ -80,6 +94,14 @@ impl Evaluation {
             verdict: Verdict::Undecided,
         });
         self
+    }
+}
+
+fn violation((at, diagnosis): (Time, Diagnosis)) -> Failure {
+    Failure {
+        at,
+        diagnosis,
+        verdict: Verdict::Fail,
     }
 }
 

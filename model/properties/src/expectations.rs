@@ -7,7 +7,7 @@ use crate::observed::{Line, Observed};
 use crate::spec::{Expectation, ITEM};
 use crate::znodes;
 use regex::Regex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::internal::normalized;
 use zabsim_types::text::duration;
 use zabsim_types::timeline::deadline_after;
@@ -62,7 +62,7 @@ pub fn check(
             };
             let mut recurring = check_recurring(run, &printers, pattern, *every_us);
             if recurring.failures.is_empty() {
-                recurring.failures = once.failures;
+                (recurring.failures, recurring.repeats) = (once.failures, once.repeats);
             }
             recurring
         }
@@ -159,8 +159,8 @@ fn required_printers<'a>(
 /// Checks that every printer printed a matching line at least once.
 fn check_printed(run: &Observed<'_>, printers: &[Printer<'_>], pattern: &str) -> Evaluation {
     let quoted_pattern = excerpt(pattern);
-    let silent = printers.iter().find(|printer| printer.times.is_empty());
-    let failure = silent.map(|Printer { name, .. }| {
+    let silent = printers.iter().filter(|printer| printer.times.is_empty());
+    let failures = silent.map(|Printer { name, .. }| {
         let found = diagnosis!(
             "missing-line",
             "{name} never printed a line that matches {quoted_pattern}"
@@ -169,7 +169,7 @@ fn check_printed(run: &Observed<'_>, printers: &[Printer<'_>], pattern: &str) ->
         (run.end, found.with("pattern", pattern))
     });
     let examined = printers.last().map_or(0, |program| program.times.len());
-    Evaluation::new(examined, format!("lines that match {quoted_pattern}")).failing(failure)
+    Evaluation::new(examined, format!("lines that match {quoted_pattern}")).failing_first(failures)
 }
 
 impl Printer<'_> {
@@ -238,8 +238,8 @@ fn check_recurring(
         gaps.extend(required.map(|printer| (run.end, printer)));
     }
     let quoted_pattern = excerpt(pattern);
-    let earliest = gaps.into_iter().min_by_key(|(start, _)| *start);
-    let failure = earliest.map(|(start, printer)| {
+    gaps.sort_by_key(|(start, _)| *start);
+    let failures = gaps.into_iter().map(|(start, printer)| {
         let due = start.plus(every_us);
         let reason = match printer.exited_at.is_some_and(|exit| exit < due) {
             true => "because it exited; if it is meant to finish, set `kind = \"job\"`",
@@ -273,7 +273,7 @@ fn check_recurring(
         "lines that match {quoted_pattern} in fault-free periods of at least {}",
         duration(every_us)
     );
-    Evaluation::new(examined, detail).failing(failure)
+    Evaluation::new(examined, detail).failing_first(failures)
 }
 
 /// The lines that mention each item.
@@ -300,27 +300,27 @@ fn check_processed(
     within_us: u64,
 ) -> Evaluation {
     let author_and_time = |line: &Line| format!("by {} at {}", run.author(line).name, line.at);
-    let repeated = processed
-        .iter()
-        .filter(|(_, lines)| exactly_once && lines.len() > 1);
-    let repeated = repeated
-        .min_by_key(|(_, lines)| lines[1].at)
-        .map(|(item, lines)| {
-            let (item, first, second) = (
-                excerpt(item),
-                author_and_time(lines[0]),
-                author_and_time(lines[1]),
-            );
-            (
-                lines[1].at,
-                diagnosis!(
-                    "processed-twice",
-                    "item {item} was processed {first}, and again {second}"
-                )
-                .about_host(&run.author(lines[0]).name)
-                .about_host(&run.author(lines[1]).name),
+    let repeated = processed.iter().filter(|_| exactly_once);
+    let mut repeated = Vec::from_iter(
+        repeated.flat_map(|(item, lines)| lines.windows(2).map(move |it| (item, it))),
+    );
+    repeated.sort_by_key(|(_, lines)| lines[1].at);
+    let repeated = repeated.into_iter().map(|(item, lines)| {
+        let (item, first, second) = (
+            excerpt(item),
+            author_and_time(lines[0]),
+            author_and_time(lines[1]),
+        );
+        (
+            lines[1].at,
+            diagnosis!(
+                "processed-twice",
+                "item {item} was processed {first}, and again {second}"
             )
-        });
+            .about_host(&run.author(lines[0]).name)
+            .about_host(&run.author(lines[1]).name),
+        )
+    });
     let (done, mut lost): (Vec<_>, Vec<_>) = submitted
         .iter()
         .partition(|(item, _)| processed.contains_key(*item));
@@ -329,9 +329,11 @@ fn check_processed(
         run.healed.is_some() && (is_final || lines[0].at.plus(within_us) <= run.end)
     });
     let examined = done.len() + lost.len();
+    lost.sort_by_key(|(_, lines)| lines[0].at);
+    let mut submitters = BTreeSet::new();
     let first_lost = lost
         .iter()
-        .min_by_key(|(_, lines)| lines[0].at)
+        .filter(|(_, lines)| submitters.insert(lines[0].instance))
         .map(|(item, lines)| {
             let found = diagnosis!(
                 "never-processed",
@@ -354,5 +356,7 @@ fn check_processed(
         "submitted items; {} more were pending",
         submitted.len() - examined
     );
-    Evaluation::new(examined, detail).failing(repeated.into_iter().chain(first_lost))
+    Evaluation::new(examined, detail)
+        .failing_first(repeated)
+        .failing_first(first_lost)
 }

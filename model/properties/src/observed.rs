@@ -130,13 +130,6 @@ impl Line {
 }
 
 impl Observed<'_> {
-    /// Removes the lines, assertions and fault-free periods that began by the time `at`.
-    pub fn discard_until(&mut self, at: Time) {
-        self.output.retain(|it| it.at > at);
-        self.assertions.retain(|it| it.at > at);
-        self.fault_free.retain(|it| it.0 > at);
-    }
-
     /// Creates a line that the current process of copy number `instance` wrote at time `at`.
     pub fn line(&self, at: Time, instance: usize, text: String) -> Line {
         Line {

@@ -173,7 +173,7 @@ pub(crate) fn check_exists(
             *until = first_deadline;
         }
     }
-    let failure = required_until.iter().find_map(|(path, &until)| {
+    let failures = required_until.iter().filter_map(|(path, &until)| {
         let (mut node, mut applied) = (Node::after(run, path, initial), initial.len());
         let mut missing_since = (!node.exists_with(children)).then_some(healed);
         for &(at, _) in run.commits.iter().take_while(|(at, _)| *at <= until) {
@@ -206,7 +206,7 @@ pub(crate) fn check_exists(
             (at, found.with("path", template))
         })
     });
-    Evaluation::new(required_until.len(), format!("nodes at {template}")).failing(failure)
+    Evaluation::new(required_until.len(), format!("nodes at {template}")).failing_first(failures)
 }
 
 /// Describes a node that is missing or has the wrong number of `children`. `when` is the phrase

@@ -3,11 +3,10 @@
 pub use crate::cause::normalization::normalized;
 pub use crate::engine::numbers::grouped;
 pub use crate::engine::{
-    access, api_log, circumstances, committed_log, facts, fault_coverage, insights, released,
-    symptom, write_error,
+    access, api_log, committed_log, facts, fault_coverage, insights, released, symptom, write_error,
 };
 pub use crate::fault_labels::{RANDOM_PREFIX, implies_generated};
-pub use crate::report::downtime;
+pub use crate::report::{circumstances, downtime};
 
 /// The engine's report of a run.
 pub mod run {

@@ -1,13 +1,14 @@
 //! The schema of a run's report, as in `run.json` and the output of `--json`. It is versioned, and
 //! a reader rejects versions that it does not know.
 
+pub mod circumstances;
 pub mod downtime;
 pub(crate) mod stored;
 pub mod timeline;
 
 use crate::Time;
 use crate::cause::Cause;
-use crate::engine::circumstances::{Accepted, Circumstances};
+use circumstances::{Accepted, Circumstances};
 use downtime::Downtime;
 use serde::{Deserialize, Serialize};
 use stored::{StoredEntry, StoredRefusal};

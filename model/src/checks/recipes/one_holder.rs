@@ -36,6 +36,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         events,
         &evidence.options.unaware,
         evidence.since,
+        false,
         &mut |overlap| match overlap.violation_at {
             Some(at) => finding.fail_with_events(at, &overlap.claims(), || overlap.diagnosis()),
             None => excused += 1,
@@ -52,11 +53,17 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// holders could not observe events. The result is sorted by start time.
 pub fn excused_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(Time, String)> {
     let mut excused = Vec::new();
-    each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
-        if overlap.violation_at.is_none() {
-            excused.push((overlap.from, overlap.to_string()));
-        }
-    });
+    each_overlap(
+        (0..).zip(history),
+        unaware,
+        Time::ZERO,
+        false,
+        &mut |overlap| {
+            if overlap.violation_at.is_none() {
+                excused.push((overlap.from, overlap.to_string()));
+            }
+        },
+    );
     excused
 }
 
@@ -64,18 +71,30 @@ pub fn excused_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(T
 /// overlap. Later events cannot excuse a violation that is in the past.
 pub fn first_overlap(history: &[HistoryEvent], unaware: &[Unaware]) -> Option<(Time, Time)> {
     let mut first = None;
-    each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
-        first = first.or(overlap.violation_at.map(|at| (at, overlap.until)));
-    });
+    each_overlap(
+        (0..).zip(history),
+        unaware,
+        Time::ZERO,
+        false,
+        &mut |overlap| {
+            first = first.or(overlap.violation_at.map(|at| (at, overlap.until)));
+        },
+    );
     first
 }
 
 /// Returns every violation with its time. The check itself reports only the first.
 pub fn all_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(Time, Diagnosis)> {
     let mut all = Vec::new();
-    each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
-        all.extend(overlap.violation_at.map(|at| (at, overlap.diagnosis())));
-    });
+    each_overlap(
+        (0..).zip(history),
+        unaware,
+        Time::ZERO,
+        true,
+        &mut |overlap| {
+            all.extend(overlap.violation_at.map(|at| (at, overlap.diagnosis())));
+        },
+    );
     all
 }
 
@@ -185,13 +204,13 @@ impl fmt::Display for Overlap<'_, '_> {
 }
 
 /// Calls `visit`, in order, for each overlap that lasts past `since`, and returns the number of
-/// claims. Ignores claims with an unlimited grace period, which the `holders` check verifies. Once
-/// a claim has an unexcused overlap with one older claim, its overlaps with the remaining older
-/// claims are skipped.
+/// claims. Ignores claims with an unlimited grace period, which the `holders` check verifies. Unless
+/// `visits_all` is set, skips a claim's overlaps that follow its first unexcused one.
 fn each_overlap<'a>(
     events: impl Iterator<Item = (At, &'a HistoryEvent)>,
     unaware: &[Unaware],
     since: Time,
+    visits_all: bool,
     visit: &mut dyn FnMut(&Overlap<'_, 'a>),
 ) -> u64 {
     let periods = periods(events);
@@ -226,7 +245,7 @@ fn each_overlap<'a>(
                 unexcused_at,
                 violation_at,
             });
-            if violation_at.is_some() {
+            if violation_at.is_some() && !visits_all {
                 break;
             }
         }

@@ -1,9 +1,9 @@
 //! The results of a campaign that its released summary has no fields for.
 
-use super::circumstances::Acceptance;
 use super::fault_coverage::FaultCoverage;
 use super::symptom::symptom;
 use crate::campaign::{FailedRun, Failure, Spread, Summary};
+use crate::report::circumstances::Acceptance;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,8 @@
 //! Types that the engine's crates share, and that no release has frozen.
 
+mod acceptance;
 pub mod access;
 pub mod api_log;
-pub mod circumstances;
 pub mod committed_log;
 pub mod facts;
 pub mod fault_coverage;

@@ -30,17 +30,19 @@ pub(super) fn late_release(
 ) -> Option<Circumstances> {
     let facts = facts_of(cause);
     let claim = facts.claims.first().or(cause.fields.get("claim"))?;
-    let held = terms(claims, claim);
+    let (held, involved) = (terms(claims, claim), cause.presentation().hosts);
     let mut pauses = events.all.iter().filter(|it| it.1.kind == Kind::Pause);
     pauses.find_map(|((host, _), pause)| {
-        let host = &events.hosts[(*host)?];
+        let host = Some(&events.hosts[(*host)?]).filter(|it| involved.contains(&it.name))?;
         let mut own = held.iter().filter(|it| it.who == host.name);
         let term = own.rfind(|it| it.from <= at)?;
         let released = term.until.filter(|until| until.as_ms() >= at.as_ms())?;
         let mut periods = pause.periods.iter();
         let (paused, resumed) = periods.rfind(|it| it.0 <= at && term.from <= it.1)?;
         // A pause that began after the other claim did not cause the overlap.
-        let mut rivals = held.iter().filter(|it| it.who != host.name);
+        let mut rivals = held
+            .iter()
+            .filter(|it| it.who != host.name && involved.contains(&it.who));
         let is_cause = rivals.any(|it| (*paused..=*resumed).contains(&it.from));
         let delay_us = released.since(*resumed);
         (is_cause && delay_us <= RELEASE_US_MAX).then(|| Circumstances {

@@ -82,6 +82,9 @@ impl RunCircumstances {
     pub fn accept(&self, report: &mut RunReport, check: &str, at: Time, found: &Diagnosis) -> bool {
         let entry = self.accepting(&report.accepted, check, at, &found.cause);
         if let Some(entry) = entry {
+            let has_ended = check == "program" && found.cause.code != "restarted";
+            let ended = found.cause.fields.get("program").filter(|_| has_ended);
+            report.accepted[entry].ended.extend(ended.cloned());
             report.accepted[entry].add(Violation {
                 check: check.into(),
                 at_ms: at.as_ms(),
@@ -124,7 +127,7 @@ impl RunCircumstances {
         if let Some(decisive) = decisive {
             return decisive;
         }
-        let is_reported = cause.code == "forbidden-line"
+        let is_reported = ["forbidden-line", "processed-twice"].contains(&&*cause.code)
             || ["assertions", "sanitizers"].contains(&check)
             || cause.fields.contains_key("error");
         let lookback_us = match (is_conflict, is_reported) {
@@ -173,6 +176,11 @@ impl RunCircumstances {
                 false => named.contains(&&host.name),
             }
         };
+        let is_other_copy = |host: usize| {
+            let hosts = &self.events.hosts;
+            let mut copies = hosts.iter().filter(|it| it.program == hosts[host].program);
+            !is_named(host) && copies.any(|it| named.contains(&&it.name))
+        };
         let paths = Vec::from_iter(facts.paths.iter().map(|it| path_shape(it)));
         let is_about_path = |event: &Event| {
             let mut rests = paths.iter().filter_map(|it| event.subject.strip_prefix(it));
@@ -197,7 +205,9 @@ impl RunCircumstances {
             let is_symptom = event.kind == Kind::Line
                 && lookback_us.is_some()
                 && is_symptom(&event.subject, last, at, cause);
-            if is_recent && !is_symptom && !routine.contains(&**text) {
+            // The text would suggest that the named copy has printed the line.
+            let is_misleading = event.kind == Kind::Line && host.is_some_and(is_other_copy);
+            if is_recent && !is_symptom && !is_misleading && !routine.contains(&**text) {
                 let first = is_about_path(event).then_some(Reverse(last));
                 let rank = (first.is_none(), first, event.kind, !is_named, Reverse(last));
                 ranked.push((rank, &**text));

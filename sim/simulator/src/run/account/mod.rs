@@ -167,7 +167,8 @@ impl Account {
 pub fn accepted_uses(report: &RunReport) -> BTreeMap<String, u64> {
     let mut uses = BTreeMap::new();
     for it in &report.accepted {
-        *uses.entry(it.entry.label()).or_default() |= u64::from(it.violations > 0);
+        let label = it.entry.label(report.accepted.iter().map(|it| &it.entry));
+        *uses.entry(label).or_default() |= u64::from(it.violations > 0);
     }
     uses
 }

@@ -6,6 +6,7 @@ use crate::run::properties::property_checks;
 use crate::spec::HintLevel;
 use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeMap;
+use zabsim_types::internal::circumstances;
 use zabsim_types::internal::insights::PropertyStatus::{
     self, Accepted, Failed, Held, NotExercised,
 };
@@ -29,10 +30,14 @@ pub fn property_statuses(
     let failed = Vec::from_iter(report.failures().into_iter().map(|it| it.0));
     let status = |name: &String| {
         let mut accepted = report.accepted.iter().filter(|it| it.violations > 0);
+        let command = name.strip_prefix("check:");
+        let is_about = |it: &circumstances::Accepted| {
+            it.entry.property == *name || command.is_some_and(|command| it.ended.contains(command))
+        };
         let is_violated = report.checks.iter().any(|it| it.name == *name && !it.ok);
         match &**name {
             _ if is_violated || failed.contains(name) => Failed,
-            _ if accepted.any(|it| it.entry.property == *name) => Accepted,
+            _ if accepted.any(is_about) => Accepted,
             "program" => Held,
             "no-holder" if report.verdict == Verdict::Pass => Held,
             _ if report.has_examined(name) || name.starts_with("never-prints:") => Held,

@@ -18,12 +18,13 @@ pub(super) fn remove_secrets(
     for (name, result) in results {
         result.detail = mask.apply(&result.detail).into_owned();
         let same_check = masked.and_then(|all| all.iter().find(|it| it.0 == *name));
-        for (index, failure) in result.failures.iter_mut().enumerate() {
-            let twin = same_check
-                .and_then(|(_, it)| it.failures.get(index))
-                .filter(|it| {
-                    it.at == failure.at && it.diagnosis.cause.code == failure.diagnosis.cause.code
-                });
+        let mut twins = same_check
+            .into_iter()
+            .flat_map(|(_, it)| it.failures.iter().chain(&it.repeats));
+        for failure in result.failures.iter_mut().chain(&mut result.repeats) {
+            let twin = twins.next().filter(|it| {
+                it.at == failure.at && it.diagnosis.cause.code == failure.diagnosis.cause.code
+            });
             // The property's own pattern can contain a secret too.
             failure.diagnosis = match twin.or(masked.is_none().then_some(failure)) {
                 Some(twin) => edit(&twin.diagnosis, &|it| mask.apply(it).into_owned()),

@@ -21,7 +21,6 @@ use std::collections::BTreeMap;
 use zabsim_properties::history::Model;
 use zabsim_properties::internal::sanitizers;
 use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expectations};
-use zabsim_types::Time;
 use zabsim_types::internal::run::{CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
@@ -147,20 +146,11 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     let Some(inputs) = outcome.inputs.as_ref().filter(|_| !programs.is_empty()) else {
         return;
     };
-    let mut found = evaluate_masked(programs, inputs, outcome, None);
-    if !outcome.report.accepted.is_empty() {
-        // The checks read the report, so the accepted violations are counted in a copy.
-        let mut report = outcome.report.clone();
-        let later = |since| evaluate_masked(programs, inputs, outcome, Some(since)).results;
-        remove_accepted(
-            &mut found.results,
-            &mut report,
-            &outcome.circumstances,
-            &later,
-        );
-        outcome.report.accepted = report.accepted;
-    }
+    let mut found = evaluate_masked(programs, inputs, outcome);
     let report = &mut outcome.report;
+    for (name, result) in &mut found.results {
+        remove_accepted(name, result, report, &outcome.circumstances);
+    }
     if let Some(entry) = found.warning {
         let at = report.timeline.partition_point(|line| line.at <= entry.at);
         report.timeline.insert(at, entry);
@@ -184,10 +174,9 @@ fn evaluate_masked(
     programs: &[ProgramSpec],
     inputs: &RecordedInputs,
     outcome: &RunOutcome,
-    since: Option<Time>,
 ) -> Findings {
     let (redaction, nothing) = (&outcome.redaction, Redaction::default());
-    let evaluate = |restored| evaluate(programs, inputs, outcome, restored, since);
+    let evaluate = |restored| evaluate(programs, inputs, outcome, restored);
     let mut found = evaluate(redaction);
     if !redaction.mask().is_empty() {
         let has_failed = found.results.iter().any(|(_, it)| !it.failures.is_empty());
@@ -197,21 +186,16 @@ fn evaluate_masked(
     found
 }
 
-/// Evaluates the properties and assertions on `inputs`, after undoing the masking of `restored`. With
-/// `since`, ignores the lines, claims and fault-free periods that began by that time.
+/// Evaluates the properties and assertions on `inputs`, after undoing the masking of `restored`.
 fn evaluate(
     programs: &[ProgramSpec],
     inputs: &RecordedInputs,
     outcome: &RunOutcome,
     restored: &Redaction,
-    since: Option<Time>,
 ) -> Findings {
     let needs_output = programs.iter().any(|it| !it.host.expectations.is_empty());
-    let (mut run, mut claim_events) = observe::observe(inputs, outcome, restored, needs_output);
-    if let Some(since) = since {
-        run.discard_until(since);
-        claim_events.retain(|it| it.0 > since);
-    }
+    let (mut run, claim_events) = observe::observe(inputs, outcome, restored, needs_output);
+
     let jobs = programs
         .iter()
         .map(|program| (program, &program.host))

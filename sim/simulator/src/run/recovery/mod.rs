@@ -148,7 +148,7 @@ pub fn run_for_comparison<'a>(
 /// the recorded inputs. The outcome may be replaced by that of a continuation.
 pub fn check_recovery(comparison: Option<Comparison<'_>>, outcome: &mut RunOutcome) {
     if let Some(comparison) = comparison
-        && requirements::requires_recovery(comparison.executor.plan, outcome)
+        && requirements::requires_recovery(&comparison.executor, outcome)
         && comparison.seen.lifetime_us() >= LIFETIME_US_MIN
     {
         let found = comparison.compare(outcome);
@@ -198,7 +198,7 @@ impl Comparison<'_> {
                 continue;
             };
             // The skipped faults may include the one that undoes an upgrade.
-            if !requirements::requires_recovery(self.executor.plan, &continued) {
+            if !requirements::requires_recovery(&self.executor, &continued) {
                 continue;
             }
             let mut losses = seen.losses(&suspicion);

@@ -1,17 +1,17 @@
 //! Decides which inferred properties apply to a run, and at which level.
 
+use super::execution::Executor;
 use super::observation::CLAIM;
 use super::subjects::Subjects;
 use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::environment::host_event::HostEvent;
-
 use crate::run::RunOutcome;
 use crate::spec::programs::{ProgramSpec, RequiredHolder};
-use crate::spec::{Expectation, HintLevel, InferredProperty, Plan, Signal};
+use crate::spec::{Expectation, HintLevel, InferredProperty, ProgramKind, Signal};
 use std::collections::BTreeMap;
 
 /// Whether the run had faults, and all of them have healed.
-pub(super) fn requires_recovery(plan: &Plan, outcome: &RunOutcome) -> bool {
+pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -> bool {
     let mut upgrades = BTreeMap::new();
     for (_, input) in outcome.inputs.iter().flat_map(|it| &it.inputs) {
         if let ExternalInput::Program(id, ProgramEvent::Host(HostEvent::Upgraded(is_new))) = input {
@@ -19,15 +19,14 @@ pub(super) fn requires_recovery(plan: &Plan, outcome: &RunOutcome) -> bool {
         }
     }
     // A program that has failed for good is like a fault that never heals.
-    let has_lost_program = outcome.report.accepted.iter().any(|it| {
-        let code = it.entry.violation.get("code");
-        it.violations > 0
-            && it.entry.property == "program"
-            && code.is_none_or(|it| it != "restarted")
+    let has_lost_program = executor.programs.iter().any(|program| {
+        let mut accepted = outcome.report.accepted.iter();
+        program.host.kind != Some(ProgramKind::Check)
+            && accepted.any(|it| it.ended.contains(&program.name))
     });
     !outcome.report.faults.is_empty()
         && !has_lost_program
-        && plan.heals_completely()
+        && executor.plan.heals_completely()
         // Another version of a program has another steady state.
         && !upgrades.values().any(|is_new| *is_new)
 }

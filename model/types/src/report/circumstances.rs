@@ -4,18 +4,17 @@
 //! no time, number or copy, so it is the same in every run. Scenarios and campaigns store these
 //! texts, so rewording one makes an accepted or known failure look new.
 
-use super::symptom::essential;
-use crate::cause::{Cause, digest};
-use crate::report::Violation;
+use super::Violation;
+use crate::cause::digest;
 use crate::text::quoted;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The circumstance of a violation that preceded all faults.
 pub const NO_FAULT: &str = "no fault had fired";
 
 /// The key of [`Acceptance::violation`] for the code of a violation.
-const CODE: &str = "code";
+pub(crate) const CODE: &str = "code";
 
 /// The circumstances of one violation.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
@@ -81,20 +80,6 @@ pub struct Acceptance {
 }
 
 impl Acceptance {
-    /// Returns the entry to suggest for a violation of `check`.
-    pub fn suggested(check: &str, cause: Cause, when: Option<&str>) -> Acceptance {
-        let Cause {
-            code, mut fields, ..
-        } = essential(cause);
-        fields.insert(CODE.into(), code);
-        Acceptance {
-            property: check.into(),
-            violation: fields,
-            when: when.map(String::from),
-            reason: "TODO: explain why this is acceptable".into(),
-        }
-    }
-
     /// Checks that no text is blank.
     pub fn validate(&self) -> Result<(), String> {
         let texts = [
@@ -112,23 +97,43 @@ impl Acceptance {
         }
     }
 
-    /// Whether the entry is about this violation of `check`, apart from its circumstances.
-    pub fn describes(&self, check: &str, cause: &Cause) -> bool {
-        self.property == check && {
-            let found = Acceptance::suggested(check, cause.clone(), None).violation;
-            (self.violation.iter()).all(|(key, value)| found.get(key) == Some(value))
-        }
-    }
-
-    /// Names the entry in one line.
-    pub fn label(&self) -> String {
-        let when = self.when.as_ref().map(|it| format!(" when {it}"));
-        let (property, reason) = (&self.property, &self.reason);
-        format!("{property}{} ({reason})", when.unwrap_or_default())
+    /// Names the entry in one line. The name has the violation's fields if another of `all` entries
+    /// differs only in them.
+    pub fn label<'a>(&self, mut all: impl Iterator<Item = &'a Acceptance>) -> String {
+        let Acceptance {
+            property,
+            violation,
+            when,
+            reason,
+        } = self;
+        let is_ambiguous = all.any(|it| {
+            (&it.property, &it.when, &it.reason) == (property, when, reason)
+                && it.violation != *violation
+        });
+        let fields = is_ambiguous.then(|| format!(" {}", self.inline_table()));
+        let when = when.as_ref().map(|it| format!(" when {it}"));
+        format!(
+            "{property}{}{} ({reason})",
+            fields.unwrap_or_default(),
+            when.unwrap_or_default()
+        )
     }
 
     /// Formats the entry as in a scenario file.
     pub fn to_toml(&self) -> String {
+        let mut text = format!("[[accept]]\nproperty = {}\n", quoted(&self.property));
+        if !self.violation.is_empty() {
+            text += &format!("violation = {}\n", self.inline_table());
+        }
+        text += &match &self.when {
+            Some(when) => format!("when = {}\n", quoted(when)),
+            None => "# Without `when`, this accepts every cause of the violation.\n".into(),
+        };
+        text + &format!("reason = {}\n", quoted(&self.reason))
+    }
+
+    /// Formats the violation's code and fields as TOML.
+    fn inline_table(&self) -> String {
         let is_bare = |key: &str| {
             !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
         };
@@ -138,16 +143,7 @@ impl Acceptance {
             let key = if is_bare(key) { key } else { &quoted(key) };
             format!("{key} = {}", quoted(value))
         }));
-        let mut text = format!("[[accept]]\nproperty = {}\n", quoted(&self.property));
-        if !fields.is_empty() {
-            text += &format!("violation = {{ {} }}\n", fields.join(", "));
-        }
-        text.extend(
-            self.when
-                .iter()
-                .map(|it| format!("when = {}\n", quoted(it))),
-        );
-        text + &format!("reason = {}\n", quoted(&self.reason))
+        format!("{{ {} }}", fields.join(", "))
     }
 }
 
@@ -161,6 +157,9 @@ pub struct Accepted {
     /// The first of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first: Option<Violation>,
+    /// The programs that they ended for good.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub ended: BTreeSet<String>,
 }
 
 impl Accepted {
@@ -170,6 +169,7 @@ impl Accepted {
             entry,
             violations: 0,
             first: None,
+            ended: BTreeSet::new(),
         }
     }
 
@@ -186,22 +186,5 @@ pub fn describe_use(label: &str, runs: u64) -> String {
         0 => format!("unused: {label}"),
         1 => format!("in 1 run: {label}"),
         _ => format!("in {runs} runs: {label}"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_entry_describes_only_violations_with_all_of_its_fields() {
-        let exit = |error: &str| Cause::new("exited").with("error", error);
-        let mut entry = Acceptance::suggested("program", exit("A"), None);
-        assert!(entry.describes("program", &exit("A").with("status", 1)));
-        assert!(!entry.describes("program", &exit("B")));
-        assert!(!entry.describes("program", &Cause::new("killed").with("error", "A")));
-        assert!(!entry.describes("holders", &exit("A")));
-        entry.violation.remove("error");
-        assert!(entry.describes("program", &exit("B")));
     }
 }
