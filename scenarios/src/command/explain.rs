@@ -71,7 +71,11 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     {
         let mut hosts = cause.presentation().hosts;
         hosts.extend(cause.context.get("process").cloned());
-        output.print(&saved_files::logged_errors(dir, &hosts));
+        let has_secrets = finished
+            .inputs
+            .as_ref()
+            .is_some_and(|it| it.masks_secrets());
+        output.print(&saved_files::logged_errors(dir, &hosts, has_secrets));
         let chosen = campaign_circumstance(dir);
         let when = chosen.as_deref().or(report.circumstances.first());
         let entry = Acceptance::suggested(&violation.check, cause, when).to_toml();

@@ -23,7 +23,8 @@ use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_simulator::internal::verification::DEFAULT_RUNS;
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::internal::circumstances::Acceptance;
+use zabsim_types::internal::run::{RunReport, Verdict};
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -99,14 +100,21 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             }
             failure.may_stretch = !arguments.no_stretch;
             let source = saved_source(&path, fixed.is_some(), output);
-            failure.decisive = source.as_ref().and_then(|it| it.1.clone());
+
             if let Some(fixed) = &fixed {
                 failure.scenario = failure.scenario.with_processes_of(fixed)?;
+            }
+            if let Some(SavedRun { report, .. }) = &source {
+                failure.decisive = report.circumstances.decisive().map(String::from);
+                // Accepting a failure does not fix it.
+                failure.scenario.accepted.retain(|it| !covers(it, report));
             }
             super::toolchain::use_current(&mut failure.scenario)?;
             failure.scenario.check_resolved(commands::resolve)?;
             failure.scenario.load_tree()?;
-            let original = source.map(|it| it.0).filter(Scenario::has_random_faults);
+            let original = source
+                .map(|it| it.scenario)
+                .filter(Scenario::has_random_faults);
             failure.original = original.and_then(|it| it.with_processes_of(&failure.scenario).ok());
             failures.push((path, Failure::Scenario(failure.into())));
         }
@@ -295,13 +303,19 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
     Ok(KnownFailure::of_run(&finished))
 }
 
-/// Returns the scenario of an application's saved run before its faults were generated, and the
-/// violation's decisive circumstance. Warns if the user has edited that scenario's file since.
-fn saved_source(
-    path: &Path,
-    has_replacement: bool,
-    output: &mut Output<'_>,
-) -> Option<(Scenario, Option<String>)> {
+/// Whether `entry` accepts the violation of `report`.
+fn covers(entry: &Acceptance, report: &RunReport) -> bool {
+    let violation = report.violation.as_ref().zip(report.cause());
+    violation.is_some_and(|(it, cause)| entry.describes(&it.check, &cause))
+        && entry
+            .when
+            .as_ref()
+            .is_none_or(|it| report.circumstances.contains(it))
+}
+
+/// Reads an application's saved run, whose scenario still has its random faults. Warns if the user
+/// has edited that scenario's file since.
+fn saved_source(path: &Path, has_replacement: bool, output: &mut Output<'_>) -> Option<SavedRun> {
     let is_run = path.is_dir() || has_extension(path, "json");
     let saved = is_run
         .then(|| SavedRun::read(path, Execution::FORBIDDEN))?
@@ -319,8 +333,7 @@ fn saved_source(
             shell_word(file)
         ));
     }
-    let decisive = saved.report.circumstances.decisive().map(String::from);
-    Some((saved.scenario, decisive))
+    Some(saved)
 }
 
 fn to_json(path: &Path, mut result: Value) -> String {

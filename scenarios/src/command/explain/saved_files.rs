@@ -39,7 +39,8 @@ pub(super) fn needed_faults(dir: &Path) -> Option<String> {
 }
 
 /// Quotes the last errors in the log files of the saved run in `dir`, starting with those of `hosts`.
-pub(super) fn logged_errors(dir: &Path, hosts: &[String]) -> String {
+/// Only names the files of a run that `has_secrets`, because they are not masked.
+pub(super) fn logged_errors(dir: &Path, hosts: &[String], has_secrets: bool) -> String {
     let mut logs = host_files::log_files(dir);
     logs.sort_by_key(|it| !hosts.contains(&it.host));
     let quotes = logs.iter().filter_map(|log| {
@@ -55,10 +56,11 @@ pub(super) fn logged_errors(dir: &Path, hosts: &[String]) -> String {
             .iter()
             .map(|it| format!("  {}\n", short(it.trim().into(), LINE_CHARS_MAX)));
         let lines = Some(String::from_iter(lines)).filter(|it| !it.is_empty())?;
-        Some(format!(
-            "\nThe last errors in {} of {}:\n{lines}",
-            log.name, log.host
-        ))
+        let (name, host) = (&log.name, &log.host);
+        Some(match has_secrets {
+            true => format!("\nThe file {name} of {host} has errors, which may contain secrets.\n"),
+            false => format!("\nThe last errors in {name} of {host}:\n{lines}"),
+        })
     });
     String::from_iter(quotes.take(FILES_MAX))
 }

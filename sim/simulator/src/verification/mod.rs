@@ -164,6 +164,8 @@ pub struct Verification<T> {
     pub is_aimed_again: bool,
     /// The number of further runs with other random faults.
     pub other_runs: u64,
+    /// The number of those that passed.
+    other_passes: u64,
 }
 
 impl<T> Verification<T> {
@@ -176,6 +178,7 @@ impl<T> Verification<T> {
             situation,
             is_aimed_again: false,
             other_runs: 0,
+            other_passes: 0,
         }
     }
 
@@ -221,6 +224,13 @@ impl<T> Verification<T> {
     /// Adds a run with other random faults. It counts only if the same failure recurs in it.
     pub fn add_other(&mut self, outcome: Outcome<T>) {
         self.other_runs += 1;
+        self.other_passes += u64::from(matches!(
+            outcome,
+            Outcome::Passed {
+                as_expected: true,
+                ..
+            }
+        ));
         if let Outcome::Failed(failed @ FailedVariation { is_same: true, .. }) = outcome {
             self.failures.insert(0, failed);
         }
@@ -229,7 +239,7 @@ impl<T> Verification<T> {
     /// Whether the fix has removed a site of the failure, so that only other faults could test it.
     fn has_lost_site(&self) -> bool {
         let is_site = |it: &Condition| matches!(it, Condition::FaultAt(..));
-        self.other_runs > 0 && self.never_met.iter().any(is_site)
+        self.other_passes > 0 && self.never_met.iter().any(is_site)
     }
 
     /// Returns `Pass` if the failure is fixed, `Fail` if it is not, and otherwise `Undecided`.
@@ -260,8 +270,8 @@ impl<T> Verification<T> {
         text.extend((self.other_runs > 0).then(|| match recurs {
             true => "; but it recurs with other faults".to_string(),
             false => format!(
-                "; nor does it recur in {} runs with other faults",
-                self.other_runs
+                "; nor does it recur in {} runs with other faults, of which {} passed",
+                self.other_runs, self.other_passes
             ),
         }));
         text
