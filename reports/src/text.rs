@@ -347,7 +347,10 @@ fn warnings(report: &RunReport) -> Vec<String> {
     }
     hosts
         .iter()
-        .map(|(warning, hosts)| format!("{}: {warning}", hosts.join(", ")))
+        .map(|(warning, hosts)| match hosts.join(", ") {
+            none if none.is_empty() => warning.clone(),
+            names => format!("{names}: {warning}"),
+        })
         .collect()
 }
 

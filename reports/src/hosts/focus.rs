@@ -13,6 +13,7 @@ use crate::violation::cause;
 use serde::Serialize;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{RunReport, Verdict};
 use zabsim_types::recording::Recording;
 
@@ -85,6 +86,19 @@ impl Focus {
             let since = Time(at.0.saturating_sub(AFTERMATH_US));
             start = start.min(last_disruption(&hosts[host], since, at).unwrap_or(at));
             focus.hosts.push(host);
+        }
+
+        // The checks of liveness and of final states notice the damage much later.
+        if focus.hosts.is_empty() {
+            let named = &facts_of(&cause).hosts;
+            focus
+                .hosts
+                .extend((0..hosts.len()).filter(|it| named.contains(&hosts[*it].name)));
+            let disruptions = focus
+                .hosts
+                .iter()
+                .filter_map(|it| last_disruption(&hosts[*it], Time::ZERO, at));
+            start = disruptions.fold(start, Time::min);
         }
 
         // A stuck run times out long after its cause, so any earlier fault qualifies.

@@ -355,7 +355,7 @@ fn the_reported_counts_are_true() {
             }
         }
         if actual.kept < 8 {
-            actual.damage.insert("damaged log".into());
+            actual.damage.insert("damaged data/log".into());
         }
         assert_eq!(loss, actual, "seed {seed}");
     }
