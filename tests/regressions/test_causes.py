@@ -88,6 +88,7 @@ def test_shards_have_the_causes_of_one_campaign_and_new_seeds_add_none(project):
         campaign(project, "--seeds", "1..24", "--shard", f"{shard}/2", out=shard)
     project.zabsim("merge", "1", "2", "--out", "all", code=1)
     assert causes(json.loads((project.directory / "all/summary.json").read_text())) == whole
+    assert len(list(project.directory.glob("all/failures/*"))) == len(whole)
 
     known = ["--after", "found", "--allow-known"]
     text, _ = campaign(project, "--seeds", "25..40", *known, out="next", code=0)

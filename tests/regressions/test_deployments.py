@@ -40,7 +40,7 @@ def test_a_bug_in_a_compose_project_is_found_shrunk_and_fixed(project, tmp_path)
 
     project.write("store.sh", FLAWED)
     project.zabsim("campaign", "compose.yaml", "--seeds=1..8", "--out=found", "--no-shrink", code=1)
-    [failure] = (tmp_path / "found/failures").iterdir()
+    failure = min((tmp_path / "found/failures").iterdir())
     project.zabsim("shrink", failure, "--budget=20", "--out=minimal.toml")
     assert "corrupt" in project.zabsim("run", "minimal.toml", code=1)
     project.zabsim("verify", failure, "--runs=4", code=1)

@@ -172,11 +172,12 @@ impl FailedRuns {
     }
 
     /// Returns the run that represents each group, one for each failure without its own group, and
-    /// the first `examples` of each cause.
-    pub(super) fn to_save(&self, examples: usize) -> Vec<ToSave> {
+    /// the first example of each cause whose directory `is_available`.
+    pub(super) fn to_save(&self, is_available: &dyn Fn(&str) -> bool) -> Vec<ToSave> {
         let mut runs = self.groups.to_save();
         let causes = self.groups.all().iter().flat_map(|it| self.causes_of(it));
-        for run in causes.flat_map(|it| it.examples.into_iter().take(examples)) {
+        let is_available = |run: &&Failed| is_available(&run.to_save().dir);
+        for run in causes.filter_map(|it| it.examples.into_iter().find(is_available)) {
             if !runs.contains(&run) {
                 runs.push(run);
             }

@@ -28,7 +28,6 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_runner::internal::host_files;
 use zabsim_simulator::internal::seed_text;
-use zabsim_types::campaign::SEEDS_KEPT;
 
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
@@ -70,21 +69,26 @@ fn write_campaign(
     remarks: &mut Vec<String>,
 ) -> Result<Results, String> {
     let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
-    for ToSave { dir: saved, .. } in merger.totals.failed.to_save(SEEDS_KEPT) {
-        let campaign_dirs = journals.iter().filter_map(|journal| journal.parent());
-        let source = campaign_dirs
-            .map(|campaign_dir| campaign_dir.join(&saved))
-            .find(|dir| is_saved(dir));
+    let campaign_dirs = || journals.iter().filter_map(|journal| journal.parent());
+    let source = |saved: &str| {
+        let mut candidates = campaign_dirs().map(|campaign_dir| campaign_dir.join(saved));
         // A run's directory is named after its fingerprint, and journals before schema 3 have other
         // fingerprints. Therefore also look the run up by its seed and identity.
-        let renamed = || merger.saved_runs.find_same_run(Path::new(&saved));
-        if let Some(from) = source.as_deref().or_else(renamed) {
+        let renamed = || {
+            merger
+                .saved_runs
+                .find_same_run(Path::new(saved))
+                .map(Path::to_path_buf)
+        };
+        candidates.find(|dir| is_saved(dir)).or_else(renamed)
+    };
+    for ToSave { dir: saved, .. } in merger.totals.failed.to_save(&|it| source(it).is_some()) {
+        if let Some(from) = &source(&saved) {
             let to = dir.path.join(&saved);
             copy_files(from, &to)?;
             remarks.extend(host_files::copy_saved(from, &to).err());
         }
     }
-    let campaign_dirs = || journals.iter().filter_map(|journal| journal.parent());
     for campaign_dir in campaign_dirs() {
         if campaign_dir.join(DERIVED).is_dir() {
             copy_files(&campaign_dir.join(DERIVED), &dir.path.join(DERIVED))?;

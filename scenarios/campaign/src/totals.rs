@@ -321,7 +321,7 @@ impl Totals {
 
     /// Returns the run with the fewest events for each failure and each cause.
     pub fn to_save(&self) -> Vec<ToSave> {
-        self.failed.to_save(1)
+        self.failed.to_save(&|_| true)
     }
 
     /// Builds the summary. It refers to the saved runs and minimal scenarios that exist in
