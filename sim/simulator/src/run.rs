@@ -129,7 +129,7 @@ pub struct RunOutcome {
     /// The tree that precedes `log`. `None` if the servers started empty. Servers that lose all
     /// their data start from this tree again.
     pub starting_tree: Option<Arc<InitialTree>>,
-    /// What happened to the programs.
+    /// The events from which the circumstances of a violation are derived.
     pub circumstances: RunCircumstances,
     /// The secrets that were removed from `inputs`.
     pub(crate) redaction: Redaction,

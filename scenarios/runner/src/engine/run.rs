@@ -72,7 +72,7 @@ pub struct Finished {
     pub generated: Scenario,
     /// The data that the context's capture left out or collected.
     pub captured: Captured,
-    /// What happened to the programs.
+    /// The events from which the circumstances of a violation are derived.
     pub circumstances: RunCircumstances,
 }
 

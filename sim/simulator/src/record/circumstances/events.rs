@@ -1,4 +1,4 @@
-//! Lists what happened to the programs of a run: faults, lost sessions, requests and output.
+//! Lists the events of the programs in a run: faults, lost sessions, requests and output.
 
 use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::{HostEvent, HostOrder};

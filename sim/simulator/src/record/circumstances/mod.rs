@@ -41,7 +41,7 @@ const TEXTS_MAX: usize = 64;
 /// The maximum number of circumstances of a whole run.
 const HASHES_MAX: usize = 1_024;
 
-/// What happened to the programs of a run. It is empty for a run without programs.
+/// The faults, requests and output of the programs in a run. Empty for a run without programs.
 #[derive(Clone, Debug, Default)]
 pub struct RunCircumstances {
     events: Events,
