@@ -25,6 +25,9 @@ pub const CHECK: &str = "sanitizers";
 /// The number of lines after the first one that belong to a report, at most.
 const REPORT_LINES_MAX: usize = 200;
 
+/// The number of a program's reports that a [`Selector`] keeps. A scenario may accept the first ones.
+const REPORTS_MAX: usize = 16;
+
 /// The number of lines after an ambiguous header within which the body must start. Other threads
 /// can print in between.
 const BODY_DISTANCE_MAX: usize = 20;
@@ -61,14 +64,16 @@ pub fn starts_report(line: &str) -> bool {
     parse_header(line).is_some()
 }
 
-/// Selects the lines of one program that [`check`] needs to find its first report.
+/// Selects the lines of one program that [`check`] needs to find its first reports.
 #[derive(Clone, Debug, Default)]
 pub struct Selector {
     /// The number of further lines in which the body can start, or that belong to the report.
     lines_left: usize,
     /// Whether the latest header is that of Go's race detector.
     is_go: bool,
-    has_report: bool,
+    /// Whether the latest header counts only if a body follows.
+    awaits_body: bool,
+    reports: usize,
 }
 
 impl Selector {
@@ -76,18 +81,23 @@ impl Selector {
     pub fn keeps(&mut self, line: &str) -> bool {
         let is_open = self.is_open();
         self.lines_left = self.lines_left.saturating_sub(1);
-        if self.has_report {
+        if self.reports == REPORTS_MAX {
             return is_open;
         }
+        let is_in_report = is_open && !self.awaits_body;
         match parse_header(line) {
-            Some(header) => (self.is_go, self.has_report) = (header.tool == GO, header.is_certain),
-            None if is_open && starts_body(line, self.is_go) => self.has_report = true,
-            None => return false,
+            Some(header) => {
+                (self.is_go, self.awaits_body) = (header.tool == GO, !header.is_certain)
+            }
+            None if is_open && self.awaits_body && starts_body(line, self.is_go) => {
+                self.awaits_body = false;
+            }
+            None => return is_in_report,
         }
-        self.lines_left = if self.has_report {
-            REPORT_LINES_MAX
-        } else {
-            BODY_DISTANCE_MAX
+        self.reports += usize::from(!self.awaits_body);
+        self.lines_left = match self.awaits_body {
+            true => BODY_DISTANCE_MAX,
+            false => REPORT_LINES_MAX,
         };
         true
     }
@@ -284,6 +294,23 @@ mod tests {
         ] {
             assert_eq!(message(output).as_deref(), Some(expected));
         }
+    }
+
+    #[test]
+    fn the_selector_keeps_later_reports_up_to_its_limit() {
+        let mut selector = Selector::default();
+        let kept = (0..2 * REPORTS_MAX).filter(|_| {
+            (0..REPORT_LINES_MAX).for_each(|_| _ = selector.keeps("other"));
+            assert!(!selector.keeps("other"));
+            [
+                "WARNING: DATA RACE",
+                "Write at 0x00c0 by goroutine 7:",
+                "  main.put()",
+            ]
+            .map(|line| selector.keeps(line))
+                == [true; 3]
+        });
+        assert_eq!(kept.count(), REPORTS_MAX);
     }
 
     #[test]

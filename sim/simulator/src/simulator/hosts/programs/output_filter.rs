@@ -78,7 +78,7 @@ pub(crate) struct OutputFilter {
     /// Whether pytest or JUnit runs the program, and reads its lines with `FRONT_END_PREFIX`.
     has_front_end: bool,
     recorded: Amount,
-    /// Selects the lines of a sanitizer's first report.
+    /// Selects the lines of a sanitizer's first reports.
     report: sanitizers::Selector,
     /// The number of lines that have been omitted since the last call of `take_omitted`.
     omitted: u64,

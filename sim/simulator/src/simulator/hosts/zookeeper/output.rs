@@ -19,7 +19,7 @@ pub(crate) struct ServerOutput {
     line: String,
     /// The time and text of the Java exception that accompanied the last message, if any.
     cause: Option<(Time, String)>,
-    /// The lines of the first report of a sanitizer, each with its time.
+    /// The lines of the first reports of a sanitizer, each with its time.
     report: Vec<(Time, String)>,
     selector: sanitizers::Selector,
 }
