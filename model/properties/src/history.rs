@@ -118,7 +118,7 @@ impl Model {
         {
             let found = diagnosis!(
                 "unreliable-times",
-                "a input_error changed the clock that {}'s start and end times come from; write `invoke` \
+                "a fault changed the clock that {}'s start and end times come from; write `invoke` \
                  entries, or set `protected = true`",
                 copy.name
             )
