@@ -40,12 +40,22 @@ def test_a_bug_in_a_compose_project_is_found_shrunk_and_fixed(project, tmp_path)
 
     project.write("store.sh", FLAWED)
     project.zabsim("campaign", "compose.yaml", "--seeds=1..8", "--out=found", "--no-shrink", code=1)
-    failure = min((tmp_path / "found/failures").iterdir())
+    (failure,) = (tmp_path / "found/failures").iterdir()
     project.zabsim("shrink", failure, "--budget=20", "--out=minimal.toml")
     assert "corrupt" in project.zabsim("run", "minimal.toml", code=1)
     project.zabsim("verify", failure, "--runs=4", code=1)
     project.write("store.sh", FIXED)
     project.zabsim("verify", failure, "--runs=4")
+
+
+def test_a_compose_file_accepts_a_failure(project):
+    entry = "{ property: 'never-prints:store', when: %s, reason: known }"
+    project.write(".env", "GREETING=hello")
+    project.write("store.sh", "test -e /data/once || echo corrupt; touch /data/once; sync" + FIXED)
+    project.write("store.env", "VALUE=1")
+    for when, code in [("no fault had fired", 0), ("store lost its disk", 1)]:
+        project.write("compose.yaml", COMPOSE.replace("20s", f"20s, accept: [{entry % when}]"))
+        project.zabsim("run", "compose.yaml", code=code)
 
 
 def test_client_ports(project):

@@ -1,21 +1,23 @@
 //! Divides the runs of one failure into causes, by statistical debugging.
 //!
-//! The method follows Liblit et al., "Scalable Statistical Bug Isolation" (PLDI 2005). The best
-//! *predictor* is the circumstance that most raises the chance of failing and covers the most failed
-//! runs. Its runs form a cause, and the search repeats on the others. The result does not depend on
-//! the order of the runs, so shards and their merge agree on the same runs.
+//! As in Liblit et al., "Scalable Statistical Bug Isolation" (PLDI 2005), the runs with the best
+//! *predictor* form a cause, and the search repeats on the others. The best predictor gives the
+//! shortest description of its failed runs (minimum description length). Each passing run that has it
+//! too makes that description longer, and so does each further cause. A failure is therefore divided
+//! only as far as the runs give evidence. The result does not depend on the order of the runs, so
+//! shards and their merge agree on the same runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::campaign::SEEDS_KEPT;
 use zabsim_types::internal::circumstances::{Circumstances, NO_FAULT, circumstance_hash};
 use zabsim_types::internal::insights::CauseEvidence;
 
-/// The smallest increase in the chance of failing that makes a circumstance a predictor.
-const INCREASE_MIN: f64 = 0.1;
+/// The cost of one more cause, in nats. A division must make the runs about 20 times as likely.
+const CAUSE_COST: f64 = 3.0;
 
-/// The smallest numbers of failed runs with a predictor, and of passing runs to compare them with.
-const FAILED_MIN: u64 = 2;
-const PASSED_MIN: u64 = 3;
+/// The weight of the logarithm of a circumstance's position in a run. Without passing runs, it favors
+/// the most telling of the circumstances that the failed runs share.
+const POSITION_WEIGHT: f64 = 0.3;
 
 /// The number of passing runs, and of those with each circumstance.
 #[derive(Clone, Debug, Default)]
@@ -101,8 +103,7 @@ impl<R: Ord> Causes<R> {
             let decisive = remaining.iter().find_map(|it| it.0.decisive());
             let (circumstance, evidence) = decisive
                 .map(|it| (Some(it), CauseEvidence::Decisive))
-                .or_else(|| best_predictor(&remaining, passing))
-                .unwrap_or_else(|| (most_telling(&remaining), CauseEvidence::None));
+                .unwrap_or_else(|| best_predictor(&remaining, passing));
             let has_it =
                 |it: &mut (&Circumstances, _)| circumstance.is_none_or(|text| it.0.contains(text));
             let members = Vec::from_iter(remaining.extract_if(.., has_it));
@@ -122,55 +123,53 @@ impl<R: Ord> Causes<R> {
     }
 }
 
-/// Returns the circumstance that best predicts the `remaining` failures, if any does.
+/// Returns the circumstance that describes its runs among the `remaining` ones at the lowest cost per
+/// run. Returns no circumstance if those runs need none.
 fn best_predictor<'a, R>(
     remaining: &Remaining<'a, R>,
     passing: &[&PassingRuns],
-) -> Option<(Option<&'a str>, CauseEvidence)> {
-    let failed: u64 = remaining.iter().map(|it| it.1.count).sum();
+) -> (Option<&'a str>, CauseEvidence) {
     let passed: u64 = passing.iter().map(|it| it.runs).sum();
-    // The number of failed runs with each circumstance, and its best position in one of them.
-    let mut candidates = BTreeMap::<&str, (u64, usize)>::new();
+    // The number of failed runs with each circumstance, and the cost of its positions in them.
+    let mut candidates = BTreeMap::<&str, (u64, f64)>::new();
     for (circumstances, runs) in remaining {
         for (position, text) in circumstances.texts.iter().enumerate() {
-            let (count, best) = candidates.entry(text).or_insert((0, position));
-            (*count, *best) = (*count + runs.count, position.min(*best));
+            let (count, cost) = candidates.entry(text).or_default();
+            *count += runs.count;
+            *cost += runs.count as f64 * POSITION_WEIGHT * (position as f64).ln_1p();
         }
     }
-    // Every passing run also began without a fault.
-    candidates.remove(NO_FAULT);
-    let scored = candidates
-        .into_iter()
-        .filter_map(|(text, (failed_with, position))| {
-            let hash = circumstance_hash(text);
-            let passed_with: u64 = passing.iter().filter_map(|it| it.with.get(&hash)).sum();
-            // One more passing run in both terms keeps a few runs from proving too much.
-            let chance = |failed: u64, passed: u64| failed as f64 / (failed + passed + 1) as f64;
-            let increase = chance(failed_with, passed_with) - chance(failed, passed);
-            let sensitivity = (failed_with as f64).ln_1p() / (failed as f64).ln_1p();
-            let importance = 2.0 / (1.0 / increase + 1.0 / sensitivity);
-            let is_predictor =
-                failed_with >= FAILED_MIN && passed >= PASSED_MIN && increase >= INCREASE_MIN;
-            is_predictor.then_some((importance, position, text, passed_with))
-        });
-    let (_, _, text, passed_with) =
-        scored.max_by(|a, b| a.0.total_cmp(&b.0).then(b.1.cmp(&a.1)))?;
-    Some((
-        Some(text),
-        CauseEvidence::Statistics {
+    let scored = candidates.iter().map(|(&text, &(failed, position_cost))| {
+        let hash = circumstance_hash(text);
+        let passed_with = match text {
+            // Every passing run also began without a fault.
+            NO_FAULT => passed,
+            _ => passing.iter().filter_map(|it| it.with.get(&hash)).sum(),
+        };
+        let cost = (CAUSE_COST + position_cost + surprise(failed, passed_with)) / failed as f64;
+        (cost, text, failed, passed_with)
+    });
+    let best = scored.min_by(|a, b| a.0.total_cmp(&b.0));
+    let Some((_, text, failed, passed_with)) = best.filter(|it| it.1 != NO_FAULT) else {
+        return (None, CauseEvidence::None);
+    };
+    // The best of many candidates looks good by chance, so its gain must pay for that choice.
+    let gain = surprise(failed, passed) - surprise(failed, passed_with);
+    let evidence = match failed > 1 && gain > (candidates.len() as f64).ln().max(CAUSE_COST) {
+        true => CauseEvidence::Statistics {
             passed_with,
             passed,
         },
-    ))
+        false => CauseEvidence::None,
+    };
+    (Some(text), evidence)
 }
 
-/// Returns the circumstance that comes first in the most runs, or `None` if a run needed none.
-fn most_telling<'a, R>(remaining: &Remaining<'a, R>) -> Option<&'a str> {
-    let mut counts = BTreeMap::<&str, u64>::new();
-    for (circumstances, runs) in remaining.iter().filter(|it| !it.0.is_empty()) {
-        *counts.entry(circumstances.first()?).or_default() += runs.count;
-    }
-    counts.into_iter().max_by_key(|it| it.1).map(|it| it.0)
+/// Returns the information, in nats, that tells which of these runs have failed.
+fn surprise(failed: u64, passed: u64) -> f64 {
+    let all = (failed + passed) as f64;
+    let counts = [failed, passed].into_iter().filter(|it| *it > 0);
+    counts.map(|it| it as f64 * (all / it as f64).ln()).sum()
 }
 
 #[cfg(test)]
@@ -225,6 +224,13 @@ mod tests {
     fn one_predictor_is_one_cause_whatever_triggered_it() {
         let failed = ["pa", "pa", "qa", "qa", "xa", "ya"];
         assert_eq!(separate(&failed, &PASSED), causes([("a", 6)]));
+    }
+
+    #[test]
+    fn a_rare_failure_is_not_divided_by_triggers_that_passing_runs_have_too() {
+        let passed = ["pc", "qc", "rc", "sc", "p", "q", "r", "s"].repeat(10);
+        let failed = ["pc", "pc", "qc", "rc", "rc", "sc"];
+        assert_eq!(separate(&failed, &passed), causes([("c", 6)]));
     }
 
     #[test]
