@@ -16,6 +16,9 @@ fn behavior() {
         .seeds(1..=3);
     match &*name {
         "Untested" => test.claims("x", "^a$", "^b$").run(),
+        "Accepts" => test
+            .accept(&std::fs::read_to_string("accepted.toml").unwrap())
+            .run(),
         _ => test.run(),
     }
 }

@@ -51,6 +51,7 @@ class Command(FrontEnd):
         claim = "[[program.claims]]\nwhat = 'x'\nfrom = '^a$'\nuntil = '^b$'"
         (self.directory / "test.toml").write_text(f"""
             name = "test"
+            extends = "accepted.toml"
             servers = 1
             duration = "1s"
             random.profile = "calm"
@@ -84,7 +85,7 @@ class Pytest(FrontEnd):
     skipped = (0, "1 skipped")
 
     def command(self, behavior, variables):
-        return [sys.executable, "-m", "pytest", "-p", "zabsim.pytest_plugin", "-rs",
+        return [sys.executable, "-m", "pytest", "-p", "zabsim.pytest_plugin", "-rsP",
                 f"behaviors.py::test_{behavior.lower()}"]
 
 

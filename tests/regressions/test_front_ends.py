@@ -1,5 +1,6 @@
 """One table of cases, which the command, Cargo, pytest, JUnit and Go must all decide alike."""
 
+import os
 import re
 import shutil
 import signal
@@ -7,7 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
-from front_ends import Cargo, Command, Go, JUnit, Pytest
+from front_ends import Cargo, Command, Go, JUnit, Pytest, tool
 from machine import descendants, wait_for
 
 ENDLESS = "1..1000000000"
@@ -69,6 +70,21 @@ def test_several_failures(front_end):
         assert "exit code 3" in output and "exit code 4" in output, output
     else:
         assert set(seeds) == {"42"}, output
+
+
+def test_each_printed_entry_accepts_one_of_two_failures(front_end):
+    variables = {"SEEDS": "42..47", "FOR": "1h"}
+    for _ in range(2):
+        outcome, output = run(front_end, "Accepts", variables)
+        assert outcome == "failed", output
+        if saved := re.search(r"zabsim explain (\S+)", output):
+            output = tool(os.environ["ZABSIM"], "explain", saved[1], cwd=front_end.directory)
+        entry = re.search(r"\[\[accept\]\]\n(?:.*\n)+?\s*reason = .*\n", output)
+        assert entry, output
+        with (front_end.directory / "accepted.toml").open("a") as file:
+            file.write(entry[0])
+    outcome, output = run(front_end, "Accepts", variables)
+    assert outcome == "passed" and "TODO: explain" in output, output
 
 
 def read_proc(pid, name):

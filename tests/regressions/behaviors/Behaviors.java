@@ -35,4 +35,10 @@ class Behaviors {
         Assertions.assertTrue(coin());
         throw new IllegalStateException("another failure");
     }
+
+    @ZabsimTest(seeds = 3, hosts = 1, servers = 1, faults = "calm", duration = "1s",
+        scenario = "extends = '{here}/accepted.toml'")
+    void testAccepts() throws IOException {
+        testFails();
+    }
 }

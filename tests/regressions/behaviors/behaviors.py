@@ -38,3 +38,9 @@ def test_mayskip():
 def test_fails():
     assert coin()
     sys.exit(4)
+
+
+@zabsim.simulate(**SETTINGS, scenario='extends = "{here}/accepted.toml"')
+def test_accepts():
+    assert coin()
+    sys.exit(4)

@@ -14,6 +14,9 @@ func simulate(t *testing.T, program string, function func(coin int)) {
 	options := zabsim.Options{
 		Seeds: 3, Servers: 1, Faults: "calm", Duration: time.Second, Program: program,
 	}
+	if t.Name() == "TestAccepts" {
+		options.Scenario = "extends = '{here}/accepted.toml'"
+	}
 	zabsim.Simulate(t, options, func(*zabsim.Host) {
 		var random [1]byte
 		rand.Read(random[:])
@@ -38,3 +41,5 @@ func TestMaySkip(t *testing.T) {
 }
 
 func TestFails(t *testing.T) { simulate(t, "", func(coin int) { os.Exit(3 + coin) }) }
+
+func TestAccepts(t *testing.T) { TestFails(t) }

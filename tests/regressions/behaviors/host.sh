@@ -2,5 +2,5 @@
 coin=$(($(od -An -N1 -tu1 /dev/urandom) % 2))
 case $1$coin in
     Skips? | MaySkip1) echo 'zabsim: skip no GPU' >&2; exit 77 ;;
-    Fails?) exit $((3 + coin)) ;;
+    Fails? | Accepts?) exit $((3 + coin)) ;;
 esac

@@ -39,7 +39,11 @@ fn add_bases(
         return Ok(());
     };
     let directory = Path::new(source.file).parent().unwrap_or(Path::new(""));
-    let paths: Vec<PathBuf> = value.one_or_more(|it| Ok(directory.join(it.str()?)))?;
+    let paths: Vec<PathBuf> = value.one_or_more(|it| {
+        let path = it.str()?;
+        // The scenario of a test function is a generated file, so it needs another origin.
+        Ok((path.strip_prefix("{here}/")).map_or_else(|| directory.join(path), PathBuf::from))
+    })?;
     *count += paths.len();
     if *count > FILES_MAX {
         return Err(value.error(format!(
@@ -55,7 +59,8 @@ fn add_bases(
         let file = group[0].display().to_string();
         let text = read_bounded(&group[0], BYTES_MAX, "scenario").map_err(|reason| {
             value.error(format!(
-                "{file}: {reason}\nhint: `extends` is relative to its own file"
+                "{file}: {reason}\n\
+                 hint: `extends` is relative to its own file, unless it starts with {{here}}/"
             ))
         })?;
         let source = Source::new(&file, &text);
