@@ -251,11 +251,15 @@ fn describe_cause(
     campaign_dir: &Path,
 ) -> FailureCause {
     // A merge can divide the runs differently, so the shards may have saved another example.
-    let mut examples = cause.examples.iter();
-    let saved = examples.position(|it| it.files(campaign_dir).0.is_some());
-    cause.examples[..=saved.unwrap_or(0)].rotate_right(1);
-    let first = cause.examples[0];
-    let (failure, (saved, minimal, is_minimal)) = (&first.failure, first.files(campaign_dir));
+    let mut files = cause
+        .examples
+        .iter()
+        .map(|it| it.files(campaign_dir))
+        .enumerate();
+    let (index, (saved, minimal, is_minimal)) =
+        files.find(|it| it.1.0.is_some()).unwrap_or_default();
+    cause.examples[..=index].rotate_right(1);
+    let failure = &cause.examples[0].failure;
     let members = Vec::from_iter(cause.members.iter().map(|it| it.texts.clone()));
     FailureCause {
         fingerprint: digest([symptom, cause.circumstance.unwrap_or_default()]),

@@ -307,10 +307,7 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
 fn covers(entry: &Acceptance, report: &RunReport) -> bool {
     let violation = report.violation.as_ref().zip(report.cause());
     violation.is_some_and(|(it, cause)| entry.describes(&it.check, &cause))
-        && entry
-            .when
-            .as_ref()
-            .is_none_or(|it| report.circumstances.contains(it))
+        && entry.applies_in(&report.circumstances)
 }
 
 /// Reads an application's saved run, whose scenario still has its random faults. Warns if the user

@@ -36,10 +36,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         events,
         &evidence.options.unaware,
         evidence.since,
-        false,
-        &mut |overlap| match overlap.violation_at {
-            Some(at) => finding.fail_with_events(at, &overlap.claims(), || overlap.diagnosis()),
-            None => excused += 1,
+        &mut |overlap| {
+            match overlap.violation_at {
+                Some(at) => finding.fail_with_events(at, &overlap.claims(), || overlap.diagnosis()),
+                None => excused += 1,
+            }
+            overlap.violation_at.is_none()
         },
     );
     finding.examined = claimed;
@@ -53,17 +55,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// holders could not observe events. The result is sorted by start time.
 pub fn excused_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(Time, String)> {
     let mut excused = Vec::new();
-    each_overlap(
-        (0..).zip(history),
-        unaware,
-        Time::ZERO,
-        false,
-        &mut |overlap| {
-            if overlap.violation_at.is_none() {
-                excused.push((overlap.from, overlap.to_string()));
-            }
-        },
-    );
+    each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
+        if overlap.violation_at.is_none() {
+            excused.push((overlap.from, overlap.to_string()));
+        }
+        overlap.violation_at.is_none()
+    });
     excused
 }
 
@@ -71,30 +68,20 @@ pub fn excused_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(T
 /// overlap. Later events cannot excuse a violation that is in the past.
 pub fn first_overlap(history: &[HistoryEvent], unaware: &[Unaware]) -> Option<(Time, Time)> {
     let mut first = None;
-    each_overlap(
-        (0..).zip(history),
-        unaware,
-        Time::ZERO,
-        false,
-        &mut |overlap| {
-            first = first.or(overlap.violation_at.map(|at| (at, overlap.until)));
-        },
-    );
+    each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
+        first = first.or(overlap.violation_at.map(|at| (at, overlap.until)));
+        first.is_none()
+    });
     first
 }
 
 /// Returns every violation with its time. The check itself reports only the first.
 pub fn all_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(Time, Diagnosis)> {
     let mut all = Vec::new();
-    each_overlap(
-        (0..).zip(history),
-        unaware,
-        Time::ZERO,
-        true,
-        &mut |overlap| {
-            all.extend(overlap.violation_at.map(|at| (at, overlap.diagnosis())));
-        },
-    );
+    each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
+        all.extend(overlap.violation_at.map(|at| (at, overlap.diagnosis())));
+        true
+    });
     all
 }
 
@@ -204,14 +191,13 @@ impl fmt::Display for Overlap<'_, '_> {
 }
 
 /// Calls `visit`, in order, for each overlap that lasts past `since`, and returns the number of
-/// claims. Ignores claims with an unlimited grace period, which the `holders` check verifies. Unless
-/// `visits_all` is set, skips a claim's overlaps that follow its first unexcused one.
+/// claims. Ignores claims with an unlimited grace period, which the `holders` check verifies. If
+/// `visit` returns false, skips the remaining overlaps of the newer claim.
 fn each_overlap<'a>(
     events: impl Iterator<Item = (At, &'a HistoryEvent)>,
     unaware: &[Unaware],
     since: Time,
-    visits_all: bool,
-    visit: &mut dyn FnMut(&Overlap<'_, 'a>),
+    visit: &mut dyn FnMut(&Overlap<'_, 'a>) -> bool,
 ) -> u64 {
     let periods = periods(events);
     let unaware = UnawareSpans::new(unaware);
@@ -237,15 +223,15 @@ fn each_overlap<'a>(
                 }
                 unexcused_at => unexcused_at,
             };
-            visit(&Overlap {
+            let overlap = Overlap {
                 older,
                 newer,
                 from,
                 until,
                 unexcused_at,
                 violation_at,
-            });
-            if violation_at.is_some() && !visits_all {
+            };
+            if !visit(&overlap) {
                 break;
             }
         }

@@ -2,7 +2,7 @@
 
 use super::symptom::essential;
 use crate::cause::Cause;
-use crate::report::circumstances::{Acceptance, CODE};
+use crate::report::circumstances::{Acceptance, CODE, Circumstances};
 
 impl Acceptance {
     /// Returns the entry to suggest for a violation of `check`.
@@ -25,6 +25,15 @@ impl Acceptance {
             let found = Acceptance::suggested(check, cause.clone(), None).violation;
             (self.violation.iter()).all(|(key, value)| found.get(key) == Some(value))
         }
+    }
+
+    /// Whether the entry applies to an application's violation with these circumstances.
+    pub fn applies_in(&self, circumstances: &Circumstances) -> bool {
+        !circumstances.is_empty()
+            && self
+                .when
+                .as_ref()
+                .is_none_or(|it| circumstances.contains(it))
     }
 }
 

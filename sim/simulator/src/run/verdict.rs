@@ -28,6 +28,12 @@ pub(super) struct FinalChecks {
     undecided: Option<Finding>,
 }
 
+/// Returns the limit of zabsim that ended the run, if one did.
+fn limitation_of(simulator: &Simulator) -> Option<Finding> {
+    let found = simulator.control.limitation()?.clone();
+    Some(violation_of(LIMITATION, simulator.now.as_ms(), found))
+}
+
 impl FinalChecks {
     /// Performs the checks. Changes `ending` if one of them panics.
     pub(super) fn run(
@@ -94,9 +100,7 @@ impl FinalChecks {
 
     /// Returns the reason why the run could not be simulated or checked completely, if there is one.
     pub(super) fn undecided(&self, simulator: &Simulator) -> Option<Finding> {
-        let limitation = simulator.control.limitation().cloned();
-        let limitation = limitation.map(|it| violation_of(LIMITATION, simulator.now.as_ms(), it));
-        limitation.or_else(|| self.undecided.clone())
+        limitation_of(simulator).or_else(|| self.undecided.clone())
     }
 
     /// Returns the verdict, and its reason unless the run has passed.
@@ -108,8 +112,8 @@ impl FinalChecks {
         let at_ms = simulator.now.as_ms();
         let problem = machine::diagnose();
         let is_disturbed = problem.is_some();
-        let limitation = problem.or_else(|| simulator.control.limitation().cloned());
-        let limitation = limitation.map(|diagnosis| violation_of(LIMITATION, at_ms, diagnosis));
+        let problem = problem.map(|diagnosis| violation_of(LIMITATION, at_ms, diagnosis));
+        let limitation = problem.or_else(|| limitation_of(simulator));
         match (self.violation.clone(), ending) {
             _ if is_disturbed => (Verdict::Undecided, limitation),
             (_, Ending::Panicked(diagnosis)) => (

@@ -30,9 +30,19 @@ pub(super) fn remove_accepted(
     );
     let all = || losses.iter().zip(&found);
     let check = |loss: &Loss| loss.property.signal.name();
-    let own = Vec::from_iter(all().map(|(loss, found)| {
-        (outcome.circumstances).accepting(entries, check(loss), loss.due, &found.cause)
+    let circumstances = Vec::from_iter(all().map(|(loss, found)| {
+        (outcome.circumstances).of_violation(check(loss), loss.due, &found.cause)
     }));
+    let own = Vec::from_iter(
+        all()
+            .zip(&circumstances)
+            .map(|((loss, found), circumstances)| {
+                entries.iter().position(|it| {
+                    it.entry.describes(check(loss), &found.cause)
+                        && it.entry.applies_in(circumstances)
+                })
+            }),
+    );
     // The entries that a program's failure to recover has used. `None` stands for every program.
     let mut used = Vec::from_iter(declared_uses(entries));
     for (loss, entry) in losses.iter().zip(&own) {
@@ -40,15 +50,18 @@ pub(super) fn remove_accepted(
         used.extend(programs.filter_map(|it| Some((Some(&**it), (*entry)?))));
     }
     // The entry that covers each loss as a consequence, if it has the entry's circumstance.
-    let shared = Vec::from_iter(all().map(|(loss, found)| {
-        let circumstances =
-            (outcome.circumstances).of_violation(check(loss), loss.due, &found.cause);
-        let covers = |(program, entry): &&(Option<&str>, usize)| {
-            program.is_none_or(|name| loss.property.programs.iter().any(|it| it == name))
-                && (entries[*entry].entry.when.as_ref()).is_none_or(|it| circumstances.contains(it))
-        };
-        used.iter().find(covers).map(|it| it.1)
-    }));
+    let shared = Vec::from_iter(
+        losses
+            .iter()
+            .zip(&circumstances)
+            .map(|(loss, circumstances)| {
+                let covers = |(program, entry): &&(Option<&str>, usize)| {
+                    program.is_none_or(|name| loss.property.programs.iter().any(|it| it == name))
+                        && entries[*entry].entry.applies_in(circumstances)
+                };
+                used.iter().find(covers).map(|it| it.1)
+            }),
+    );
     let is_consequence = |loss: &Loss| {
         use Signal::{Completion, Output, Requests, Session};
         let mut sessions = losses.iter().filter(|it| it.property.signal == Session);
