@@ -54,7 +54,7 @@ fn result(summary: &Summary) -> String {
         (0, _) if summary.cut_short.is_some() => format!("incomplete: no failure in {runs} so far"),
         (0, _) => format!("pass: no failure in {runs}"),
         (_, None) => format!("FAIL: {failures} in {runs}"),
-        (_, Some(0)) => format!("nothing new: {failures} in {runs}, all known"),
+        (_, Some(0)) => format!("KNOWN: {failures} in {runs}, none new"),
         (_, Some(new)) => format!("FAIL: {failures} in {runs}, {new} new"),
     }
 }

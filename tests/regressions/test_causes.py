@@ -92,7 +92,7 @@ def test_shards_have_the_causes_of_one_campaign_and_new_seeds_add_none(project):
 
     known = ["--after", "found", "--allow-known"]
     text, _ = campaign(project, "--seeds", "25..40", *known, out="next", code=0)
-    assert text.startswith("Result     nothing new")
+    assert text.startswith("Result     KNOWN")
     assert " of 24 before\n" in text
 
 
@@ -349,3 +349,37 @@ def test_a_lost_reply_is_called_a_lost_reply(project):
     assert "lost reply (" in project.zabsim("run", "app.toml", "--out", "saved", code=5)
     explanation = project.zabsim("explain", "saved")
     assert "lost reply (" in explanation and "app got no reply to setData /" in explanation
+
+
+def test_an_error_before_the_lost_session_is_not_the_suggested_cause(project):
+    text = """
+        def step(zk, second):
+            if fresh and second == 2:
+                create(zk, '/members', 0), create(zk, '/members', 0), create(zk, '/members/' + name)
+        run(step)"""
+    harmless = fault({"pause": "app-2"}, at=1, lasts=1)
+    project.scenario(app(text), servers=1, fault=[harmless, EXPIRE])
+    project.zabsim("run", "app.toml", "--out", "saved", code=1)
+    [entry] = printed_entries(project.zabsim("explain", "saved"))
+    assert entry["when"] == "app lost its session"
+
+
+def test_explain_names_a_watch_that_a_busy_program_has_lost(project):
+    text = """
+        def step(zk, second):
+            create(zk, '/feed', 0), zk.call(EXISTS, '/', False)
+            if fresh:
+                zk.call(EXISTS, '/feed', True), print('consumed')
+        run(step)"""
+    program = app(text, copies=1, expect=[{"prints": "^consumed", "every": "20s"}])
+    project.scenario(program, servers=1, fault=[EXPIRE_ALL])
+    project.zabsim("run", "app.toml", "--out", "saved", code=1)
+    explanation = project.zabsim("explain", "saved")
+    assert re.search("app has no watch on /feed.*its session expired", explanation)
+
+
+def test_a_run_warns_if_an_accepted_exit_prevents_the_recovery_checks(project):
+    accept = [{"property": "program", "when": "app lost its session", "reason": "known"}]
+    project.scenario(app("run(lambda *_: fresh or sys.exit('gave up'))"), servers=1, fault=[EXPIRE],
+                     accept=accept)
+    assert "an accepted failure ended app" in project.zabsim("run", "app.toml")

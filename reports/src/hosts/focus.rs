@@ -90,7 +90,9 @@ impl Focus {
 
         // The checks of liveness and of final states notice the damage much later.
         if focus.hosts.is_empty() {
-            let named = &facts_of(&cause).hosts;
+            // The facts also cover the run's other violations.
+            let own = Some(cause.presentation().hosts).filter(|it| !it.is_empty());
+            let named = own.unwrap_or_else(|| facts_of(&cause).hosts.clone());
             focus
                 .hosts
                 .extend((0..hosts.len()).filter(|it| named.contains(&hosts[*it].name)));

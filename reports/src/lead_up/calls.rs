@@ -44,6 +44,19 @@ impl<'a> ClientHistory<'a> {
         last.map(|event| event.time)
     }
 
+    /// Returns each notification about `path` up to `until`, as its time and its client.
+    pub(super) fn notifications(
+        self,
+        path: &str,
+        until: Time,
+    ) -> impl Iterator<Item = (Time, ProcessId)> {
+        let events = self.events.iter().take_while(move |it| it.time <= until);
+        events.filter_map(move |it| match &it.kind {
+            HistoryKind::Watch { event, .. } if *event.path == *path => Some((it.time, it.process)),
+            _ => None,
+        })
+    }
+
     /// Returns the calls that began by `until`, in order of invocation.
     pub(super) fn calls(self, until: Time) -> Vec<Call<'a>> {
         let effective = self.txns().iter();
@@ -125,6 +138,16 @@ impl Call<'_> {
     /// The request's znode, or `None` if it has no single znode.
     pub(super) fn path(&self) -> Option<&str> {
         self.request.path().map(|path| &**path)
+    }
+
+    /// Whether the call is a read that asks for a watch.
+    pub(super) fn requests_watch(&self) -> bool {
+        matches!(
+            self.request,
+            Op::GetData { watch: true, .. }
+                | Op::Exists { watch: true, .. }
+                | Op::GetChildren { watch: true, .. }
+        )
     }
 
     /// Whether the call is a write that took effect although its client got no response.

@@ -16,6 +16,7 @@ mod subjects;
 #[cfg(test)]
 mod tests;
 mod tree;
+mod watches;
 
 pub use calls::ClientHistory;
 pub use host_events::names_error;
@@ -46,6 +47,7 @@ pub(crate) fn lead_up(
     let subjects = subjects::subjects(&run);
     let mut facts = Facts::until(run.at);
     host_events::add(&run, &subjects, &mut facts);
+    watches::add(&run, &subjects, &mut facts);
     nodes::add(&run, &subjects, &mut facts);
     replicas::add(&run, &subjects, &mut facts);
     LeadUp {

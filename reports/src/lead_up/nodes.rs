@@ -14,7 +14,7 @@ use super::tree::{author, children, created, exists, latest_node, surplus_childr
 use zabsim_types::cause::without_copy_number;
 use zabsim_types::internal::committed_log::TxnKind;
 use zabsim_types::recording::Znode;
-use zabsim_types::{Op, OpKind, Time, Zxid};
+use zabsim_types::{OpKind, Time, Zxid};
 
 /// The maximum number of znodes that are listed for a violation, and for each of its claims.
 const CITED_MAX: usize = 2;
@@ -165,6 +165,16 @@ fn add_foreign_deletion(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts)
         let text = format!("{name} deletes the ephemeral {path}, which {owner} owns");
         facts.event(Rank::Key, at, text);
         add_fault(run, run.lane(client), at, Rank::Related, facts);
+        // The program may have meant to delete its own node, which ended with its session.
+        let sessions = run
+            .hosts
+            .iter()
+            .filter(|it| it.name == name)
+            .flat_map(|it| &it.sessions);
+        let expiries = sessions.filter_map(|it| Some((it.expired?, &it.id)));
+        if let Some((expired, id)) = expiries.filter(|it| it.0 <= at).max() {
+            add_session_end(run, &name, id, expired, facts);
+        }
     }
 }
 
@@ -218,13 +228,7 @@ fn add_waiters(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
 
 /// Whether the call is a read that requested a watch and got a response.
 fn sets_watch(call: &Call<'_>) -> bool {
-    let is_watching = matches!(
-        call.request,
-        Op::GetData { watch: true, .. }
-            | Op::Exists { watch: true, .. }
-            | Op::GetChildren { watch: true, .. }
-    );
-    is_watching && matches!(call.outcome, Outcome::Response(..))
+    call.requests_watch() && matches!(call.outcome, Outcome::Response(..))
 }
 
 /// Describes the znode that `call` accessed, as it was at the violation.

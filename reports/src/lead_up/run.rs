@@ -93,7 +93,9 @@ impl<'a> Run<'a> {
 
     /// Whether the violation is that something did not happen in time.
     pub(super) fn is_overdue(&self) -> bool {
-        self.report.verdict == Verdict::Stuck || OVERDUE_CODES.contains(&self.cause.code.as_str())
+        self.report.verdict == Verdict::Stuck
+            || self.cause.context.contains_key("progress-us")
+            || OVERDUE_CODES.contains(&self.cause.code.as_str())
     }
 
     /// The time at which the programs were stopped, if the violation was found only then. Otherwise a

@@ -11,11 +11,12 @@ pub(crate) use events::RecordedRun;
 use crate::record::activity::path_shape;
 use crate::spec::{Hint, Signal};
 use events::{Event, Events, Kind};
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_types::internal::circumstances::{Accepted, Circumstances, NO_FAULT, circumstance_hash};
+use zabsim_types::internal::circumstances::{Circumstances, NO_FAULT, circumstance_hash};
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{RunReport, Violation};
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
@@ -80,7 +81,10 @@ impl RunCircumstances {
     /// Whether one of the report's `[[accept]]` entries covers this violation of `check`. If so, it
     /// is counted there.
     pub fn accept(&self, report: &mut RunReport, check: &str, at: Time, found: &Diagnosis) -> bool {
-        let entry = self.accepting(&report.accepted, check, at, &found.cause);
+        let circumstances = LazyCell::new(|| self.of_violation(check, at, &found.cause));
+        let entry = report.accepted.iter().position(|it| {
+            it.entry.describes(check, &found.cause) && it.entry.applies_in(&circumstances)
+        });
         if let Some(entry) = entry {
             let has_ended = check == "program" && found.cause.code != "restarted";
             let ended = found.cause.fields.get("program").filter(|_| has_ended);
@@ -92,24 +96,6 @@ impl RunCircumstances {
             });
         }
         entry.is_some()
-    }
-
-    /// Returns the index of the first of `entries` that covers this violation of `check`.
-    pub(crate) fn accepting(
-        &self,
-        entries: &[Accepted],
-        check: &str,
-        at: Time,
-        cause: &Cause,
-    ) -> Option<usize> {
-        let mut circumstances = None;
-        entries.iter().position(|Accepted { entry, .. }| {
-            entry.describes(check, cause) && {
-                let found =
-                    circumstances.get_or_insert_with(|| self.of_violation(check, at, cause));
-                !found.is_empty() && entry.when.as_ref().is_none_or(|it| found.contains(it))
-            }
-        })
     }
 
     /// Returns the circumstances of a violation of `check` at the time `at`.
@@ -157,6 +143,15 @@ impl RunCircumstances {
         faults.map(|it| it.periods[0].0).min()
     }
 
+    /// Returns the last time up to `at` at which a host restarted or lost its session.
+    fn last_renewal(&self, host: usize, at: Time) -> Option<Time> {
+        let renewals = self.events.all.iter().filter(|((own, _), it)| {
+            *own == Some(host) && matches!(it.kind, Kind::Restart | Kind::Expiry)
+        });
+        let times = renewals.flat_map(|it| &it.1.periods).map(|it| it.0);
+        times.filter(|it| *it <= at).max()
+    }
+
     /// Returns the events up to `at`, the most telling first. With `lookback_us`, returns only the
     /// recent ones of the hosts that the violation names.
     fn ranked(
@@ -166,9 +161,13 @@ impl RunCircumstances {
         cause: &Cause,
         lookback_us: Option<u64>,
     ) -> Vec<(Kind, &str)> {
-        let facts = facts_of(cause);
+        // The facts also cover the run's other violations, which an entry must not depend on.
+        let own = cause.presentation();
         let program = (cause.fields.get("program").map(|it| &**it)).or(check.split(':').nth(1));
-        let named = Vec::from_iter(facts.hosts.iter().chain(cause.context.get("process")));
+        let holders =
+            Some(&facts_of(cause).hosts).filter(|_| own.hosts.is_empty() && program.is_none());
+        let named = own.hosts.iter().chain(holders.into_iter().flatten());
+        let named = Vec::from_iter(named.chain(cause.context.get("process")));
         let is_named = |host: usize| {
             let host = &self.events.hosts[host];
             match named.is_empty() {
@@ -181,10 +180,13 @@ impl RunCircumstances {
             let mut copies = hosts.iter().filter(|it| it.program == hosts[host].program);
             !is_named(host) && copies.any(|it| named.contains(&&it.name))
         };
-        let paths = Vec::from_iter(facts.paths.iter().map(|it| path_shape(it)));
-        let is_about_path = |event: &Event| {
+        let paths = Vec::from_iter(own.paths.iter().map(|it| path_shape(it)));
+        // A new process or session repeats its requests, so their earlier results no longer matter.
+        let is_about_path = |host: usize, event: &Event, last: Time| {
             let mut rests = paths.iter().filter_map(|it| event.subject.strip_prefix(it));
             matches!(event.kind, Kind::NoReply | Kind::ErrorReply)
+                && is_named(host)
+                && self.last_renewal(host, at) <= Some(last)
                 && rests.any(|it| it.is_empty() || it.starts_with('/'))
         };
         let routine = self.routine(at);
@@ -208,13 +210,17 @@ impl RunCircumstances {
             // The text would suggest that the named copy has printed the line.
             let is_misleading = event.kind == Kind::Line && host.is_some_and(is_other_copy);
             if is_recent && !is_symptom && !is_misleading && !routine.contains(&**text) {
-                let first = is_about_path(event).then_some(Reverse(last));
-                let rank = (first.is_none(), first, event.kind, !is_named, Reverse(last));
+                let first = host
+                    .filter(|it| is_about_path(*it, event, last))
+                    .map(|_| Reverse(last));
+                let is_own_fault = is_named && event.kind < Kind::Fault;
+                let order = (first.is_none(), first, !is_own_fault);
+                let rank = (order, event.kind, !is_named, Reverse(last));
                 ranked.push((rank, &**text));
             }
         }
         ranked.sort();
-        Vec::from_iter(ranked.into_iter().map(|(rank, text)| (rank.2, text)))
+        Vec::from_iter(ranked.into_iter().map(|(rank, text)| (rank.1, text)))
     }
 
     /// Returns the requests and lines that preceded all faults, unless the time `at` does too.

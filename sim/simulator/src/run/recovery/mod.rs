@@ -190,6 +190,12 @@ impl Comparison<'_> {
         found: &mut Inference,
         outcome: &mut RunOutcome,
     ) -> Result<(), String> {
+        if let Some(name) = requirements::lost_program(&self.executor, outcome) {
+            return Err(format!(
+                "recovery was not checked, because an accepted failure ended {name}; \
+                 set `restart` to check it"
+            ));
+        }
         found.properties = self.properties_of(&Control::new(&self.executor, 0))?;
         let at_the_end = self.seen.final_suspicion(&found.properties);
         let hidden = self.seen.hidden_suspicion(&found.properties);
@@ -198,7 +204,9 @@ impl Comparison<'_> {
                 continue;
             };
             // The skipped faults may include the one that undoes an upgrade.
-            if !requirements::requires_recovery(&self.executor, &continued) {
+            if !requirements::requires_recovery(&self.executor, &continued)
+                || requirements::lost_program(&self.executor, &continued).is_some()
+            {
                 continue;
             }
             let mut losses = seen.losses(&suspicion);

@@ -138,6 +138,8 @@ pub(super) fn diagnose(loss: &Loss, found: &Inference, inputs: &RecordedInputs) 
             .about(ClaimName(subject)),
         _ => Diagnosis::new("not-recovered", message).with("subject", subject),
     };
+    let progress = loss.since.unwrap_or(loss.due);
+    let diagnosis = diagnosis.with_context("progress-us", progress.0);
     let hosts = loss.hosts.iter();
     hosts.fold(diagnosis.with("program", program), |it, host| {
         it.about_host(host)

@@ -18,17 +18,24 @@ pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -
             upgrades.insert(*id, *is_new);
         }
     }
-    // A program that has failed for good is like a fault that never heals.
-    let has_lost_program = executor.programs.iter().any(|program| {
+    !outcome.report.faults.is_empty()
+        && executor.plan.heals_completely()
+        // Another version of a program has another steady state.
+        && !upgrades.values().any(|is_new| *is_new)
+}
+
+/// Returns a program that an accepted failure has ended for good. Others may depend on it, so it is
+/// like a fault that never heals.
+pub(super) fn lost_program<'a>(
+    executor: &'a Executor<'_>,
+    outcome: &RunOutcome,
+) -> Option<&'a str> {
+    let lost = executor.programs.iter().find(|program| {
         let mut accepted = outcome.report.accepted.iter();
         program.host.kind != Some(ProgramKind::Check)
             && accepted.any(|it| it.ended.contains(&program.name))
     });
-    !outcome.report.faults.is_empty()
-        && !has_lost_program
-        && executor.plan.heals_completely()
-        // Another version of a program has another steady state.
-        && !upgrades.values().any(|is_new| *is_new)
+    lost.map(|it| &*it.name)
 }
 
 /// Applies the levels that `programs` set. Removes the properties that are off, and those that

@@ -1,0 +1,58 @@
+//! Selects the watches that a program had, but has not set again. They explain why it no longer
+//! reacts to a znode, although its other requests continue.
+
+use super::calls::{Call, Outcome};
+use super::facts::{Facts, Rank};
+use super::nodes::add_call;
+use super::run::Run;
+use super::subjects::Subject;
+use super::tree::{exists, latest_node};
+use std::collections::BTreeMap;
+use zabsim_types::OpKind;
+
+/// The maximum number of watches that are listed for a program.
+const WATCHES_MAX: usize = 2;
+
+/// Adds the lost watches of `subjects`, if the violation is that something did not happen.
+pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
+    for subject in subjects.iter().filter(|_| run.is_overdue()) {
+        let reads = run
+            .calls_of(subject.host)
+            .filter(|it| !it.request.is_update());
+        let last_reads = BTreeMap::from_iter(reads.filter_map(|it| Some((it.path()?, it))));
+        let mut lost = Vec::from_iter(last_reads.into_iter().filter_map(|(path, call)| {
+            let matters = call.requests_watch() && exists(run, latest_node(run, path)?);
+            Some((path, call, matters.then(|| reason(run, subject, call))??))
+        }));
+        lost.sort_by_key(|it| it.1.since.0.abs_diff(subject.pivot.0));
+        for (path, call, reason) in lost.into_iter().take(WATCHES_MAX) {
+            add_call(run, call, Rank::Key, facts);
+            facts.state(format!(
+                "{} has no watch on {path}, and has not read it since {}: {reason}",
+                subject.name, call.since
+            ));
+        }
+    }
+}
+
+/// Returns why the watch that `call` requested does not exist, or `None` if it may.
+fn reason(run: &Run<'_>, subject: &Subject<'_>, call: &Call<'_>) -> Option<String> {
+    match call.outcome {
+        Outcome::Pending => None,
+        Outcome::Lost => Some("that request got no response".into()),
+        Outcome::Response(_, Err(_)) if call.request.kind() != OpKind::Exists => {
+            Some("that request failed, and so set no watch".into())
+        }
+        Outcome::Response(answered, _) => {
+            let mut notifications = run.history.notifications(call.path()?, run.at);
+            let fired = notifications.find(|it| it.0 >= answered && run.name(it.1) == subject.name);
+            let expired = || {
+                Some(format!(
+                    "its session expired at {}",
+                    run.expiry(call.session)?
+                ))
+            };
+            (fired.map(|it| format!("the watch fired at {}", it.0))).or_else(expired)
+        }
+    }
+}
