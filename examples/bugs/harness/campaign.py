@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -29,7 +30,8 @@ class Failure:
 class Campaign:
     """A campaign that runs until `close`. Its results go to `out`, and its output to OUT.log."""
 
-    def __init__(self, zabsim: Path, scenario: Path, executables: Path, out: Path) -> None:
+    def __init__(self, zabsim: Path, scenario: Path, executables: Path, out: Path,
+                 options: Sequence[str] = ()) -> None:
         self.runs = 0
         self.crashed_runs = 0
         self.cpu_s = 0.0
@@ -39,12 +41,13 @@ class Campaign:
         # Programs inherit PATH and JAVA_HOME, so the caller's environment would change the runs.
         environment = {"PATH": f"{executables}:{SYSTEM_PATH}", "TMPDIR": tempfile.gettempdir()}
         self._environment = environment
-        self._resume = [str(zabsim), "campaign", "--resume", "--out", str(out), "--no-shrink"]
+        self._resume = [str(zabsim), "campaign", "--resume", "--out", str(out), "--no-shrink",
+                        *(option for option in options if option.startswith("--after"))]
         with self._log.open("x") as log:
             # In its own process group, the campaign receives Ctrl-C only once, from `close`.
             self._process = subprocess.Popen(
                 [zabsim, "campaign", scenario.relative_to(ROOT), "--jobs", "1", "--for", "1000h",
-                 "--no-shrink", "--out", out],
+                 "--no-shrink", "--out", out, *options],
                 cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 process_group=0)
 

@@ -4,6 +4,9 @@ Each bug has a budget of 10 CPU minutes on its affected version (60 for a whole 
 of that on its fixed version. The exit code is 1 if less than 80% of a part's selected bugs are
 found, if a fixed version shows its bug's symptom, or if a version could not be tested.
 
+With --nights, each affected version gets two campaigns of 2 CPU minutes instead. For 90% of the bugs
+that the first finds, neither may have more than three entries, and the second no new one.
+
 Set ZABSIM to use that binary instead of building one with cargo. Set POSTGRESQL_BIN to use another
 directory of PostgreSQL's executables.
 """
@@ -24,9 +27,11 @@ from tasklib.paths import find_zabsim
 from .campaign import Campaign
 from .catalog import Bug, CheckError, Release, load_bugs
 from .install import INSTALLED, install
+from .nights import measure_nights
 from .trials import SIDES, Trial, follow, plan
 
 TARGET_PERCENT = 80
+QUIET_PERCENT = 90
 # Each part's value of `held_out`.
 PARTS = {"tuning": False, "held-out": True}
 SETUP_ERRORS = (CheckError, OSError, subprocess.CalledProcessError)
@@ -45,6 +50,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--scale", type=float, default=1.0, metavar="FACTOR", help="multiply every budget")
     add("--out", type=Path, metavar="DIR",
         help="keep the campaigns in this new directory (default: in target/examples/bugs/results)")
+    add("--nights", action="store_true",
+        help="measure whether a second campaign recognizes the bugs of the first")
     add("--list", action="store_true", help="list the selected bugs, then exit")
     add("--install", action="store_true", help="install the selected versions, then exit")
     arguments = parser.parse_args()
@@ -97,11 +104,18 @@ def summarize(trials: list[Trial]) -> bool:
     return passed
 
 
+def run_nights(releases: dict[Release, list[Trial]], out: Path, scale: float) -> bool:
+    zabsim, found = find_zabsim(), []
+    for release, trials in releases.items():
+        for nights in measure_nights(zabsim, release, [each.bug for each in trials], out, scale):
+            print(nights, flush=True)
+            found += [nights.is_quiet] if nights.first else []
+    print(f"\nThe campaigns are in {out}\n{sum(found)} of {len(found)} found bugs are quiet")
+    return bool(found) and 100 * sum(found) >= QUIET_PERCENT * len(found)
+
+
 def run_benchmark(releases: dict[Release, list[Trial]], out: Path) -> bool:
     zabsim = find_zabsim()
-    if out.exists():
-        raise CheckError(f"{out} already exists\nhint: pass a new directory to --out")
-    out.mkdir(parents=True)
     for release, trials in releases.items():
         try:
             measure(zabsim, release, trials, out)
@@ -114,7 +128,8 @@ def run_benchmark(releases: dict[Release, list[Trial]], out: Path) -> bool:
 def run_command() -> int:
     arguments = parse_arguments()
     bugs = select(arguments.names, arguments.skip, arguments.part)
-    releases = plan(bugs, (arguments.side,) if arguments.side else SIDES, arguments.scale)
+    side = "affected" if arguments.nights else arguments.side
+    releases = plan(bugs, (side,) if side else SIDES, arguments.scale)
     if arguments.list:
         for bug in bugs:
             part = ", held out" if bug.held_out else ""
@@ -127,8 +142,13 @@ def run_command() -> int:
         return 0
     # The suffix separates invocations that start in the same second.
     name = f"{time.strftime('%Y%m%d-%H%M%S')}-{uuid.uuid4().hex[:8]}"
-    out = arguments.out or INSTALLED / "results" / name
-    return 0 if run_benchmark(releases, out.resolve()) else 1
+    out = (arguments.out or INSTALLED / "results" / name).resolve()
+    if out.exists():
+        raise CheckError(f"{out} already exists\nhint: pass a new directory to --out")
+    out.mkdir(parents=True)
+    if arguments.nights:
+        return 0 if run_nights(releases, out, arguments.scale) else 1
+    return 0 if run_benchmark(releases, out) else 1
 
 
 def main() -> None:
