@@ -345,6 +345,14 @@ fn a_port_that_always_refuses_causes_a_warning() {
 }
 
 #[test]
+fn a_port_that_is_open_at_another_time_causes_no_warning() {
+    let script = "time.sleep(1); s = create_server(('', 80)); time.sleep(99)";
+    let caller = shell("caller", "", "(: </dev/tcp/web/80) 2>&-; sleep 2");
+    let stdout = Outcome::passing(&(python("web", "", script) + &caller)).stdout;
+    assert!(!stdout.contains("was refused"), "{stdout}");
+}
+
+#[test]
 fn a_clamped_session_timeout_causes_a_warning() {
     for (timeout_ms, is_clamped) in [(60_000, true), (10_000, false)] {
         // The script sends a raw connect request with this session timeout.

@@ -5,6 +5,7 @@ use crate::environment::host_event::HostEvent;
 use crate::simulator::hosts::{Hosts, shared_files};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{ProgramKind, Readiness};
+use std::collections::BTreeSet;
 use zabsim_machine::internal::HostId;
 use zabsim_machine::internal::supervisor::Goal;
 use zabsim_types::Time;
@@ -50,6 +51,7 @@ impl Hosts {
         let has_process = self.supervised(host).has_process();
         let has_had_time = !is_cut_short || self.supervised(host).is_permanently_down();
         let outage = self.outage(host).filter(|_| !is_cut_short);
+        let served = self.served();
         let (resources, instance) = (self.resources(now, host), self.instance(host));
         let mut reports = instance.finish_output(now, has_process);
         reports.extend(instance.confirm_deadlock(now));
@@ -61,10 +63,27 @@ impl Hosts {
         }));
         reports.extend(outage.map(Report::from));
         if has_had_time {
-            reports.extend(instance.traffic.warnings().into_iter().map(Report::Warning));
+            reports.extend(
+                instance
+                    .traffic
+                    .warnings(&served)
+                    .into_iter()
+                    .map(Report::Warning),
+            );
         }
         reports.extend(instance.late_warnings.drain(..).map(Report::Warning));
         reports
+    }
+
+    /// Returns each `host:port` on which a program has ever listened.
+    fn served(&self) -> BTreeSet<String> {
+        let hosts = self.names[self.servers..]
+            .iter()
+            .zip(&self.programs.instances);
+        let served = hosts.flat_map(|(name, it)| {
+            (it.traffic.ports.iter()).map(move |port| format!("{name}:{port}"))
+        });
+        served.collect()
     }
 
     /// Returns an event if the program stays unhealthy, or publishes a port and has quit although

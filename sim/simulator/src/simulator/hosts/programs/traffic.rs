@@ -57,9 +57,11 @@ impl Traffic {
         self.misses.entry(destination).or_insert((0, former)).0 += 1;
     }
 
-    /// Describes the destinations that refused every connection or that do not exist.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let refused = self.refusals.iter().filter_map(|(to, count)| {
+    /// Describes the destinations that refused every connection or that do not exist. Omits those
+    /// that were `served` at another time, because their port is right.
+    pub(crate) fn warnings(&self, served: &BTreeSet<String>) -> Vec<String> {
+        let unserved = self.refusals.iter().filter(|it| !served.contains(it.0));
+        let refused = unserved.filter_map(|(to, count)| {
             Some(format!(
                 "every connection to {to} was refused ({} in all); check the port, and that a \
                  program was listening",
