@@ -265,7 +265,7 @@ fn add_node_state(run: &Run<'_>, call: &Call<'_>, facts: &mut Facts) {
 
 /// Describes who created an existing znode, and whether a session keeps it alive. `label` is text
 /// to put before the path.
-fn add_holder(run: &Run<'_>, node: &Znode, label: &str, facts: &mut Facts) {
+pub(super) fn add_holder(run: &Run<'_>, node: &Znode, label: &str, facts: &mut Facts) {
     let Some(zxid) = created(node) else {
         return;
     };

@@ -1,9 +1,9 @@
-//! Selects the watches that a program had, but has not set again. They explain why it no longer
-//! reacts to a znode, although its other requests continue.
+//! Selects the watches that a program has lost, and the one on its predecessor in a queue. They
+//! explain why it no longer makes progress, although its other requests continue.
 
 use super::calls::{Call, Outcome};
 use super::facts::{Facts, Rank};
-use super::nodes::add_call;
+use super::nodes::{add_call, add_holder};
 use super::run::Run;
 use super::subjects::Subject;
 use super::tree::{exists, latest_node};
@@ -13,15 +13,21 @@ use zabsim_types::OpKind;
 /// The maximum number of watches that are listed for a program.
 const WATCHES_MAX: usize = 2;
 
-/// Adds the lost watches of `subjects`, if the violation is that something did not happen.
+/// The number of digits that ZooKeeper appends to the name of a sequential znode.
+const SEQUENCE_DIGITS: usize = 10;
+
+/// Adds the watches of `subjects`, if the violation is that something did not happen.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     for subject in subjects.iter().filter(|_| run.is_overdue()) {
+        add_predecessor(run, subject, facts);
         let reads = run
             .calls_of(subject.host)
             .filter(|it| !it.request.is_update());
         let last_reads = BTreeMap::from_iter(reads.filter_map(|it| Some((it.path()?, it))));
         let mut lost = Vec::from_iter(last_reads.into_iter().filter_map(|(path, call)| {
-            let matters = call.requests_watch() && exists(run, latest_node(run, path)?);
+            let matters = call.requests_watch()
+                && !is_sequential(path)
+                && exists(run, latest_node(run, path)?);
             Some((path, call, matters.then(|| reason(run, subject, call))??))
         }));
         lost.sort_by_key(|it| it.1.since.0.abs_diff(subject.pivot.0));
@@ -33,6 +39,20 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
             ));
         }
     }
+}
+
+fn is_sequential(path: &str) -> bool {
+    path.bytes().rev().take_while(u8::is_ascii_digit).count() >= SEQUENCE_DIGITS
+}
+
+/// Adds the sequential znode that the subject has watched last, if it still exists.
+fn add_predecessor(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) -> Option<()> {
+    let mut watches = run.calls_of(subject.host).filter(|it| it.requests_watch());
+    let call = watches.rfind(|it| it.path().is_some_and(is_sequential))?;
+    let node = latest_node(run, call.path()?).filter(|it| exists(run, it))?;
+    add_call(run, call, Rank::Key, facts);
+    add_holder(run, node, "", facts);
+    Some(())
 }
 
 /// Returns why the watch that `call` requested does not exist, or `None` if it may.
