@@ -4,8 +4,9 @@ use super::calls::{Call, ClientHistory};
 use crate::hosts::lanes::{self, Host, client_name};
 use crate::leader_terms::{Term, terms};
 use crate::violation::{cause, failed_check_command};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::committed_log::TxnKind;
 use zabsim_types::internal::run::{RunReport, Verdict, Violation};
 use zabsim_types::presentation::Presentation;
 use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
@@ -74,6 +75,19 @@ impl<'a> Run<'a> {
         let committed = states.map(|change| change.state.committed);
         let seen = calls.iter().filter(|call| call.answered().is_some());
         let horizon = committed.chain(seen.filter_map(|call| call.zxid)).max();
+        let mut hosts = lanes::hosts(report, recording);
+        // A deposed leader can expire a session that stays alive.
+        let closes = history
+            .txns()
+            .iter()
+            .filter(|it| it.what == TxnKind::CloseSession);
+        let closed = BTreeSet::from_iter(closes.map(|it| it.session.to_string()));
+        for session in hosts.iter_mut().flat_map(|it| &mut it.sessions) {
+            let is_alive = !history.txns().is_empty() && !closed.contains(&session.id);
+            session
+                .expired
+                .take_if(|_| is_alive && session.noticed.is_none());
+        }
         let cause = cause(report);
         Run {
             report,
@@ -83,7 +97,7 @@ impl<'a> Run<'a> {
             shown: cause.presentation(),
             cause,
             at,
-            hosts: lanes::hosts(report, recording),
+            hosts,
             calls,
             horizon,
             terms: terms(recording),
