@@ -5,7 +5,7 @@ import re
 import tomllib
 
 import pytest
-from images import KILL, fault, job, service
+from images import KILL, POWER_LOSS, fault, job, service
 from looping_app import EXPIRE, EXPIRE_ALL, REGISTER, app
 
 # Each run triggers one of two bugs, or none. The flaws print nothing that tells them apart.
@@ -276,6 +276,29 @@ def test_explain_follows_a_lost_item_to_a_host_that_crashed(project):
     assert "store was killed" in project.zabsim("explain", "saved")
     project.zabsim("shrink", "saved", "--budget", "12")
     assert "The shrunk scenario fails without faults" in project.zabsim("explain", "saved")
+
+
+def test_explain_follows_a_lost_item_through_the_tree(project):
+    text = """
+        def step(zk, second):
+            if second < 30:
+                create(zk, f'/job-{second}', 0), print(f'put job-{second}')
+                zk.call(DELETE, f'/job-{second}', -1), second == 7 or print(f'got job-{second}')
+        run(step)"""
+    items = {"submitted": "put (?<item>.+)", "processed": "got (?<item>.+)"}
+    project.scenario(app(text, copies=1, expect=[items]), servers=1)
+    project.zabsim("run", "app.toml", "--out", "saved", code=1)
+    explanation = project.zabsim("explain", "saved")
+    assert "app: delete /job-7 " in explanation and "/job-8" not in explanation
+
+
+def test_explain_names_the_power_loss_of_a_failed_clients_server(project):
+    store = shell("echo 1 > value; exec python3 -m http.server 80", name="store", restart="1s")
+    client = shell("sleep 3; python3 -c \"import socket; socket.create_connection(('store', 80))\"; "
+                   "sleep 5; exit 1")
+    project.scenario(store, client, fault=[fault(POWER_LOSS | {"crash": "store"}, at=4, lasts=1)])
+    project.zabsim("run", "app.toml", "--out", "saved", code=5)
+    assert re.search("store loses power .*value", project.zabsim("explain", "saved"))
 
 
 def test_an_oversized_request_is_named(project):

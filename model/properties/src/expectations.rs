@@ -2,14 +2,14 @@
 //!
 //! A scenario can run several instances of a program, which are called *copies*.
 
-use crate::evaluation::{Evaluation, excerpt};
+use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation, excerpt};
 use crate::observed::{Line, Observed};
 use crate::spec::{Expectation, ITEM};
 use crate::znodes;
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::internal::normalized;
-use zabsim_types::text::duration;
+use zabsim_types::text::{duration, short};
 use zabsim_types::timeline::deadline_after;
 use zabsim_types::{Time, diagnosis};
 
@@ -343,7 +343,8 @@ fn check_processed(
                 lost.len()
             )
             .about_host(&run.author(lines[0]).name)
-            .with_context("progress-us", lines[0].at.0);
+            .with_context("progress-us", lines[0].at.0)
+            .with_context("item", short(item.to_string(), EXCERPT_CHARS_MAX));
             let others = run
                 .copies_of(processor)
                 .filter(|it| it.0 != lines[0].instance);

@@ -1,16 +1,20 @@
 //! Selects the faults that reached the programs that a violation concerns.
 
+use super::data::last_change;
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
+use crate::hosts::focus::AFTERMATH_US;
 use zabsim_types::Time;
 use zabsim_types::recording::{FaultSpan, Lane, Liveness};
 
 /// The time after a server's fault in which a lost connection is attributed to it, in microseconds.
 const FAILOVER_US: u64 = 1_000_000;
 
-/// Returns the faults before the violation that reached any of `subjects`.
+/// Returns the faults before the violation that reached any of `subjects`. Omits those that began
+/// long after a lost item's last change.
 pub(super) fn relevant(run: &Run<'_>, subjects: &[Subject<'_>]) -> Vec<FaultSpan> {
-    let earlier = run.recording.faults.iter().filter(|it| it.since <= run.at);
+    let end = last_change(run).map_or(run.at, |it| it.plus(AFTERMATH_US).min(run.at));
+    let earlier = run.recording.faults.iter().filter(|it| it.since <= end);
     let spans = earlier.map(|fault| FaultSpan {
         until: end_of_effect(run, fault),
         ..fault.clone()

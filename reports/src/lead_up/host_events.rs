@@ -4,6 +4,7 @@
 //! Such a program is a [`Subject`]. Its *pivot* is the time around which its events are selected,
 //! usually the time of the violation.
 
+use super::data::last_change;
 use super::facts::{Facts, Rank};
 use super::run::{Run, distance, program_lane};
 use super::subjects::Subject;
@@ -223,7 +224,8 @@ fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     } else {
         Rank::Related
     };
-    let mut calls = run.calls_of(subject.host).filter(|_| run.is_about_data());
+    let is_unfollowed = run.is_about_data() && last_change(run).is_none();
+    let mut calls = run.calls_of(subject.host).filter(|_| is_unfollowed);
     if let Some(call) = calls.rfind(|it| it.since <= failure.at && it.request.is_update()) {
         facts.event(
             rank,
@@ -321,6 +323,6 @@ fn entries_of<'a>(
     entries.filter(move |entry| entry.who == name && entry.at <= at)
 }
 
-fn describe(entry: &TimelineEntry) -> String {
+pub(super) fn describe(entry: &TimelineEntry) -> String {
     format!("{} {}", entry.who, entry.short_text())
 }

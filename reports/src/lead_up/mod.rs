@@ -6,6 +6,7 @@
 //! fault. The number and the length of the lines are bounded.
 
 mod calls;
+mod data;
 mod facts;
 mod faults;
 mod host_events;
@@ -46,6 +47,7 @@ pub(crate) fn lead_up(
     let run = Run::new(report, violation, recording, history);
     let subjects = subjects::subjects(&run);
     let mut facts = Facts::until(run.at);
+    data::add(&run, &subjects, &mut facts);
     host_events::add(&run, &subjects, &mut facts);
     watches::add(&run, &subjects, &mut facts);
     nodes::add(&run, &subjects, &mut facts);

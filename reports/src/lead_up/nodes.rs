@@ -6,6 +6,7 @@
 //! that it is created.
 
 use super::calls::{Call, Outcome};
+use super::data::last_change;
 use super::facts::{Facts, Rank};
 use super::host_events::{add_fault, add_session_end};
 use super::run::{Run, program_lane};
@@ -35,8 +36,20 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     }
     for subject in subjects {
         add_nodes_of_claim(run, subject, facts);
-        add_unacknowledged_write(run, subject, facts);
+        if last_change(run).is_none() {
+            add_unacknowledged_write(run, subject, facts);
+        }
         add_foreign_deletion(run, subject, facts);
+        if subject.pivot < run.at
+            && !run.is_overdue()
+            && let Some(call) = run.calls_of(subject.host).next_back()
+        {
+            let (name, since) = (subject.name, call.since);
+            facts.state(format!(
+                "{name}'s last request ({since}): {}",
+                call.describe()
+            ));
+        }
     }
     if run.is_overdue() {
         add_waiters(run, subjects, facts);

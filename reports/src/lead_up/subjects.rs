@@ -2,6 +2,7 @@
 //! matter. The selection starts with the hosts in [`Focus`], which the HTML report highlights, and
 //! adds others, such as the hosts of a failed application property.
 
+use super::data::last_change;
 use super::run::Run;
 use super::tree::creators_of_surplus;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
@@ -46,15 +47,22 @@ impl Subject<'_> {
 /// servers or built-in clients.
 pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
     let focus = Focus::of(run.report, run.recording, &run.hosts);
+    let last_change = last_change(run);
     let subject = |host: usize| {
         let claim = focus.leads.iter().find(|(holder, _)| *holder == host);
         let claim = claim.map(|(_, index)| &run.hosts[host].claims[*index]);
         let last_call = || Some(run.calls_of(host).next_back()?.since);
         let progress = claim
             .map(|claim| claim.until.min(run.at))
+            .or(last_change)
             .or_else(|| Some(Time(run.cause.context.get("progress-us")?.parse().ok()?)))
             .or_else(last_call);
-        let pivot = progress.filter(|_| run.is_overdue()).unwrap_or(run.at);
+        // A program that reports a hang itself has stopped sending requests long before.
+        let is_silent = run.cause.code == "forbidden-line"
+            && last_call().is_some_and(|it| run.at.since(it) > AFTERMATH_US);
+        let pivot = progress
+            .filter(|_| run.is_overdue() || is_silent)
+            .unwrap_or(run.at);
         let recent = Time(pivot.0.saturating_sub(AFTERMATH_US));
         Subject {
             host,
@@ -105,7 +113,16 @@ fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
         // The first host reports the violation, and the others may only have received the data.
         hosts.splice(hosts.len().min(1)..hosts.len().min(1), failed);
     }
-    if !hosts.is_empty() {
+    if let Some(first) = hosts.first() {
+        // A server's crash can show only in its client.
+        let links = &run.hosts[*first].links;
+        hosts.extend(all().filter(|host| {
+            let peer = &run.hosts[*host];
+            links
+                .iter()
+                .any(|it| it.peer == peer.name && it.since <= run.at)
+                && peer.down.iter().any(|it| it.since <= run.at)
+        }));
         // Also add the programs whose session expired recently, because the program that notices a
         // failure may not be the one that lost its session.
         let is_recent = |at: Time| at <= run.at && run.at.since(at) <= AFTERMATH_US;

@@ -13,12 +13,18 @@ use zabsim_types::OpKind;
 /// The maximum number of watches that are listed for a program.
 const WATCHES_MAX: usize = 2;
 
+/// The time in which a program may still be about to set a watch again, in microseconds.
+const RENEWAL_US: u64 = 1_000_000;
+
 /// The number of digits that ZooKeeper appends to the name of a sequential znode.
 const SEQUENCE_DIGITS: usize = 10;
 
 /// Adds the watches of `subjects`, if the violation is that something did not happen.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
-    for subject in subjects.iter().filter(|_| run.is_overdue()) {
+    for subject in subjects
+        .iter()
+        .filter(|_| run.is_overdue() && !run.has_lost_item())
+    {
         add_predecessor(run, subject, facts);
         let reads = run
             .calls_of(subject.host)
@@ -72,7 +78,12 @@ fn reason(run: &Run<'_>, subject: &Subject<'_>, call: &Call<'_>) -> Option<Strin
                     run.expiry(call.session)?
                 ))
             };
-            (fired.map(|it| format!("the watch fired at {}", it.0))).or_else(expired)
+            match fired {
+                Some((at, _)) => {
+                    (run.at.since(at) > RENEWAL_US).then(|| format!("the watch fired at {at}"))
+                }
+                None => expired(),
+            }
         }
     }
 }

@@ -12,6 +12,7 @@ use super::saved_run::{
 };
 use std::path::{Path, PathBuf};
 use zabsim_reports::internal::{ClientHistory, explain_with_history, seed, typed};
+use zabsim_runner::internal::host_files;
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::shell_word;
 use zabsim_types::internal::circumstances::Acceptance;
@@ -97,6 +98,15 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         output.print(&format!(
             "Logs       zabsim logs {run}      the output of all hosts\n\
              Debug      zabsim debug {run}     stacks, commands and debuggers at any time\n"
+        ));
+    }
+    let stacks = dir
+        .join(host_files::DIRECTORY)
+        .join(host_files::STACKS_FILE);
+    if stacks.is_file() {
+        let file = shell_word(&stacks);
+        output.print(&format!(
+            "Stacks     {file}    where each thread waits at the end\n"
         ));
     }
     output.print(&format!("Reproduce  {}\n", typed(&report.reproduce)));

@@ -15,7 +15,7 @@ pub(crate) mod stacks;
 mod tests;
 
 pub use log_files::{LogFile, log_files};
-pub use stacks::{default_stop, dump_stacks, save_stacks};
+pub use stacks::{STACKS_FILE, default_stop, dump_stacks, save_stacks};
 
 use index::{Index, KeptFile, OmittedFile};
 use listing::Listing;

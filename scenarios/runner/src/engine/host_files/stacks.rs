@@ -12,7 +12,7 @@ use zabsim_types::visible::{expand_tabs, shown};
 
 /// The file name in [`DIRECTORY`]. No hostname contains an underscore, so this name cannot collide
 /// with a host's directory.
-const FILE: &str = "_stacks.txt";
+pub const STACKS_FILE: &str = "_stacks.txt";
 
 /// The size beyond which the file is truncated.
 const BYTES_MAX: usize = 8 << 20;
@@ -104,7 +104,7 @@ pub fn save_stacks(
     .map(Some)
 }
 
-/// Writes [`FILE`] to the run that is saved in `dir`, and lists it in the index. Creates the hosts'
+/// Writes [`STACKS_FILE`] to the run that is saved in `dir`, and lists it in the index. Creates the hosts'
 /// directory if they had no files.
 pub(crate) fn add_file(dir: &Path, stacks: &str) -> Result<PathBuf, String> {
     let (target, mut text) = (&dir.join(DIRECTORY), shown(stacks).to_string());
@@ -126,12 +126,12 @@ pub(crate) fn add_file(dir: &Path, stacks: &str) -> Result<PathBuf, String> {
         }
     };
     index.files.push(KeptFile {
-        path: FILE.to_string(),
+        path: STACKS_FILE.to_string(),
         bytes: text.len() as u64,
         skipped_bytes: 0,
     });
     index.files.sort_by(|a, b| a.path.cmp(&b.path));
     index.write(target)?;
-    let file = target.join(FILE);
+    let file = target.join(STACKS_FILE);
     replace(&file, &text).map(|()| file)
 }
