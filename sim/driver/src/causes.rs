@@ -19,6 +19,10 @@ const CAUSE_COST: f64 = 3.0;
 /// the most telling of the circumstances that the failed runs share.
 const POSITION_WEIGHT: f64 = 0.3;
 
+/// The smallest number of parts that are joined. In a short campaign, two bugs often give two or three
+/// parts that one circumstance, such as a lost connection, describes about as well.
+const JOINED_MIN: usize = 4;
+
 /// The number of passing runs, and of those with each circumstance.
 #[derive(Clone, Debug, Default)]
 pub struct PassingRuns {
@@ -63,8 +67,16 @@ pub struct Cause<'a, R> {
     pub members: Vec<&'a Circumstances>,
 }
 
-/// The runs that have no cause yet.
-type Remaining<'a, R> = Vec<(&'a Circumstances, &'a Runs<R>)>;
+/// The failed runs with the same circumstances.
+type Member<'a, R> = (&'a Circumstances, &'a Runs<R>);
+
+/// A cause during the search.
+struct Part<'a, R> {
+    /// The circumstance, or [`NO_FAULT`] if the runs need none.
+    text: &'a str,
+    is_decisive: bool,
+    members: Vec<Member<'a, R>>,
+}
 
 impl<R> Default for Causes<R> {
     fn default() -> Self {
@@ -98,71 +110,151 @@ impl<R: Ord> Causes<R> {
         if self.0.keys().all(Circumstances::is_empty) {
             return Vec::new();
         }
-        let (mut remaining, mut causes) = (Vec::from_iter(&self.0), Vec::new());
+        let (mut remaining, mut parts) = (Vec::from_iter(&self.0), Vec::new());
+        let candidates = texts_of(&remaining).len();
         while !remaining.is_empty() {
             let decisive = remaining.iter().find_map(|it| it.0.decisive());
-            let (circumstance, evidence) = decisive
-                .map(|it| (Some(it), CauseEvidence::Decisive))
-                .unwrap_or_else(|| best_predictor(&remaining, passing));
-            let has_it =
-                |it: &mut (&Circumstances, _)| circumstance.is_none_or(|text| it.0.contains(text));
-            let members = Vec::from_iter(remaining.extract_if(.., has_it));
-            let mut examples = Vec::from_iter(members.iter().flat_map(|it| &it.1.examples));
-            examples.sort();
-            examples.truncate(SEEDS_KEPT);
-            causes.push(Cause {
-                circumstance,
-                evidence,
-                runs: members.iter().map(|it| it.1.count).sum(),
-                examples,
-                members: members.iter().map(|it| it.0).collect(),
+            let text = decisive.unwrap_or_else(|| best_predictor(&remaining, passing));
+            let has_it = |it: &mut Member<'_, R>| text == NO_FAULT || it.0.contains(text);
+            parts.push(Part {
+                text,
+                is_decisive: decisive.is_some(),
+                members: remaining.extract_if(.., has_it).collect(),
             });
         }
+        while join_triggers(&mut parts, passing).is_some() {}
+        let causes = parts.iter().map(|it| it.cause(passing, candidates));
+        let mut causes = Vec::from_iter(causes);
         causes.sort_by_key(|it| it.examples[0]);
         causes
     }
 }
 
-/// Returns the circumstance that describes its runs among the `remaining` ones at the lowest cost per
-/// run. Returns no circumstance if those runs need none.
-fn best_predictor<'a, R>(
-    remaining: &Remaining<'a, R>,
-    passing: &[&PassingRuns],
-) -> (Option<&'a str>, CauseEvidence) {
-    let passed: u64 = passing.iter().map(|it| it.runs).sum();
-    // The number of failed runs with each circumstance, and the cost of its positions in them.
-    let mut candidates = BTreeMap::<&str, (u64, f64)>::new();
-    for (circumstances, runs) in remaining {
-        for (position, text) in circumstances.texts.iter().enumerate() {
-            let (count, cost) = candidates.entry(text).or_default();
-            *count += runs.count;
-            *cost += runs.count as f64 * POSITION_WEIGHT * (position as f64).ln_1p();
+impl<'a, R: Ord> Part<'a, R> {
+    /// Describes the part, whose circumstance was one of this many `candidates`.
+    fn cause(&self, passing: &[&PassingRuns], candidates: usize) -> Cause<'a, R> {
+        let mut examples = Vec::from_iter(self.members.iter().flat_map(|it| &it.1.examples));
+        examples.sort();
+        examples.truncate(SEEDS_KEPT);
+        let runs = count(&self.members);
+        let (passed, passed_with) = (
+            passed_with(NO_FAULT, passing),
+            passed_with(self.text, passing),
+        );
+        // The best of many candidates looks good by chance, so its gain must pay for that choice.
+        let gain = surprise(runs, passed) - surprise(runs, passed_with);
+        let evidence = if self.is_decisive {
+            CauseEvidence::Decisive
+        } else if runs > 1 && gain > (candidates as f64).ln().max(CAUSE_COST) {
+            CauseEvidence::Statistics {
+                passed_with,
+                passed,
+            }
+        } else {
+            CauseEvidence::None
+        };
+        Cause {
+            circumstance: Some(self.text).filter(|it| *it != NO_FAULT),
+            evidence,
+            runs,
+            examples,
+            members: self.members.iter().map(|it| it.0).collect(),
         }
     }
-    let scored = candidates.iter().map(|(&text, &(failed, position_cost))| {
-        let hash = circumstance_hash(text);
-        let passed_with = match text {
-            // Every passing run also began without a fault.
-            NO_FAULT => passed,
-            _ => passing.iter().filter_map(|it| it.with.get(&hash)).sum(),
-        };
-        let cost = (CAUSE_COST + position_cost + surprise(failed, passed_with)) / failed as f64;
-        (cost, text, failed, passed_with)
-    });
+}
+
+/// Returns the circumstance that describes its runs among the `remaining` ones at the lowest cost per
+/// run. Returns [`NO_FAULT`] if those runs need none.
+fn best_predictor<'a, R>(remaining: &[Member<'a, R>], passing: &[&PassingRuns]) -> &'a str {
+    let mut candidates = BTreeMap::<&str, Vec<Member<'a, R>>>::new();
+    for member in remaining {
+        for text in &member.0.texts {
+            candidates.entry(text).or_default().push(*member);
+        }
+    }
+    let scored =
+        (candidates.iter()).map(|(text, it)| (cost(text, it, passing) / count(it) as f64, *text));
     let best = scored.min_by(|a, b| a.0.total_cmp(&b.0));
-    let Some((_, text, failed, passed_with)) = best.filter(|it| it.1 != NO_FAULT) else {
-        return (None, CauseEvidence::None);
-    };
-    // The best of many candidates looks good by chance, so its gain must pay for that choice.
-    let gain = surprise(failed, passed) - surprise(failed, passed_with);
-    let evidence = match failed > 1 && gain > (candidates.len() as f64).ln().max(CAUSE_COST) {
-        true => CauseEvidence::Statistics {
-            passed_with,
-            passed,
-        },
-        false => CauseEvidence::None,
-    };
-    (Some(text), evidence)
+    best.map_or(NO_FAULT, |it| it.1)
+}
+
+/// Joins several parts that one circumstance describes at a lower cost. The search is greedy, so it
+/// gives each likely trigger of one bug its own part. Returns `None` if there are no such parts.
+fn join_triggers<'a, R>(parts: &mut Vec<Part<'a, R>>, passing: &[&PassingRuns]) -> Option<()> {
+    let costs = Vec::from_iter(parts.iter().map(|it| cost(it.text, &it.members, passing)));
+    let cost_per_run = |index: usize| costs[index] / count(&parts[index].members) as f64;
+    let mut order = Vec::from_iter((0..parts.len()).filter(|it| !parts[*it].is_decisive));
+    order.sort_by(|a, b| cost_per_run(*b).total_cmp(&cost_per_run(*a)));
+    // The parts whose runs all have each circumstance, starting with the least convincing.
+    let mut sharing = BTreeMap::<&str, Vec<usize>>::new();
+    for index in order {
+        let members = &parts[index].members;
+        let mut texts = texts_of(&members[..1]);
+        texts.retain(|text| members.iter().all(|it| it.0.contains(text)));
+        texts
+            .into_iter()
+            .for_each(|text| sharing.entry(text).or_default().push(index));
+    }
+    let joins = sharing
+        .iter()
+        .flat_map(|(text, all)| (JOINED_MIN..=all.len()).map(|length| (*text, &all[..length])));
+    let scored = joins.map(|(text, joined)| {
+        let members = Vec::from_iter(joined.iter().flat_map(|it| &parts[*it].members).copied());
+        let separately: f64 = joined.iter().map(|it| costs[*it]).sum();
+        (
+            separately - cost(text, &members, passing),
+            text,
+            joined,
+            members,
+        )
+    });
+    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0));
+    let (_, text, joined, members) = best.filter(|it| it.0 > 0.0)?;
+    let mut indexes = 0..;
+    parts.retain(|_| indexes.next().is_some_and(|it| !joined.contains(&it)));
+    // An earlier part can have the same circumstance, and thus the same fingerprint.
+    match parts.iter_mut().find(|it| it.text == text) {
+        Some(part) => part.members.extend(members),
+        None => parts.push(Part {
+            text,
+            is_decisive: false,
+            members,
+        }),
+    }
+    Some(())
+}
+
+fn texts_of<'a, R>(members: &[Member<'a, R>]) -> BTreeSet<&'a str> {
+    members
+        .iter()
+        .flat_map(|it| &it.0.texts)
+        .map(|it| &**it)
+        .collect()
+}
+
+fn count<R>(members: &[Member<'_, R>]) -> u64 {
+    members.iter().map(|it| it.1.count).sum()
+}
+
+/// Returns the number of passing runs with a circumstance. Every run begins with [`NO_FAULT`].
+fn passed_with(text: &str, passing: &[&PassingRuns]) -> u64 {
+    let hash = circumstance_hash(text);
+    let counts = passing.iter().map(|it| match text {
+        NO_FAULT => it.runs,
+        _ => it.with.get(&hash).copied().unwrap_or(0),
+    });
+    counts.sum()
+}
+
+/// Returns the cost, in nats, of describing `members` as one cause with the circumstance `text`.
+fn cost<R>(text: &str, members: &[Member<'_, R>], passing: &[&PassingRuns]) -> f64 {
+    let positions = members.iter().map(|(circumstances, runs)| {
+        let position = circumstances.texts.iter().position(|it| it == text);
+        runs.count as f64 * (position.unwrap_or(0) as f64).ln_1p()
+    });
+    CAUSE_COST
+        + POSITION_WEIGHT * positions.sum::<f64>()
+        + surprise(count(members), passed_with(text, passing))
 }
 
 /// Returns the information, in nats, that tells which of these runs have failed.
@@ -231,6 +323,15 @@ mod tests {
         let passed = ["pc", "qc", "rc", "sc", "p", "q", "r", "s"].repeat(10);
         let failed = ["pc", "pc", "qc", "rc", "rc", "sc"];
         assert_eq!(separate(&failed, &passed), causes([("c", 6)]));
+    }
+
+    #[test]
+    fn many_likely_triggers_of_a_common_failure_are_joined() {
+        let passed = [vec!["c"; 40], vec!["pc", "qc", "rc", "sc"]].concat();
+        let failed = [vec!["c"; 30], ["pc", "qc", "rc", "sc"].repeat(6)].concat();
+        assert_eq!(separate(&failed, &passed), causes([("c", 54)]));
+        let failed = [failed, vec!["tc"; 12]].concat();
+        assert_eq!(separate(&failed, &passed), causes([("c", 54), ("t", 12)]));
     }
 
     #[test]
