@@ -301,6 +301,18 @@ def test_explain_names_the_power_loss_of_a_failed_clients_server(project):
     assert re.search("store loses power .*value", project.zabsim("explain", "saved"))
 
 
+def test_explain_lists_the_request_and_the_write_before_an_exit(project):
+    text = """
+        def step(zk, second):
+            if second == int(name[-1]) and not create(zk, '/setup', 0):
+                sys.exit('cannot initialize')
+        run(step)"""
+    project.scenario(app(text), servers=1)
+    project.zabsim("run", "app.toml", "--out", "saved", code=5)
+    explanation = project.zabsim("explain", "saved")
+    assert re.search("app-1: create /setup.*\n.*app-2: create /setup.*NodeExists", explanation)
+
+
 def test_an_oversized_request_is_named(project):
     program = app("run(lambda zk, _: zk.call(SET, '/', 5000, bytes(5000), -1))", copies=1)
     project.scenario(program, servers=1, frame_bytes_max=4096)

@@ -157,7 +157,7 @@ pub(super) fn add_fault(run: &Run<'_>, lane: Lane, time: Time, rank: Rank, facts
 
 /// Adds the last fault that was active on the process `lane` during `period`. If there is a tie,
 /// adds two faults.
-fn add_fault_during(
+pub(super) fn add_fault_during(
     run: &Run<'_>,
     lane: Lane,
     period: RangeInclusive<Time>,

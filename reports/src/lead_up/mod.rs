@@ -10,6 +10,7 @@ mod data;
 mod facts;
 mod faults;
 mod host_events;
+mod last_requests;
 mod nodes;
 mod replicas;
 mod run;
@@ -51,6 +52,7 @@ pub(crate) fn lead_up(
     host_events::add(&run, &subjects, &mut facts);
     watches::add(&run, &subjects, &mut facts);
     nodes::add(&run, &subjects, &mut facts);
+    last_requests::add(&run, &subjects, &mut facts);
     replicas::add(&run, &subjects, &mut facts);
     LeadUp {
         text: facts.render(),

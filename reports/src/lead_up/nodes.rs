@@ -8,7 +8,7 @@
 use super::calls::{Call, Outcome};
 use super::data::last_change;
 use super::facts::{Facts, Rank};
-use super::host_events::{add_fault, add_session_end};
+use super::host_events::{add_fault, add_fault_during, add_session_end};
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use super::tree::{author, children, created, exists, latest_node, surplus_children};
@@ -23,6 +23,9 @@ const CITED_MAX: usize = 2;
 /// The maximum number of clients whose last request is listed.
 const WAITERS_MAX: usize = 3;
 
+/// The time after a request in which a fault may have interrupted its sequel, in microseconds.
+const INTERRUPTION_US: u64 = 2_000_000;
+
 /// Adds the facts about the znodes of the violation and of `subjects`.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     if !run.recording.programs.is_empty() {
@@ -33,6 +36,17 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     }
     for child in surplus_children(run) {
         add_holder(run, child, "", facts);
+        if let Some(call) = created(child).and_then(|zxid| run.write(zxid)) {
+            add_call(run, call, Rank::Key, facts);
+            let soon = call.since.plus(INTERRUPTION_US).min(run.at);
+            add_fault_during(
+                run,
+                run.lane(call.client),
+                call.since..=soon,
+                Rank::Key,
+                facts,
+            );
+        }
     }
     for subject in subjects {
         add_nodes_of_claim(run, subject, facts);
@@ -40,16 +54,6 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
             add_unacknowledged_write(run, subject, facts);
         }
         add_foreign_deletion(run, subject, facts);
-        if subject.pivot < run.at
-            && !run.is_overdue()
-            && let Some(call) = run.calls_of(subject.host).next_back()
-        {
-            let (name, since) = (subject.name, call.since);
-            facts.state(format!(
-                "{name}'s last request ({since}): {}",
-                call.describe()
-            ));
-        }
     }
     if run.is_overdue() {
         add_waiters(run, subjects, facts);

@@ -102,7 +102,7 @@ pub(super) fn diagnose(loss: &Loss, found: &Inference, inputs: &RecordedInputs) 
         .since
         .map_or(String::new(), |it| format!(" after {it}"));
     let mut message = format!(
-        "{}{since}, although the faults had been over for {}; without faults, {}",
+        "{}{since}, even when the run continued for {} after the faults; without faults, {}",
         property.absence(),
         minutes(loss.waited_us),
         property.evidence()
