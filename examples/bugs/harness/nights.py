@@ -42,10 +42,15 @@ def entries(bug: Bug, failures: list[Failure], out: Path) -> list[bool]:
     seeds = {failure.seed for failure in failures if re.search(bug.symptom, failure.text)}
     summary = json.loads((out / "summary.json").read_text())
     details = json.loads((out / "insights.json").read_text()).get("failures", {})
-    return [entry.get("is_new", False) or failure["fingerprint"] in summary.get("new_failures", [])
-            for failure in summary["failures"]
-            for entry in details.get(failure["fingerprint"], {}).get("causes") or [failure]
-            if any(int(run["seed"], 16) in seeds for run in entry["seeds"])]
+    found = []
+    for failure in summary["failures"]:
+        causes = details.get(failure["fingerprint"], {}).get("causes") or [failure]
+        # A known failure is listed as new too if only some of its causes are.
+        is_new = (failure["fingerprint"] in summary.get("new_failures", [])
+                  and not any(cause.get("is_new") for cause in causes))
+        found += [is_new or cause.get("is_new", False) for cause in causes
+                  if any(int(run["seed"], 16) in seeds for run in cause["seeds"])]
+    return found
 
 
 def measure_nights(zabsim: Path, release: Release, bugs: list[Bug], out: Path,
