@@ -294,8 +294,8 @@ def test_explain_follows_a_lost_item_through_the_tree(project):
 
 def test_explain_names_the_power_loss_of_a_failed_clients_server(project):
     store = shell("echo 1 > value; exec python3 -m http.server 80", name="store", restart="1s")
-    client = shell("sleep 3; python3 -c \"import socket; socket.create_connection(('store', 80))\"; "
-                   "sleep 5; exit 1")
+    connect = "import socket; socket.create_connection(('store', 80))"
+    client = shell(f'sleep 3; python3 -c "{connect}"; sleep 5; exit 1')
     project.scenario(store, client, fault=[fault(POWER_LOSS | {"crash": "store"}, at=4, lasts=1)])
     project.zabsim("run", "app.toml", "--out", "saved", code=5)
     assert re.search("store loses power .*value", project.zabsim("explain", "saved"))

@@ -4,8 +4,8 @@ Each bug has a budget of 10 CPU minutes on its affected version (60 for a whole 
 of that on its fixed version. The exit code is 1 if less than 80% of a part's selected bugs are
 found, if a fixed version shows its bug's symptom, or if a version could not be tested.
 
-With --nights, each affected version gets two campaigns of 2 CPU minutes instead. For 90% of the bugs
-that the first finds, neither may have more than three entries, and the second no new one.
+With --nights, each affected version gets two campaigns of 2 CPU minutes instead. For 90% of the
+bugs that the first finds, neither may have more than three entries, and the second no new one.
 
 Set ZABSIM to use that binary instead of building one with cargo. Set POSTGRESQL_BIN to use another
 directory of PostgreSQL's executables.
@@ -28,7 +28,7 @@ from .campaign import Campaign
 from .catalog import Bug, CheckError, Release, load_bugs
 from .install import INSTALLED, install
 from .nights import measure_nights
-from .trials import SIDES, Trial, follow, plan
+from .trials import SIDES, Side, Trial, follow, plan
 
 TARGET_PERCENT = 80
 QUIET_PERCENT = 90
@@ -128,7 +128,7 @@ def run_benchmark(releases: dict[Release, list[Trial]], out: Path) -> bool:
 def run_command() -> int:
     arguments = parse_arguments()
     bugs = select(arguments.names, arguments.skip, arguments.part)
-    side = "affected" if arguments.nights else arguments.side
+    side: Side | None = "affected" if arguments.nights else arguments.side
     releases = plan(bugs, (side,) if side else SIDES, arguments.scale)
     if arguments.list:
         for bug in bugs:

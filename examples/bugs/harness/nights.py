@@ -1,4 +1,4 @@
-"""Measures whether a second campaign, on new seeds, recognizes the bugs that the first one found."""
+"""Measures whether a second campaign, on new seeds, recognizes the bugs that the first found."""
 
 import json
 import re
