@@ -1,6 +1,6 @@
 //! Selects the faults that reached the programs that a violation concerns.
 
-use super::data::last_change;
+use super::item::last_change;
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use crate::hosts::focus::AFTERMATH_US;

@@ -4,8 +4,8 @@
 //! Such a program is a [`Subject`]. Its *pivot* is the time around which its events are selected,
 //! usually the time of the violation.
 
-use super::data::last_change;
 use super::facts::{Facts, Rank};
+use super::item::last_change;
 use super::run::{Run, distance, program_lane};
 use super::subjects::Subject;
 use crate::fault_names::named;

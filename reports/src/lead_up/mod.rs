@@ -10,6 +10,7 @@ mod data;
 mod facts;
 mod faults;
 mod host_events;
+mod item;
 mod last_requests;
 mod nodes;
 mod replicas;

@@ -6,9 +6,9 @@
 //! that it is created.
 
 use super::calls::{Call, Outcome};
-use super::data::last_change;
 use super::facts::{Facts, Rank};
 use super::host_events::{add_fault, add_fault_during, add_session_end};
+use super::item::last_change;
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use super::tree::{author, children, created, exists, latest_node, surplus_children};

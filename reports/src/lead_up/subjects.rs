@@ -2,7 +2,7 @@
 //! matter. The selection starts with the hosts in [`Focus`], which the HTML report highlights, and
 //! adds others, such as the hosts of a failed application property.
 
-use super::data::last_change;
+use super::item::last_change;
 use super::run::Run;
 use super::tree::creators_of_surplus;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
