@@ -78,7 +78,7 @@ class Cargo(FrontEnd):
                           if it.get("target", {}).get("name") == "behaviors")
 
     def command(self, behavior, variables):
-        return [self.binary, "--ignored"]
+        return [self.binary, "--ignored", "--show-output"]
 
 
 class Pytest(FrontEnd):
