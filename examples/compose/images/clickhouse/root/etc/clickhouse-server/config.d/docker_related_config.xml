@@ -1,0 +1,3 @@
+<yandex>
+  <listen_host>0.0.0.0</listen_host>
+</yandex>

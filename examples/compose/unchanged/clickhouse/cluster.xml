@@ -1,0 +1,23 @@
+<yandex>
+  <zookeeper>
+    <node>
+      <host>zookeeper</host>
+      <port>2181</port>
+    </node>
+  </zookeeper>
+  <remote_servers>
+    <main>
+      <shard>
+        <internal_replication>true</internal_replication>
+        <replica>
+          <host>clickhouse1</host>
+          <port>9000</port>
+        </replica>
+        <replica>
+          <host>clickhouse2</host>
+          <port>9000</port>
+        </replica>
+      </shard>
+    </main>
+  </remote_servers>
+</yandex>

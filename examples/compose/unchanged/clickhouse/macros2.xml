@@ -1,0 +1,6 @@
+<yandex>
+  <macros>
+    <shard>01</shard>
+    <replica>clickhouse2</replica>
+  </macros>
+</yandex>
