@@ -291,7 +291,8 @@ fn lines_by_item<'a>(run: &'a Observed<'_>, program: &'a str, pattern: &Regex) -
 }
 
 /// Checks that every submitted item was processed, and only once if `exactly_once` is set. An item
-/// submitted in the last `within_us` of the run may still be pending.
+/// submitted in the last `within_us` of the run may still be pending, and so may one that a check
+/// command started too early to see.
 fn check_processed(
     run: &Observed<'_>,
     submitted: &Items<'_>,
@@ -325,34 +326,40 @@ fn check_processed(
         .iter()
         .partition(|(item, _)| processed.contains_key(*item));
     let is_final = run.have_all_exited();
+    let starts = run.copies_of(processor).filter_map(|it| it.1.first_start);
+    let read_at = starts.min().filter(|_| run.checks.contains(processor));
     lost.retain(|(_, lines)| {
-        run.healed.is_some() && (is_final || lines[0].at.plus(within_us) <= run.end)
+        run.healed.is_some()
+            && (is_final || lines[0].at.plus(within_us) <= run.end)
+            && read_at.is_none_or(|it| lines[0].at <= it)
     });
     let examined = done.len() + lost.len();
     lost.sort_by_key(|(_, lines)| lines[0].at);
     let mut submitters = BTreeSet::new();
-    let first_lost = lost
-        .iter()
-        .filter(|(_, lines)| submitters.insert(lines[0].instance))
-        .map(|(item, lines)| {
-            let found = diagnosis!(
-                "never-processed",
-                "item {} was submitted {} and never processed ({} of {examined} items)",
-                excerpt(item),
-                author_and_time(lines[0]),
-                lost.len()
-            )
-            .about_host(&run.author(lines[0]).name)
-            .with_context("progress-us", lines[0].at.0)
-            .with_context("item", short(item.to_string(), EXCERPT_CHARS_MAX));
-            let others = run
-                .copies_of(processor)
-                .filter(|it| it.0 != lines[0].instance);
-            (
-                run.end,
-                others.fold(found, |found, it| found.about_host(&it.1.name)),
-            )
-        });
+    let mut reported = Vec::from_iter(lost.iter());
+    reported.retain(|(_, lines)| submitters.insert(lines[0].instance));
+    // A fault that explains the first loss may have preceded the last submission.
+    let last = lost.last();
+    reported.extend(last.filter(|last| reported.iter().all(|it| it.0 != last.0)));
+    let first_lost = reported.into_iter().map(|(item, lines)| {
+        let found = diagnosis!(
+            "never-processed",
+            "item {} was submitted {} and never processed ({} of {examined} items)",
+            excerpt(item),
+            author_and_time(lines[0]),
+            lost.len()
+        )
+        .about_host(&run.author(lines[0]).name)
+        .with_context("progress-us", lines[0].at.0)
+        .with_context("item", short(item.to_string(), EXCERPT_CHARS_MAX));
+        let others = run
+            .copies_of(processor)
+            .filter(|it| it.0 != lines[0].instance);
+        (
+            run.end,
+            others.fold(found, |found, it| found.about_host(&it.1.name)),
+        )
+    });
     let detail = format!(
         "submitted items; {} more were pending",
         submitted.len() - examined

@@ -25,6 +25,8 @@ pub struct Observed<'a> {
     /// The names of the programs that are meant to finish, as opposed to running until they are
     /// stopped.
     pub jobs: BTreeSet<String>,
+    /// The names of the check commands, which read the final state once.
+    pub checks: BTreeSet<String>,
     /// The Unix time at virtual time zero, in microseconds.
     pub wall_clock_start_us: u64,
     /// The lines of stdout, stderr and log files, without ANSI escape sequences.
@@ -61,6 +63,8 @@ pub struct Instance {
     pub program: String,
     /// The number of times that the copy has started.
     pub starts: u32,
+    /// The time of its first start, or `None` if it never started.
+    pub first_start: Option<Time>,
     /// The time of its last start, or `None` if it is not running.
     pub running_since: Option<Time>,
     /// When the copy exited, or `None` if it is running or will start.

@@ -90,8 +90,31 @@ impl Writer<'_> {
             return Ok(image);
         }
         let unpacked = self.work.join("image");
-        image::unpack(source, manifest, &unpacked, &self.cache.limits)?;
+        let relative = self.closest_relative(manifest);
+        image::unpack(
+            source,
+            manifest,
+            &unpacked,
+            &self.cache.limits,
+            relative.as_deref(),
+        )?;
         self.publish(&unpacked, &manifest.id).map_err(Error::cache)
+    }
+
+    /// Returns the directory of the other image that has the most layers in common with `manifest`.
+    fn closest_relative(&self, manifest: &Manifest) -> Option<PathBuf> {
+        let paths = self
+            .cache
+            .directory
+            .read_dir()
+            .ok()?
+            .flatten()
+            .map(|it| it.path());
+        let others = paths.filter(|it| *it != self.cache.image_path(&manifest.id));
+        let (count, path) = others
+            .map(|it| (image::common_layers(&it, manifest), it))
+            .max()?;
+        (count > 0).then_some(path)
     }
 
     fn publish(&self, unpacked: &Path, id: &Digest) -> io::Result<Image> {

@@ -28,8 +28,8 @@ impl Contents<'_> {
         fs::write(self.directory.join(CHECKSUM), self.checksum()?)
     }
 
-    /// Fails unless the contents are the sealed ones. Returns their stamp.
-    pub fn verify(&self) -> io::Result<String> {
+    /// Fails unless the contents are the sealed ones.
+    pub fn verify(&self) -> io::Result<()> {
         let (stamp, stored) = (self.stamp()?, |name| {
             fs::read_to_string(self.directory.join(name))
         });
@@ -40,10 +40,10 @@ impl Contents<'_> {
             // A read-only cache is still usable.
             let _ = fs::write(self.directory.join(STAMP), &stamp);
         }
-        Ok(stamp)
+        Ok(())
     }
 
-    pub fn stamp(&self) -> io::Result<String> {
+    fn stamp(&self) -> io::Result<String> {
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
         let inodes = self.digest(|_, found, hash| {
             (found.ino(), found.len(), found.ctime(), found.ctime_nsec()).hash(hash);

@@ -15,6 +15,7 @@ use crate::layer::LayerReader;
 use crate::limits::Limits;
 use crate::manifest::Manifest;
 use crate::root::{self, Owners};
+use crate::sharing::link_equal_files;
 use crate::source::Source;
 use crate::tree::Tree;
 
@@ -24,6 +25,8 @@ const CONFIG: &str = "config.json";
 /// Contains the UID, the GID (four bytes each) and the NUL-terminated path of each owner.
 const OWNERS: &str = "owners";
 const ROOT: &str = "root";
+/// Contains the diff ID of each layer on a line, from the bottom up.
+const LAYERS: &str = "layers";
 
 /// An unpacked image. The cache does not evict it while this value exists.
 #[derive(Debug)]
@@ -42,15 +45,17 @@ pub struct Image {
     pub owners: Vec<(Vec<u8>, (u32, u32))>,
     /// The defaults for running a container.
     pub config: Config,
-    stamp: String,
+    /// The inode of `root`, which differs if the image has been unpacked again.
+    inode: u64,
     _lock: File,
 }
 
 impl Image {
-    /// Whether no file of the image has changed since it was opened. Visits every inode.
+    /// Whether the image still has the files with which it was opened. Visits every inode.
     pub fn is_intact(&self) -> bool {
-        let stamp = self.root.parent().and_then(|it| contents(it).stamp().ok());
-        stamp.as_ref() == Some(&self.stamp)
+        // Another image changes the stamp when it shares a file, so the contents must decide.
+        self.root.metadata().is_ok_and(|it| it.ino() == self.inode)
+            && (self.root.parent()).is_some_and(|it| contents(it).verify().is_ok())
     }
 }
 
@@ -61,12 +66,14 @@ fn contents(directory: &Path) -> Contents<'_> {
     }
 }
 
-/// Unpacks an image into the new directory `directory`.
+/// Unpacks an image into the new directory `directory`. It shares its files with the unpacked image
+/// in `relative`, where they are equal.
 pub(crate) fn unpack(
     source: &Source,
     manifest: &Manifest,
     directory: &Path,
     limits: &Limits,
+    relative: Option<&Path>,
 ) -> Result<()> {
     ConfigFile::parse(&manifest.config_json)?.into_config()?;
     let spool = directory.join("spool");
@@ -78,11 +85,27 @@ pub(crate) fn unpack(
     }
     let (owners, bytes) = root::write(&tree, &spool, &directory.join(ROOT), limits)?;
     fs::remove_dir_all(spool)
+        .and_then(|()| match relative {
+            Some(relative) => link_equal_files(&relative.join(ROOT), &directory.join(ROOT)),
+            None => Ok(()),
+        })
+        .and_then(|()| fs::write(directory.join(LAYERS), layer_ids(manifest).join("\n")))
         .and_then(|()| fs::write(directory.join(OWNERS), encode_owners(&owners)))
         .and_then(|()| fs::write(directory.join(CONFIG), &manifest.config_json))
         .and_then(|()| fs::write(directory.join(USAGE), bytes.to_string()))
         .and_then(|()| contents(directory).seal())
         .map_err(Error::cache)
+}
+
+fn layer_ids(manifest: &Manifest) -> Vec<String> {
+    Vec::from_iter(manifest.layers.iter().map(|(_, id)| id.to_string()))
+}
+
+/// Returns the number of bottom layers that the image in `directory` shares with `manifest`.
+pub(crate) fn common_layers(directory: &Path, manifest: &Manifest) -> usize {
+    let theirs = fs::read_to_string(directory.join(LAYERS)).unwrap_or_default();
+    let pairs = theirs.lines().zip(layer_ids(manifest));
+    pairs.take_while(|(theirs, ours)| theirs == ours).count()
 }
 
 /// Locks and loads the image `id`. Fails if `directory` is missing, damaged or has another image.
@@ -108,9 +131,10 @@ pub(crate) fn load(directory: &Path, id: &Digest) -> io::Result<Image> {
             last_modification: now,
         },
     );
+    contents(directory).verify()?;
     Ok(Image {
         id: id.to_string(),
-        stamp: contents(directory).verify()?,
+        inode: root.metadata()?.ino(),
         root,
         owners: decode_owners(&fs::read(directory.join(OWNERS))?)
             .ok_or(io::ErrorKind::InvalidData)?,

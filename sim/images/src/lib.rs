@@ -18,6 +18,7 @@ mod manifest;
 mod opening;
 mod reference;
 mod root;
+mod sharing;
 mod source;
 #[cfg(test)]
 mod tests;

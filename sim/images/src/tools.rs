@@ -35,7 +35,12 @@ pub(crate) fn find(name: &str) -> Result<Stored> {
     }
     let mut failures = Vec::new();
     for tool in TOOLS {
-        match inspect(tool, name) {
+        // Podman and Buildah store a local build below `localhost`, where skopeo does not look.
+        let found = inspect(tool, name).or_else(|error| match tool {
+            "skopeo" => inspect(tool, &format!("localhost/{name}")).or(Err(error)),
+            _ => Err(error),
+        });
+        match found {
             Ok(id) => return Ok(Stored { tool, id }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => failures.push(format!("{tool}: {error}")),

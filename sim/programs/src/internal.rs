@@ -1,5 +1,7 @@
 //! The interface for zabsim's other crates. Any release can change it.
 
+pub use zabsim_shim::protocol::internal::Container;
+
 /// Problems of the real machine.
 pub mod machine_problem {
     pub use crate::machine_problem::*;

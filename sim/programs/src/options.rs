@@ -3,8 +3,9 @@
 //! A *visible path* is a path as the program sees it. A *real path* is the location of the same
 //! file on the machine that runs zabsim.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
+use zabsim_shim::protocol::internal::Container;
 use zabsim_shim::protocol::{IpFamily, Probe, Relocation, Root};
 
 /// The output stream number of the first file in [`Options::tapped_files`]. Streams 1 and 2 are
@@ -108,6 +109,15 @@ pub struct Options {
     /// Whether other programs have the same address, and exchange local traffic with this one.
     #[doc(hidden)]
     pub has_neighbors: bool,
+    /// The rules of the container runtime, or `None` if the host is not a container.
+    #[doc(hidden)]
+    pub container: Option<Container>,
+    /// Whether `Launch::names` are in a DNS server at Docker's address, and not in `/etc/hosts`.
+    #[doc(hidden)]
+    pub has_embedded_dns: bool,
+    /// The TCP ports on loopback that lead to other hosts, unless the program listens on them.
+    #[doc(hidden)]
+    pub forwarded_ports: Vec<(u16, SocketAddrV4)>,
 }
 
 impl Options {

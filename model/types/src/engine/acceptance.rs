@@ -2,7 +2,7 @@
 
 use super::symptom::essential;
 use crate::cause::Cause;
-use crate::report::circumstances::{Acceptance, CODE, Circumstances};
+use crate::report::circumstances::{ANY_FAULT, Acceptance, CODE, Circumstances, NO_FAULT};
 
 impl Acceptance {
     /// Returns the entry to suggest for a violation of `check`.
@@ -15,6 +15,7 @@ impl Acceptance {
             property: check.into(),
             violation: fields,
             when: when.map(String::from),
+            explained_by: Vec::new(),
             reason: "TODO: explain why this is acceptable".into(),
         }
     }
@@ -29,7 +30,12 @@ impl Acceptance {
 
     /// Whether the entry applies to an application's violation with these circumstances.
     pub fn applies_in(&self, circumstances: &Circumstances) -> bool {
+        let explains = |text: &String| match &**text {
+            ANY_FAULT => !circumstances.contains(NO_FAULT),
+            text => circumstances.contains(text),
+        };
         !circumstances.is_empty()
+            && (self.explained_by.is_empty() || self.explained_by.iter().any(explains))
             && self
                 .when
                 .as_ref()

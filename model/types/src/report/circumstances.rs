@@ -13,6 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The circumstance of a violation that preceded all faults.
 pub const NO_FAULT: &str = "no fault had fired";
 
+/// The item of [`Acceptance::explained_by`] that every fault satisfies.
+pub const ANY_FAULT: &str = "any fault";
+
 /// The key of [`Acceptance::violation`] for the code of a violation.
 pub(crate) const CODE: &str = "code";
 
@@ -75,6 +78,10 @@ pub struct Acceptance {
     /// The circumstance that the violation must have. `None` means any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<String>,
+    /// The circumstances of which one must follow the submission of a lost item, or [`ANY_FAULT`].
+    /// Empty if the entry has no such condition.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub explained_by: Vec<String>,
     /// The reason why the violation is acceptable.
     pub reason: String,
 }
@@ -105,6 +112,7 @@ impl Acceptance {
             violation,
             when,
             reason,
+            ..
         } = self;
         let is_ambiguous = all.any(|it| {
             (&it.property, &it.when, &it.reason) == (property, when, reason)
@@ -125,8 +133,13 @@ impl Acceptance {
         if !self.violation.is_empty() {
             text += &format!("violation = {}\n", self.inline_table());
         }
+        if !self.explained_by.is_empty() {
+            let texts = Vec::from_iter(self.explained_by.iter().map(|it| quoted(it)));
+            text += &format!("explained_by = [{}]\n", texts.join(", "));
+        }
         text += &match &self.when {
             Some(when) => format!("when = {}\n", quoted(when)),
+            None if !self.explained_by.is_empty() => String::new(),
             None => "# Without `when`, this accepts every cause of the violation.\n".into(),
         };
         text + &format!("reason = {}\n", quoted(&self.reason))

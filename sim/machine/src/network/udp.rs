@@ -6,6 +6,9 @@ use std::net::SocketAddrV4;
 use zabsim_programs::Control;
 use zabsim_types::Time;
 
+/// The port to which the shim sends an ICMP echo.
+const ECHO_PORT: u16 = 0;
+
 impl Network {
     /// Starts a fault that drops and duplicates datagrams, until [`restore`](Self::restore) is
     /// called with the same `injection` ID. `lost` and `duplicated` are rates per 1,000 datagrams.
@@ -24,6 +27,9 @@ impl Network {
         bytes: Vec<u8>,
     ) {
         let from = SocketAddrV4::new(self.address(host), source_port);
+        if to.port() == ECHO_PORT {
+            return self.echo(now, host, (from, to), bytes);
+        }
         for peer in self.hosts_at(*to.ip()).to_vec() {
             let copies = match from.ip() == to.ip() {
                 true => usize::from(peer != host),
@@ -38,6 +44,25 @@ impl Network {
                     QueuedEvent::Packet(host, Control::Datagram { from, to, bytes }),
                 );
             }
+        }
+    }
+
+    /// Returns a datagram to its sender `host`, if the machine at `to` can be reached and respond.
+    fn echo(
+        &mut self,
+        now: Time,
+        host: HostId,
+        (from, to): (SocketAddrV4, SocketAddrV4),
+        bytes: Vec<u8>,
+    ) {
+        if let Some(peer) = self.host_at(*to.ip())
+            && self.is_reachable((host, peer))
+        {
+            let received_at = self.paths.arrival(now, (host, peer), bytes.len());
+            let at = self.paths.arrival(received_at, (peer, host), bytes.len());
+            let (from, to) = (to, from);
+            let reply = Control::Datagram { from, to, bytes };
+            self.schedule(at, host, QueuedEvent::Packet(peer, reply));
         }
     }
 

@@ -14,6 +14,8 @@ pub struct Progress {
     pub now: Time,
     /// Whether the faults have begun, so that the run no longer waits for any unit to be ready.
     pub have_faults_begun: bool,
+    /// Whether any fault has taken effect so far.
+    pub has_fault_fired: bool,
     /// Whether all faults have ended.
     pub have_faults_ended: bool,
 }
@@ -55,12 +57,16 @@ pub enum Input {
     },
     /// Advances the rolling restarts. A timer does that too.
     ContinueRestarts,
+    /// All faults have ended.
+    EndFaults,
     /// Keeps the failures before this time from counting toward a crash loop. A restarted service
     /// may refuse to run until its previous session has expired, as Kafka does.
     ExcuseFailuresUntil(Time),
     /// The time allowed for recovery has passed, so the services that are not ready are overdue, as
     /// are the units whose last health check failed.
     EndRecovery,
+    /// Stops the workloads for good, if a check will follow.
+    StopWorkloads,
     /// Starts the checks.
     StartChecks,
     /// The response to an [`Effect::Resume`].

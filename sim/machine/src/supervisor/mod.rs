@@ -9,6 +9,7 @@
 //! 3. Pass [`Input::Timer`] when [`Unit::next_at`] is due. A unit's deadline can change with each
 //!    of its own inputs, and with [`Effect::SetTimer`] and [`Effect::Terminate`].
 
+mod exit;
 mod health;
 mod messages;
 mod policy;
@@ -19,7 +20,7 @@ mod tests;
 mod unit;
 
 pub use messages::{Continuation, Effect, Input, Progress, UnitId};
-pub use policy::{Goal, Policy, ReadyWhen, Restart};
+pub use policy::{Backoff, Goal, Policy, ReadyWhen, Restart};
 pub use unit::Unit;
 
 use crate::exit::ProgramEnd;
@@ -113,6 +114,8 @@ impl Supervisor {
             Input::QueueRestart { unit, id, upgrades } => self.queue_restart(id, unit, upgrades),
             Input::ContinueRestarts => self.continue_restarts(at),
             Input::ExcuseFailuresUntil(end) => self.excused_until = end,
+            Input::EndFaults => self.reset_backoffs(at.now),
+            Input::StopWorkloads => self.stop_workloads(at),
             Input::EndRecovery => self.mark_overdue_services(),
             Input::StartChecks => self.start_checks(at.now),
             Input::Resume(id, Continuation(next)) => self.then(at, id, next),
@@ -215,41 +218,6 @@ impl Supervisor {
     fn exit(&mut self, at: Progress, id: UnitId, end: ProgramEnd) {
         self.effects.push((id, Effect::Kill(Unsynced::Kept)));
         self.then(at, id, Next::FinishExit(end));
-    }
-
-    /// Runs the program after a successful setup. Otherwise schedules a restart or records the
-    /// final exit.
-    fn finish_exit(&mut self, at: Progress, id: UnitId, end: ProgramEnd) {
-        let (unit, has_succeeded) = (&mut self.units[id], end == ProgramEnd::Exited(0));
-        let was_stopping = unit.is_stopping();
-        unit.is_ready = false;
-        if was_stopping && !unit.policy.shares_machine {
-            self.effects.push((id, Effect::ReleaseMachine));
-        }
-        let is_late = at.have_faults_ended && at.now >= self.excused_until;
-        unit.late_failures += u32::from(is_late && !has_succeeded);
-        let has_quit = has_succeeded && unit.phase == Phase::Running;
-        unit.late_quits += u32::from(is_late && has_quit);
-        if unit.phase == Phase::SettingUp && has_succeeded {
-            unit.is_set_up = true;
-            self.effects.push((id, Effect::SetUp));
-            self.effects.push((id, Effect::Launch));
-        } else if let Some(delay_us) = unit.policy.restart_delay_us(&end, was_stopping) {
-            if !has_succeeded && !was_stopping {
-                unit.begin_probation(at.now, delay_us);
-            }
-            unit.phase = Phase::Backoff(at.now.plus(delay_us));
-            self.effects.push((id, Effect::Stopped(end)));
-        } else {
-            (unit.phase, unit.ready_by, unit.has_succeeded) = (Phase::Exited, None, has_succeeded);
-            self.exited += 1;
-            self.effects.push((id, Effect::Ended(end)));
-            if has_succeeded && unit.policy.ready_when == ReadyWhen::Succeeded {
-                self.then(at, id, Next::BecomeReady);
-            } else if !unit.has_been_ready {
-                self.then(at, id, Next::FailStartup);
-            }
-        }
     }
 
     fn crash(&mut self, at: Progress, id: UnitId, unsynced: Unsynced) {

@@ -36,6 +36,8 @@ pub enum Goal {
     Service,
     /// The unit must have exited.
     Job,
+    /// The unit generates load, and is stopped before the checks start.
+    Workload,
     /// The unit is a job that starts only when the final state is checked.
     Check,
 }
@@ -56,6 +58,10 @@ pub enum ReadyWhen {
 pub struct Restart {
     /// The time from the exit to the next start, in microseconds.
     pub delay_us: u64,
+    /// How that delay grows, or `None` if it is constant.
+    pub backoff: Option<Backoff>,
+    /// Whether it restarts only once a fault has fired, and not in a crash loop.
+    pub only_after_faults: bool,
     /// Whether it restarts after exit code 0.
     pub after_success: bool,
     /// Whether it restarts after another exit code.
@@ -64,17 +70,23 @@ pub struct Restart {
     pub after_signal: bool,
 }
 
-impl Policy {
-    /// Returns the delay before the restart that follows `end`, or `None` if there is no restart.
-    /// `was_stopping` is whether a rolling restart had sent the stop signal.
-    pub(super) fn restart_delay_us(&self, end: &ProgramEnd, was_stopping: bool) -> Option<u64> {
-        let restarts = match end {
-            ProgramEnd::Failed(_) | ProgramEnd::Hung(_) => return None,
-            _ if was_stopping => return Some(0),
-            ProgramEnd::Exited(0) => self.restart?.after_success,
-            ProgramEnd::Exited(_) => self.restart?.after_error,
-            ProgramEnd::Killed(_) => self.restart?.after_signal,
-        };
-        restarts.then_some(self.restart?.delay_us)
+/// A restart delay that doubles with each consecutive exit.
+#[derive(Clone, Copy, Debug)]
+pub struct Backoff {
+    /// The longest delay, in microseconds.
+    pub delay_us_max: u64,
+    /// The uptime after which the delay is the initial one again, in microseconds.
+    pub reset_after_us: u64,
+}
+
+impl Restart {
+    /// Whether the unit restarts after it has ended by itself in this way.
+    pub(super) fn follows(&self, end: &ProgramEnd) -> bool {
+        match end {
+            ProgramEnd::Failed(_) | ProgramEnd::Hung(_) => false,
+            ProgramEnd::Exited(0) => self.after_success,
+            ProgramEnd::Exited(_) => self.after_error,
+            ProgramEnd::Killed(_) => self.after_signal,
+        }
     }
 }

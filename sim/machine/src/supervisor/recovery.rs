@@ -2,7 +2,7 @@
 //! goals.
 
 use super::Supervisor;
-use super::messages::{Effect, UnitId};
+use super::messages::{Effect, Progress, UnitId};
 use super::policy::Goal;
 use super::unit::{Phase, Unit};
 use zabsim_types::Time;
@@ -17,9 +17,13 @@ impl Supervisor {
     /// Returns the time until which the run must continue to detect a crash loop, or `None` if
     /// every service has either recovered or failed permanently.
     pub fn probation_end(&self, now: Time) -> Option<Time> {
-        let undecided = self
-            .with_goal(Goal::Service)
-            .filter(|it| !it.is_permanently_down());
+        let must_run = |unit: &&Unit| {
+            let restart = unit.policy.restart;
+            unit.policy.goal == Some(Goal::Service)
+                || restart.is_some_and(|it| it.only_after_faults)
+        };
+        let services = self.units.iter().filter(must_run);
+        let undecided = services.filter(|it| !it.is_permanently_down());
         let end = undecided.map(|it| it.probation_until).max()?;
         (end > now && self.has_live_units()).then_some(end)
     }
@@ -49,6 +53,32 @@ impl Supervisor {
     pub fn has_restarting_services(&self) -> bool {
         let mut units = self.units.iter();
         self.has_live_units() && units.any(|it| it.is_overdue && it.phase != Phase::Exited)
+    }
+
+    pub(super) fn stop_workloads(&mut self, at: Progress) {
+        if !self.has_running_checks() {
+            return;
+        }
+        for (id, unit) in self.units.iter_mut().enumerate() {
+            if unit.policy.goal != Some(Goal::Workload) || unit.phase == Phase::Exited {
+                continue;
+            }
+            unit.is_retired = true;
+            // The timer ends a unit that has no process.
+            let (timeout_us, effect) = match unit.has_process() {
+                true => (unit.policy.stop_timeout_us, Effect::Terminate),
+                false => (0, Effect::SetTimer),
+            };
+            unit.phase = Phase::Stopping(at.now.plus(timeout_us));
+            self.effects.push((id, effect));
+        }
+    }
+
+    /// Whether a workload has yet to exit after [`StopWorkloads`](super::Input::StopWorkloads).
+    pub fn has_stopping_workloads(&self) -> bool {
+        self.units
+            .iter()
+            .any(|it| it.is_retired && it.is_stopping())
     }
 
     pub(super) fn start_checks(&mut self, now: Time) {
@@ -86,6 +116,7 @@ impl Supervisor {
                 unit.is_permanently_down() || unit.is_overdue && !unit.is_ready && !is_cut_short
             }
             Goal::Job | Goal::Check => unit.phase != Phase::Exited && !is_cut_short,
+            Goal::Workload => false,
         };
         unit.policy
             .goal

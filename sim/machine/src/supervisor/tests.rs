@@ -16,6 +16,8 @@ fn service(program: &str) -> Policy {
         health_retries: None,
         restart: Some(Restart {
             delay_us: SECOND,
+            backoff: None,
+            only_after_faults: false,
             after_success: false,
             after_error: true,
             after_signal: true,
@@ -36,6 +38,7 @@ impl Caller {
         let at = Progress {
             now: Time::ZERO,
             have_faults_begun: false,
+            has_fault_fired: false,
             have_faults_ended: false,
         };
         Caller {

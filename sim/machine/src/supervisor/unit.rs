@@ -54,6 +54,10 @@ pub struct Unit {
     pub(super) has_succeeded: bool,
     /// The number of consecutive health checks that have failed since the copy became ready.
     pub(super) failed_checks: u32,
+    /// The latest restart delay under a backoff, in microseconds. It is 0 before the first.
+    pub(super) backoff_us: u64,
+    /// Whether the copy has been told to stop for good, so that any exit is a success.
+    pub(super) is_retired: bool,
     /// The time of the copy's latest start.
     pub(super) started_at: Time,
     /// The time until which the copy must keep running to show that its last failure does not
@@ -77,6 +81,8 @@ impl Unit {
             late_quits: 0,
             has_succeeded: false,
             failed_checks: 0,
+            backoff_us: 0,
+            is_retired: false,
             started_at: Time::ZERO,
             probation_until: Time::ZERO,
             is_overdue: false,
@@ -122,6 +128,11 @@ impl Unit {
     /// Whether the unit is stopping, or was ready and may be so again.
     pub fn is_restarting(&self) -> bool {
         self.is_stopping() || self.has_been_ready && !self.is_ready && self.phase != Phase::Exited
+    }
+
+    /// Whether the unit's dependencies are ready, and it is about to start for the first time.
+    pub fn awaits_first_start(&self) -> bool {
+        matches!(self.phase, Phase::Backoff(_)) && !self.is_set_up
     }
 
     /// Whether a timer at `now` starts the unit.

@@ -40,6 +40,9 @@ const IDLE_STEP_US: u64 = 1_000_000;
 /// A run ends early when its programs' saved traffic and output reach this many bytes.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
+/// Returns whether the run should go on.
+type MayContinue<'a> = &'a mut dyn FnMut(&Live<'_>) -> bool;
+
 /// The unmodified programs of a run.
 pub struct ProgramRun<'a> {
     /// The programs.
@@ -102,8 +105,9 @@ pub(super) fn run_monitored(
         record_bytes_max: RECORD_BYTES_MAX,
     };
     let recovery_us = recovery_us(&programs, held);
-    // A violation that the scenario accepts must not end the run.
-    let may_end_early = may_end_early && options.context.accepted.is_empty();
+    // A violation that the scenario accepts must not end the run. A lost item never does.
+    let mut accepted = options.context.accepted.iter();
+    let may_end_early = may_end_early && accepted.all(|it| !it.explained_by.is_empty());
     let drive = move |simulator: &mut Simulator| {
         let watch = FailureWatch::new(&programs, seed).filter(|_| may_end_early);
         run_phases(
@@ -111,7 +115,7 @@ pub(super) fn run_monitored(
             programs,
             aimed,
             recovery_us,
-            watch,
+            (watch, may_end_early),
             monitor,
         )
     };
@@ -129,7 +133,7 @@ fn run_phases(
     programs: Vec<ProgramSpec>,
     aimed: Option<FaultSelection>,
     recovery_us: u64,
-    mut watch: Option<FailureWatch>,
+    (mut watch, may_end_early): (Option<FailureWatch>, bool),
     monitor: Option<Monitor>,
 ) {
     let is_complete = monitor.as_ref().is_none_or(|it| it.is_complete);
@@ -195,9 +199,18 @@ fn run_phases(
         let limit = monitor.as_ref().and_then(|it| it.heals_at);
         run_faults(live, (begin, limit), &mut may_continue);
     }
+    // A check command would only fail because of a crash loop, and hide that cause.
+    let mut has_skipped_checks = false;
+    let mut skips_checks = |supervisor: &Supervisor| {
+        has_skipped_checks =
+            may_end_early && supervisor.has_crash_loop() && supervisor.has_running_checks();
+        has_skipped_checks
+    };
     if may_continue(live) {
-        run_recovery(live, recovery_us, examines_tree, monitor, &mut may_continue);
+        let conditions = (&mut may_continue as _, &mut skips_checks as _);
+        run_recovery(live, recovery_us, examines_tree, monitor, conditions);
     }
+    is_cut_short |= has_skipped_checks;
     if is_cut_short {
         let event = HostEvent::EndedEarly.into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), event));
@@ -213,7 +226,7 @@ fn run_phases(
 fn run_faults(
     live: &mut Live<'_>,
     (begin, limit): (Time, Option<Time>),
-    may_continue: &mut dyn FnMut(&Live<'_>) -> bool,
+    may_continue: MayContinue<'_>,
 ) {
     let limit = limit.unwrap_or(Time(u64::MAX));
     let end = |live: &Live<'_>| limit.min(begin.plus(live.simulator.plan.safety_us));
@@ -237,9 +250,10 @@ fn run_recovery(
     recovery_us: u64,
     examines_tree: bool,
     monitor: Option<Monitor>,
-    may_continue: &mut dyn FnMut(&Live<'_>) -> bool,
+    (may_continue, skips_checks): (MayContinue<'_>, &mut dyn FnMut(&Supervisor) -> bool),
 ) -> Option<()> {
     live.heal();
+    live.simulator.supervise(Input::EndFaults);
     let session_us = longest_session_us(live.simulator);
     if session_us > 0 {
         let end = live.now().plus(session_us + TAKEOVER_US);
@@ -273,6 +287,10 @@ fn run_recovery(
         (monitor.after_recovery)(live);
         monitor.is_complete.then_some(())?;
     }
+    (!skips_checks(live.simulator.supervisor())).then_some(())?;
+    live.simulator.supervise(Input::StopWorkloads);
+    // Each workload has a stop timeout.
+    continue_while(live, Time(u64::MAX), Supervisor::has_stopping_workloads)?;
     live.simulator.supervise(Input::StartChecks);
     let deadline = live.simulator.supervisor().check_deadline(live.now());
     continue_while(live, deadline, Supervisor::has_running_checks)

@@ -121,6 +121,8 @@ pub enum Readiness {
         /// The time allowed for one attempt, in microseconds.
         timeout_us: u64,
     },
+    /// The program exits with code 0, as a one-time setup does.
+    Exit,
 }
 
 /// The exits after which a program is restarted, like systemd's `Restart=`.
@@ -136,6 +138,9 @@ pub enum RestartPolicy {
     Signal,
     /// Any exit.
     Always,
+    /// A failure once a fault has fired, as if an operator started the program again. It gives a
+    /// warning. A programming error or a crash loop still fails the run.
+    Fault,
 }
 
 /// The required state of a program at the end of a run.
@@ -149,6 +154,8 @@ pub enum ProgramKind {
     /// A protected job that verifies the final state. It starts after the faults have ended and the
     /// other programs have had time to recover.
     Check,
+    /// The program generates load. It is stopped before the checks start.
+    Workload,
 }
 
 /// Returns the file system that a host's settings select. `directory_sync` is the older way to

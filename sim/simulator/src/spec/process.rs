@@ -49,6 +49,24 @@ pub struct ProcessSettings {
     pub stop_signal: Option<String>,
     /// The name that the processes see for their host.
     pub hostname: Option<String>,
+    /// The options of the container runtime. With `None`, only the platform `docker` has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub container: Option<ContainerSettings>,
+}
+
+/// The options of the container runtime that runs an image.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct ContainerSettings {
+    /// The paths of the read-only mounts. `/` is the image, without the mounts on it.
+    pub read_only: Vec<String>,
+    /// Whether an init process passes signals on, so that they have their default actions.
+    pub init: bool,
+    /// The memory limit that runtimes can read, in MiB, or `None` for no limit.
+    pub memory_mib: Option<u32>,
+    /// The CPU limit that runtimes can read, in thousandths of a CPU, or `None` for no limit.
+    pub millicpus: Option<u32>,
+    /// The names of the image's variables that the processes do not get.
+    pub unset: Vec<String>,
 }
 
 /// The layers of a program or of the real servers, above their command and environment.
@@ -146,6 +164,7 @@ impl ProcessSettings {
             working_directory: layer.working_directory.or(self.working_directory),
             stop_signal: layer.stop_signal.or(self.stop_signal),
             hostname: layer.hostname.or(self.hostname),
+            container: layer.container.or(self.container),
         }
     }
 
@@ -183,6 +202,7 @@ impl ProcessSettings {
         let has_image = self.image.is_some();
         for (key, is_set) in [
             ("entrypoint", self.entrypoint.is_some()),
+            ("container", self.container.is_some()),
             ("working_directory", self.working_directory.is_some()),
             (
                 "user",

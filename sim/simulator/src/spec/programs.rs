@@ -271,8 +271,12 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
                 owner.ok_or_else(|| invalid("host", unknown_program_message(name, programs)))?;
             let is_alike = owner.copies == program.copies && owner.host.protected == host.protected;
             if !is_alike || owner.host.shared_with.is_some() {
-                let hint =
-                    "name a program without `host`, and with the same `copies` and `protected`";
+                let hint = match checks[index] {
+                    true => "a check command is protected, so remove its `host`",
+                    false => {
+                        "name a program without `host`, and with the same `copies` and `protected`"
+                    }
+                };
                 return Err(invalid(
                     "host",
                     format!("cannot share the hosts of {name}\nhint: {hint}"),

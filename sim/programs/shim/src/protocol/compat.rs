@@ -56,7 +56,8 @@ encode_as_current!(Setup {
     address host names disk user mounts report_reads tapped_files pause_before
 } + {
     instruments ip_family name_server machine_id relocation has_simulator preloaded_classes root
-    changes probes health_interval_ns has_neighbors initial_time_s
+    changes probes health_interval_ns has_neighbors initial_time_s container has_embedded_dns
+    forwarded_ports
 });
 
 /// See [`frames::Request`].

@@ -1,4 +1,5 @@
-//! The settings that make a host resemble a container: its root file system and its probes.
+//! The settings that make a host resemble a container: its root file system, the rules of its
+//! runtime, and its probes.
 
 use super::codec::{Field, encode_struct};
 
@@ -31,6 +32,22 @@ pub struct Root {
     pub user: String,
 }
 encode_struct!(Root { upper lower owners binds directory user });
+
+/// The rules of a container runtime. They include file permissions, `ping` and a writable
+/// `/etc/hosts`.
+#[derive(Clone, Debug, Default)]
+pub struct Container {
+    /// The visible path of each mount, and whether it is read-only. The root's path is empty. The
+    /// longest path that contains a file applies.
+    pub mounts: Vec<(Vec<u8>, bool)>,
+    /// Whether signals reach the first process as they reach any other, as behind an init process.
+    pub has_init: bool,
+    /// The memory limit in the control group's files, or `None` for no limit.
+    pub memory_bytes: Option<u64>,
+    /// The CPU limit in the control group's files, in thousandths of a CPU, or `None` for no limit.
+    pub millicpus: Option<u32>,
+}
+encode_struct!(Container { mounts has_init memory_bytes millicpus });
 
 /// A command that runs on the host periodically, alongside the program.
 #[derive(Clone, Debug)]

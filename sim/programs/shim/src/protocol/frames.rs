@@ -2,13 +2,13 @@
 //! program's own clock, which may drift from the simulator's.
 
 use super::codec::{Field, encode_enum, encode_struct};
-use super::container::{Probe, Root};
+use super::container::{Container, Probe, Root};
 use super::host::{Epoch, IpFamily};
 use super::inspection;
 use super::messages::{Control, Event, Input, Output};
 use super::preemption::Query;
 use super::relocation::Relocation;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The configuration that the shim receives at startup.
 #[derive(Clone, Debug)]
@@ -84,16 +84,22 @@ pub struct Setup {
     pub has_neighbors: bool,
     /// The time of the files that exist at the start, in seconds since 1970. `None` means 2026.
     pub initial_time_s: Option<u64>,
+    /// The rules of the container runtime, or `None` if the host is not a container.
+    pub container: Option<Container>,
+    /// Whether the shim's DNS server has Docker's address, and `/etc/hosts` omits `names`.
+    pub has_embedded_dns: bool,
+    /// The TCP ports on loopback that lead to other hosts, unless this host listens on them.
+    pub forwarded_ports: Vec<(u16, SocketAddrV4)>,
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
-    health_interval_ns has_neighbors initial_time_s
+    health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwarded_ports
 });
 
 impl Setup {
-    /// Returns the names in `/etc/hosts`, starting with the host's own.
+    /// Returns the names that the host resolves itself, starting with its own.
     pub fn local_names(&self) -> Vec<(String, Ipv4Addr)> {
         let own = (self.host.clone(), self.address);
         // A repeated entry would make `getaddrinfo` return the address twice.

@@ -43,6 +43,7 @@ pub use relocation::Relocation;
 
 /// The current top-level messages. Any release can change them.
 pub mod internal {
+    pub use super::container::Container;
     pub use super::frames::{Report, Request, Resume, Setup};
 
     /// A [`watch`](super::watch) word that the shim sets to 1 if a real disk is full.

@@ -16,7 +16,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_types::internal::circumstances::{Circumstances, NO_FAULT, circumstance_hash};
+use zabsim_types::internal::circumstances::{
+    ANY_FAULT, Circumstances, NO_FAULT, circumstance_hash,
+};
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{RunReport, Violation};
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
@@ -35,6 +37,10 @@ const CONFLICT_LOOKBACK_US: u64 = 3_000_000;
 
 /// The same for a failure that a program reports itself, usually after a timeout.
 const REPORT_LOOKBACK_US: u64 = 30_000_000;
+
+/// The time that a writer may take to print an acknowledgment that a server has sent before a
+/// fault, in microseconds.
+const ACKNOWLEDGMENT_US: u64 = 2_000_000;
 
 /// The maximum number of circumstances of a violation.
 const TEXTS_MAX: usize = 64;
@@ -83,7 +89,9 @@ impl RunCircumstances {
     pub fn accept(&self, report: &mut RunReport, check: &str, at: Time, found: &Diagnosis) -> bool {
         let circumstances = LazyCell::new(|| self.of_violation(check, at, &found.cause));
         let entry = report.accepted.iter().position(|it| {
-            it.entry.describes(check, &found.cause) && it.entry.applies_in(&circumstances)
+            it.entry.describes(check, &found.cause)
+                && it.entry.applies_in(&circumstances)
+                && self.explains_loss(&it.entry.explained_by, &found.cause)
         });
         if let Some(entry) = entry {
             let has_ended = check == "program" && found.cause.code != "restarted";
@@ -96,6 +104,22 @@ impl RunCircumstances {
             });
         }
         entry.is_some()
+    }
+
+    /// Whether one of `texts` occurred after the submission of the item that `cause` reports as
+    /// lost. Without `texts`, any violation is explained.
+    fn explains_loss(&self, texts: &[String], cause: &Cause) -> bool {
+        let submitted_us = cause
+            .context
+            .get("progress-us")
+            .and_then(|it| it.parse().ok());
+        let follows = |period: &(Time, Time)| {
+            submitted_us.is_some_and(|us| Time(us) <= period.1.plus(ACKNOWLEDGMENT_US))
+        };
+        let mut events = self.events.all.iter();
+        texts.is_empty()
+            || texts.iter().any(|it| it == ANY_FAULT)
+            || events.any(|((_, text), it)| texts.contains(text) && it.periods.iter().any(follows))
     }
 
     /// Returns the circumstances of a violation of `check` at the time `at`.

@@ -185,7 +185,7 @@ fn claims_of(program: &ProgramSpec) -> impl Iterator<Item = (&ClaimSpec, &ClaimO
 
 fn declares_property(program: &ProgramSpec) -> bool {
     let host = &program.host;
-    host.kind.is_some()
+    host.kind.is_some_and(|it| it != ProgramKind::Workload)
         || host.history.is_some()
         || !host.expectations.is_empty()
         || claims_of(program).any(|(_, options)| !options.framework)

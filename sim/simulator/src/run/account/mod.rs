@@ -26,7 +26,7 @@ pub use warnings::{ReportedWarnings, Warning, warnings_of, warnings_of_programs}
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::circumstances::describe_use;
+use zabsim_types::internal::circumstances::{Accepted, describe_use};
 use zabsim_types::internal::fault_coverage::FaultCoverage;
 use zabsim_types::internal::run::RunReport;
 
@@ -166,7 +166,9 @@ impl Account {
 /// Returns 1 for each `[[accept]]` entry that a run has used and 0 for the others, by label.
 pub fn accepted_uses(report: &RunReport) -> BTreeMap<String, u64> {
     let mut uses = BTreeMap::new();
-    for it in &report.accepted {
+    // An entry for a documented loss is no mistake if no run suffers that loss.
+    let is_listed = |it: &&Accepted| it.violations > 0 || it.entry.explained_by.is_empty();
+    for it in report.accepted.iter().filter(is_listed) {
         let label = it.entry.label(report.accepted.iter().map(|it| &it.entry));
         *uses.entry(label).or_default() |= u64::from(it.violations > 0);
     }

@@ -12,7 +12,9 @@ use crate::environment::host_event::HostEvent;
 use crate::record::redaction::Redaction;
 use crate::run::RunOutcome;
 use crate::spec::programs::{ProgramSpec, is_progress_report, plain_line, regex};
-use crate::spec::{Action, DeliberateExit, HostTarget, Plan, ProgramFault, ProgramKind, Target};
+use crate::spec::{
+    Action, DeliberateExit, HostTarget, Plan, ProgramFault, ProgramKind, RestartPolicy, Target,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::{Diagnosis, LastOutput};
 use zabsim_types::internal::normalized;
@@ -60,6 +62,8 @@ struct Failure<'a> {
     /// The error as the copy printed it, if any.
     reason: Option<String>,
     blame: Blame,
+    /// Whether zabsim restarted the copy although its deployment would not have.
+    is_revived: bool,
 }
 
 impl Failure<'_> {
@@ -104,6 +108,12 @@ impl Failure<'_> {
     /// Returns a warning that is the same for the same error in every run.
     fn warning(&self) -> String {
         let Failure { program, how, .. } = self;
+        if self.is_revived {
+            return format!(
+                "zabsim restarted {program}, which exited after a fault and has no restart policy; \
+                 add `restart: unless-stopped`, or set `strict` to fail the run"
+            );
+        }
         let (kind, advice) = match self.blame {
             Blame::Bug(_) => ("programming error", "set `strict` to fail the run"),
             Blame::Unexplained => (
@@ -140,7 +150,8 @@ struct Incarnation<'a> {
 }
 
 /// Adds a warning to the report for each distinct failure of a copy of `programs` that a restart
-/// hid. In a strict test, such failures fail the run instead. `plan` has the generated faults.
+/// hid. In a strict test, such failures fail the run instead. So does a programming error of a
+/// program that is restarted only after faults. `plan` has the generated faults.
 pub fn check_restarts(
     programs: &[ProgramSpec],
     plan: &Plan,
@@ -159,9 +170,10 @@ pub fn check_restarts(
     let mut failures = hidden_failures(&events, &outcome.redaction);
     let circumstances = &outcome.circumstances;
     failures.retain(|it| !circumstances.accept(report, "program", it.at, &it.diagnosis()));
-    let mut fatal = failures
-        .iter()
-        .filter(|it| is_strict && it.blame != Blame::MayBeIntended);
+    let mut fatal = failures.iter().filter(|it| match it.is_revived {
+        true => is_strict || it.bug().is_some(),
+        false => is_strict && it.blame != Blame::MayBeIntended,
+    });
     if let Some(first) = fatal.next() {
         report.record_violation_with("program", first.at, first.diagnosis(), Verdict::Crashed);
         report.set_failures(fatal.map(|it| ("program".into(), it.diagnosis())).collect());
@@ -252,6 +264,7 @@ fn hidden_failures<'a>(events: &'a RunEvents<'_>, redaction: &'a Redaction) -> V
             error: current.output.error(at),
             reason: current.output.reason(at),
             blame,
+            is_revived: program.host.restart_on == RestartPolicy::Fault,
         });
     }
     failures

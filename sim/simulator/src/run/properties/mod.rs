@@ -199,8 +199,12 @@ fn evaluate(
     let jobs = programs
         .iter()
         .map(|program| (program, &program.host))
-        .filter(|(_, host)| host.kind == Some(ProgramKind::Job));
+        .filter(|(_, host)| matches!(host.kind, Some(ProgramKind::Job | ProgramKind::Workload)));
     run.jobs = jobs.map(|(program, _)| program.name.clone()).collect();
+    let checks = programs
+        .iter()
+        .filter(|it| it.host.kind == Some(ProgramKind::Check));
+    run.checks = checks.map(|it| it.name.clone()).collect();
     let claims = observe::claim_periods(&run, claim_events, programs, &outcome.history);
     let evaluate = |property| match property {
         Property::Expectation(program, expectation) => {

@@ -91,6 +91,7 @@ pub(super) fn observe<'a>(
             ProgramEvent::Starts(_) => {
                 begin.get_or_insert(at);
                 run.instances[index].starts += 1;
+                run.instances[index].first_start.get_or_insert(at);
                 run.instances[index].running_since = Some(at);
             }
             ProgramEvent::Stops(end) | ProgramEvent::Ends(end) => {

@@ -102,6 +102,11 @@ impl Faults {
         self.healed_at.is_some()
     }
 
+    /// Whether any fault has taken effect so far.
+    pub(crate) fn has_any_fired(&self) -> bool {
+        !self.injections.is_empty() || !self.applied.is_empty()
+    }
+
     /// The end of the safety phase, or zero if it has not ended.
     pub(crate) fn healed_at(&self) -> Time {
         self.healed_at.unwrap_or(Time::ZERO)

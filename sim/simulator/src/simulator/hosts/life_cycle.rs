@@ -4,8 +4,8 @@ use super::Hosts;
 use super::launch::image_cache;
 use crate::environment::network::Net;
 use crate::environment::server_process::ServerProcess;
-use crate::spec::Unsynced;
 use crate::spec::limits::Capture;
+use crate::spec::{Platform, Unsynced};
 use std::collections::BTreeSet;
 use std::io;
 use zabsim_machine::internal::{HostId, Loss};
@@ -16,6 +16,12 @@ use zabsim_types::Time;
 impl Hosts {
     /// Passes the host's sockets in `TIME_WAIT` to its next process. Call it before one may start.
     pub(super) fn inherit_time_wait(&mut self, now: Time, host: HostId) {
+        // Docker gives each start of a container a new network namespace, unless it shares one.
+        let is_docker = self.deployment.platform == Platform::Docker;
+        let options = &self.machine(host).options;
+        if is_docker && options.container.is_some() && !options.has_neighbors {
+            return;
+        }
         self.machine(host).guest.startup_controls = self.network.time_wait_controls(now, host);
     }
 
@@ -29,6 +35,7 @@ impl Hosts {
         capture: Capture,
     ) -> Result<(), Error> {
         self.network.start(now, host);
+        self.known_records.remove(&host);
         let (address, names) = (self.network.address(host), self.hosts_file(host, servers));
         let machine = self.machine(host);
         (machine.launch.address, machine.launch.names) = (address, names);

@@ -42,7 +42,8 @@ use crate::faults::aimed::Aimer;
 use crate::spec::limits::{HostDirectories, PROCESSES_MAX};
 use crate::spec::{Deployment, Plan};
 use directory::{RunDirectory, VOLUMES, scratch_name};
-use name_server::NameServer;
+use name_server::{NameServer, Records};
+use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use survivors::{Survivor, Survivors};
@@ -71,6 +72,10 @@ pub(crate) struct Hosts {
     are_healed: bool,
     network: Network,
     name_server: NameServer,
+    /// The ordered pairs of hosts that share no network.
+    separated: BTreeSet<(HostId, HostId)>,
+    /// The records that each running host's embedded DNS server last received.
+    known_records: Lookup<HostId, Records>,
     programs: programs::Programs,
     /// Chooses the random faults of programs. `None` if the run aims no faults.
     aimer: Option<Aimer>,
@@ -105,6 +110,8 @@ impl Hosts {
             are_healed: false,
             network: Network::new(seed, plan.environment.link_us),
             name_server: NameServer::new(seed),
+            separated: BTreeSet::new(),
+            known_records: Lookup::new(),
             session_closers: Lookup::new(),
             programs: programs::Programs::default(),
             aimer: None,

@@ -1,5 +1,6 @@
-//! Connects the hosts to their names: through `/etc/hosts` on bare metal, and otherwise through the
-//! DNS server.
+//! Connects the hosts to their names: through `/etc/hosts` on bare metal, through each host's
+//! embedded DNS server in Docker, and otherwise through the shared one. Also separates the networks
+//! and finds the published ports.
 //!
 //! Real servers can resolve only each other, so that they behave the same in a replay without the
 //! programs.
@@ -7,8 +8,9 @@
 use super::name_server::{Records, Zone};
 use super::{Hosts, name_server};
 use crate::environment::server_process::ServerProcess;
+use crate::spec::{Platform, fixed_hosts};
 use std::net::{Ipv4Addr, SocketAddrV4};
-use zabsim_machine::internal::HostId;
+use zabsim_machine::internal::{HostId, Impairment};
 use zabsim_programs::Input;
 use zabsim_types::Time;
 
@@ -25,23 +27,77 @@ impl Hosts {
         }
     }
 
+    /// Blocks the paths between the hosts that share no network.
+    pub(super) fn separate_networks(&mut self) {
+        /// An injection ID that no fault has, so that nothing restores these paths.
+        const PERMANENT: u32 = u32::MAX;
+        self.separated = (self.deployment).separated(&self.names, &self.programs.specs);
+        // A replay has no programs, so the servers must not depend on this.
+        let servers = self.servers;
+        self.separated.retain(|(a, b)| *a.max(b) >= servers);
+        for path in &self.separated {
+            self.network.impair(PERMANENT, *path, Impairment::Block);
+        }
+    }
+
+    /// Returns each published port with the address to which it leads.
+    pub(super) fn published_ports(&self) -> Vec<(u16, SocketAddrV4)> {
+        let ports = self.deployment.published_ports.iter();
+        Vec::from_iter(ports.filter_map(|(outer, (target, inner))| {
+            let host = *fixed_hosts(target, &self.names, &self.programs.specs).first()?;
+            Some((
+                *outer,
+                SocketAddrV4::new(self.network.address(host), *inner),
+            ))
+        }))
+    }
+
     /// Returns the current records of all hosts.
     pub(super) fn records(&self, servers: &[ServerProcess]) -> Records {
+        let is_docker = self.deployment.platform == Platform::Docker;
         let is_running = |host: HostId| match host.checked_sub(self.servers) {
             None => servers[host].is_up(),
             Some(program) => {
-                (self.supervisor().units().get(program)).is_some_and(|it| it.has_process())
+                // Compose starts its containers together, so they resolve each other at once.
+                let unit = self.supervisor().units().get(program);
+                unit.is_some_and(|it| it.has_process() || is_docker && it.awaits_first_start())
             }
         };
-        let has_pods = self.deployment.has_pods();
+        let needs_process = is_docker || self.deployment.has_pods();
         let record = |host| {
-            let is_listed = !self.name_server.is_missing(host) && (!has_pods || is_running(host));
+            let is_listed =
+                !self.name_server.is_missing(host) && (!needs_process || is_running(host));
             is_listed.then(|| self.network.address(host))
         };
         (0..self.names.len()).map(record).collect()
     }
 
-    /// Returns the entries of the host's `/etc/hosts`. The shim adds the host's own name.
+    /// Returns the records of the hosts that share a network with `host`.
+    fn records_for(&self, host: HostId, servers: &[ServerProcess]) -> Records {
+        let mut records = self.records(servers);
+        for (_, other) in self.separated.range((host, 0)..(host + 1, 0)) {
+            records[*other] = None;
+        }
+        if self.is_server(host) {
+            records.truncate(self.servers);
+        }
+        records
+    }
+
+    /// Updates the host's embedded DNS server if a container has started or stopped.
+    pub(super) fn refresh_names(&mut self, host: HostId, servers: &[ServerProcess]) {
+        if self.deployment.platform != Platform::Docker {
+            return;
+        }
+        let records = self.records_for(host, servers);
+        if self.known_records.get(&host) != Some(&records) {
+            let names = self.zone(host).table(&records);
+            self.known_records.insert(host, records);
+            self.machine(host).deliver(Input::Names { names });
+        }
+    }
+
+    /// Returns the host's own table of names. The shim adds the host's own name.
     pub(super) fn hosts_file(
         &self,
         host: HostId,
@@ -50,7 +106,7 @@ impl Hosts {
         if self.deployment.has_dns() {
             return Vec::new();
         }
-        self.zone(host).table(&self.records(servers))
+        self.zone(host).table(&self.records_for(host, servers))
     }
 
     /// Responds to a query that `host` sent from the address `from`.
@@ -62,7 +118,7 @@ impl Hosts {
         query: &[u8],
         servers: &[ServerProcess],
     ) {
-        let (zone, records) = (self.zone(host), self.records(servers));
+        let (zone, records) = (self.zone(host), self.records_for(host, servers));
         let family = self.machine(host).options.ip_family;
         let response = (self.name_server).respond(host, query, (&zone, &records), family);
         if let Some((bytes, delay_us)) = response {

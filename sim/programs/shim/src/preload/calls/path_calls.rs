@@ -2,6 +2,7 @@
 //! the program or copy files, so it is complete before the handler starts.
 #![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
 
+use super::fs::container::Use;
 use super::fs::metadata::TimeFormat;
 use super::fs::open::lookup_flags;
 use super::fs::path::ENTRY;
@@ -75,9 +76,15 @@ impl Task {
         // Prepare a path in a copy-on-write root for the change.
         let path = match call {
             chmod | fchmod | fchmodat | fchmodat2 | utime | utimes | futimesat | utimensat
-            | setxattr | removexattr | lsetxattr | lremovexattr | link | linkat | truncate => {
+            | setxattr | removexattr | lsetxattr | lremovexattr => {
+                self.authorize(&path, Use::ChangeMetadata)?;
                 self.changeable(path)?
             }
+            truncate => {
+                self.authorize(&path, Use::Write)?;
+                self.changeable(path)?
+            }
+            link | linkat => self.changeable(path)?,
             mkdir | mkdirat | mknod | mknodat | symlink | symlinkat => self.creatable(path)?,
             unlink | unlinkat | rmdir => self.replaceable(path)?,
             _ => path,

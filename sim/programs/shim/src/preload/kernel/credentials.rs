@@ -71,17 +71,19 @@ impl Credentials {
         self.effective >> capability & 1 != 0
     }
 
-    /// Whether a file's owner and permission bits allow the process to write to it.
-    pub fn may_write(&self, [user, group]: [u32; 2], mode: u32) -> bool {
+    /// Whether a file's owner and permission bits allow `access`, which is `R_OK` or `W_OK`.
+    pub fn may_access(&self, [user, group]: [u32; 2], mode: u32, access: usize) -> bool {
         let [own_user, own_group] = self.owner();
-        let write_bit = if user == own_user {
-            0o200
-        } else if group == own_group || self.groups.contains(&group) {
-            0o020
+        // A file keeps only 16 bits of its owner across a restart.
+        let is_same = |own: u32, of_file: u32| own == of_file || own & 0xffff == of_file;
+        let shift = if is_same(own_user, user) {
+            6
+        } else if is_same(own_group, group) || self.groups.contains(&group) {
+            3
         } else {
-            0o002
+            0
         };
-        mode & write_bit != 0 || self.can(CAP_DAC_OVERRIDE)
+        mode as usize >> shift & access != 0 || self.can(CAP_DAC_OVERRIDE)
     }
 
     /// Whether the process may switch to any ID of this kind.

@@ -11,8 +11,9 @@ use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::internal::run::{Verdict, Violation};
 use zabsim_types::internal::symptom::diagnosed;
 
-/// The longest time between two failures of one crash loop, in microseconds.
-const CRASH_LOOP_GAP_US: u64 = 60_000_000;
+/// The longest time between two failures of one crash loop, in microseconds. It covers a restart
+/// backoff.
+const CRASH_LOOP_GAP_US: u64 = 180_000_000;
 
 /// When and how a program's processes ended.
 #[derive(Clone, Debug)]

@@ -77,6 +77,7 @@ impl Simulator {
                     false => self.perform_program_effects(host),
                 }
                 let hosts = present(&mut self.hosts);
+                hosts.refresh_names(host, &self.servers);
                 hosts.begin_step(&self.queue, now, host, &self.clients, &self.net);
             }
             self.hosts().scheduled[host] = None;

@@ -17,6 +17,7 @@ impl Simulator {
         let progress = Progress {
             now,
             have_faults_begun: self.faults.origin().is_some(),
+            has_fault_fired: self.faults.has_any_fired(),
             have_faults_ended: self.faults.are_healed(),
         };
         for (copy, effect) in self.hosts().programs.supervisor.step(progress, input) {

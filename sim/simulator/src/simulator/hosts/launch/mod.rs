@@ -1,6 +1,7 @@
 //! Builds hosts and the commands that they run. A *host* is the simulated machine of a program or
 //! real server.
 
+mod container;
 pub(crate) mod environment;
 pub(crate) mod files;
 pub(crate) mod image;
@@ -16,7 +17,7 @@ use super::identity::Identity;
 use super::name_server;
 use crate::environment::setup_error::SetupError;
 use crate::spec::process::signal_number;
-use crate::spec::{Action, FileSystem, IpVersions, Plan, ProcessSettings};
+use crate::spec::{Action, FileSystem, IpVersions, Plan, Platform, ProcessSettings};
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
@@ -71,6 +72,7 @@ pub(super) fn new_host(
     options.hostname = (machine != name).then(|| machine.to_string());
     options.machine_id = identity.machine_id;
     options.name_server = (plan.deployment.has_dns()).then_some(*name_server::ADDRESS.ip());
+    options.has_embedded_dns = plan.deployment.platform == Platform::Docker;
     options.initial_time_s = plan.start_date.map(|date| date.0 / 1_000_000);
     options.ip_family = match plan.deployment.ip_family {
         IpVersions::V4 => IpFamily::Ipv4,
@@ -135,6 +137,7 @@ pub(crate) fn select_version<'a>(
         .unwrap_or(SIGTERM);
     if new.image.is_some() {
         image::configure(host, new, expand)?;
+        container::configure(host, new);
     } else if let Some(user) = &new.user {
         host.options.user = user.parse().ok();
     }

@@ -4,7 +4,7 @@ use super::{Instance, Programs, Report};
 use crate::environment::host_event::HostEvent;
 use crate::simulator::hosts::{Hosts, shared_files};
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{ProgramKind, Readiness};
+use crate::spec::{Expectation, ProgramKind, Readiness};
 use std::collections::BTreeSet;
 use zabsim_machine::internal::HostId;
 use zabsim_machine::internal::supervisor::Goal;
@@ -15,6 +15,7 @@ impl Instance {
     pub(crate) fn explain_unreadiness(&self) -> Option<Report> {
         Some(Report::Warning(match self.options.ready.as_ref()? {
             Readiness::Port(port) => format!("nothing listened on port {port}"),
+            Readiness::Exit => "it did not exit with code 0".into(),
             Readiness::Command { .. } => {
                 let output = zabsim_types::text::quoted(&self.health.last_failure());
                 format!("its health check never succeeded, and last printed {output}")
@@ -52,6 +53,11 @@ impl Hosts {
         let has_had_time = !is_cut_short || self.supervised(host).is_permanently_down();
         let outage = self.outage(host).filter(|_| !is_cut_short);
         let served = self.served();
+        let has_writers = self.programs.specs.iter().any(|it| {
+            let mut expectations = it.host.expectations.iter();
+            it.host.kind != Some(ProgramKind::Workload)
+                && expectations.any(|it| matches!(it, Expectation::Items { .. }))
+        });
         let (resources, instance) = (self.resources(now, host), self.instance(host));
         let mut reports = instance.finish_output(now, has_process);
         reports.extend(instance.confirm_deadlock(now));
@@ -59,8 +65,12 @@ impl Hosts {
         reports.extend(instance.traffic.take_summary().map(Report::from));
         reports.extend(unmet.map(|goal| match goal {
             Goal::Service => HostEvent::NotRunning.into(),
-            Goal::Job | Goal::Check => HostEvent::NotFinished.into(),
+            Goal::Job | Goal::Check | Goal::Workload => HostEvent::NotFinished.into(),
         }));
+        if unmet == Some(Goal::Check) && has_writers {
+            let hint = "if it waits for a writer to stop, give that program `kind = \"workload\"`";
+            reports.push(Report::Warning(hint.into()));
+        }
         reports.extend(outage.map(Report::from));
         if has_had_time {
             reports.extend(

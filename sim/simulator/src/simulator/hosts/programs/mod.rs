@@ -30,7 +30,7 @@ pub(crate) use taps::Tap;
 use super::zookeeper::EnsembleConnection;
 use crate::environment::external::ConnectionId;
 use crate::spec::programs::{ProgramSpec, regex};
-use crate::spec::{HostOptions, ProcessSettings, Readiness, streams};
+use crate::spec::{HostOptions, Platform, ProcessSettings, Readiness, streams};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -113,7 +113,7 @@ pub(crate) struct Instance {
 
 impl Programs {
     /// Creates the state of every copy. The `seed` determines the order in which they start.
-    pub(crate) fn new(specs: Vec<ProgramSpec>, seed: u64) -> Programs {
+    pub(crate) fn new(specs: Vec<ProgramSpec>, seed: u64, platform: Platform) -> Programs {
         let options: Vec<_> = specs
             .iter()
             .map(|spec| Arc::new(spec.host.clone()))
@@ -171,7 +171,7 @@ impl Programs {
             );
         }
         Programs {
-            supervisor: Supervisor::new(policy::policies(&specs)),
+            supervisor: Supervisor::new(policy::policies(&specs, platform)),
             specs,
             instances,
             ..Programs::default()

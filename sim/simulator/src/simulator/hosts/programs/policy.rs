@@ -1,15 +1,21 @@
 //! Translates the programs' options into policies of the supervisor.
 
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{ProgramKind, RestartPolicy, STOP_TIMEOUT_US};
+use crate::spec::{Platform, ProgramKind, Readiness, RestartPolicy, STOP_TIMEOUT_US};
 use std::collections::BTreeSet;
-use zabsim_machine::internal::supervisor::{Goal, Policy, ReadyWhen, Restart};
+use zabsim_machine::internal::supervisor::{Backoff, Goal, Policy, ReadyWhen, Restart};
 
 /// The default of `start_timeout`, in microseconds.
 const START_TIMEOUT_US: u64 = 120_000_000;
 
+/// The constants of moby's `restartmanager.go`.
+const DOCKER_BACKOFF: Backoff = Backoff {
+    delay_us_max: 60_000_000,
+    reset_after_us: 10_000_000,
+};
+
 /// Returns the policy of each copy of each program.
-pub(super) fn policies(specs: &[ProgramSpec]) -> Vec<Policy> {
+pub(super) fn policies(specs: &[ProgramSpec], platform: Platform) -> Vec<Policy> {
     let awaited = BTreeSet::from_iter(specs.iter().flat_map(|spec| &spec.host.after));
     let machines = ProgramSpec::machines(specs);
     let copies = specs
@@ -17,15 +23,21 @@ pub(super) fn policies(specs: &[ProgramSpec]) -> Vec<Policy> {
         .flat_map(|spec| std::iter::repeat_n(spec, spec.copies as usize));
     let policies = copies.zip(&machines).map(|(spec, machine)| {
         let shares_machine = machines.iter().filter(|it| *it == machine).count() > 1;
-        policy(spec, awaited.contains(&spec.name), shares_machine)
+        policy(spec, platform, awaited.contains(&spec.name), shares_machine)
     });
     policies.collect()
 }
 
 /// `is_awaited` is whether another program starts after this one.
-fn policy(spec: &ProgramSpec, is_awaited: bool, shares_machine: bool) -> Policy {
-    use RestartPolicy::{Always, Failure, Success};
+fn policy(
+    spec: &ProgramSpec,
+    platform: Platform,
+    is_awaited: bool,
+    shares_machine: bool,
+) -> Policy {
+    use RestartPolicy::{Always, Failure, Fault, Success};
     let options = &spec.host;
+    let must_serve = !options.ports.is_empty() || options.kind == Some(ProgramKind::Service);
     Policy {
         program: spec.name.clone(),
         after: options.after.clone(),
@@ -33,9 +45,11 @@ fn policy(spec: &ProgramSpec, is_awaited: bool, shares_machine: bool) -> Policy 
             ProgramKind::Service => Goal::Service,
             ProgramKind::Job => Goal::Job,
             ProgramKind::Check => Goal::Check,
+            ProgramKind::Workload => Goal::Workload,
         }),
         has_setup: !options.setup.is_empty(),
         ready_when: match (&options.ready, options.kind) {
+            (Some(Readiness::Exit), _) => ReadyWhen::Succeeded,
             (Some(_), _) => ReadyWhen::Observed,
             (None, Some(ProgramKind::Job)) if is_awaited => ReadyWhen::Succeeded,
             (None, _) => ReadyWhen::Started,
@@ -43,8 +57,13 @@ fn policy(spec: &ProgramSpec, is_awaited: bool, shares_machine: bool) -> Policy 
         health_retries: options.health_interval_us().map(|_| options.health_retries),
         restart: spec.restart_us.map(|delay_us| Restart {
             delay_us,
-            after_success: matches!(options.restart_on, Always | Success),
-            after_error: matches!(options.restart_on, Always | Failure),
+            backoff: (platform == Platform::Docker).then_some(DOCKER_BACKOFF),
+            only_after_faults: options.restart_on == Fault,
+            after_success: match options.restart_on {
+                Fault => must_serve,
+                policy => matches!(policy, Always | Success),
+            },
+            after_error: matches!(options.restart_on, Always | Failure | Fault),
             after_signal: options.restart_on != Success,
         }),
         start_timeout_us: options.start_timeout_us.unwrap_or(START_TIMEOUT_US),

@@ -8,9 +8,9 @@ use crate::environment::external::ProgramEvent;
 use crate::environment::host_event::HostEvent;
 use crate::simulator::hosts::launch::{image, select_version};
 use crate::simulator::hosts::{CheckpointUse, Hosts};
-use crate::spec::Plan;
 use crate::spec::limits::Capture;
 use crate::spec::programs::ProgramSpec;
+use crate::spec::{Plan, ProgramKind};
 use std::io;
 use zabsim_machine::internal::HostId;
 use zabsim_types::ProgramId;
@@ -28,7 +28,7 @@ impl Hosts {
             ProgramSpec::all_names(&specs),
             ProgramSpec::machines(&specs),
         );
-        let mut programs = Programs::new(specs, seed);
+        let mut programs = Programs::new(specs, seed, plan.deployment.platform);
         for instance in &mut programs.instances {
             instance.security = load_security(&instance.options)
                 .map_err(|error| format!("cannot be started: {}", error.problem))?;
@@ -54,6 +54,7 @@ impl Hosts {
         self.assign_tapes(self.servers, checkpoint_use);
         self.network.use_gateways(self.client_ports());
         self.programs = programs;
+        self.separate_networks();
         Ok(())
     }
 
@@ -74,6 +75,7 @@ impl Hosts {
     ) -> io::Result<Option<HostEvent>> {
         let (ports, state) = (self.client_ports(), self.supervised(host));
         let (is_new, needs_setup) = (!state.is_set_up(), state.needs_setup());
+        let published = self.published_ports();
         let machine = self.machines[host]
             .as_mut()
             .expect("a program has a machine");
@@ -94,6 +96,11 @@ impl Hosts {
         }
         let settings = select_version(machine, &instance.versions, &|it| placeholders.expand(it))?;
         let has_image = settings.image.is_some();
+        // These programs stand for tests on the developer's machine.
+        let kind = instance.options.kind;
+        if !has_image || matches!(kind, Some(ProgramKind::Workload | ProgramKind::Check)) {
+            machine.options.forwarded_ports = published;
+        }
         if std::mem::take(&mut instance.has_moved) && !is_new {
             // Detaching a volume from the old machine syncs it.
             machine.flush_disk("move");

@@ -163,6 +163,9 @@ impl Task {
         } else if area == Area::Private || self.is_lower(area) && is_stamped(&native) {
             let preserved = self.preserved_links(self.fs.key(&native));
             (native.size, native.links.saturating_sub(preserved))
+        } else if is_image && area == Area::Machine {
+            // The cache shares a file between images by a hard link.
+            (native.size, native.links.min(1))
         } else {
             (native.size, native.links)
         };

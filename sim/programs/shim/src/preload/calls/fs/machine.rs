@@ -34,8 +34,6 @@ const CONSTANT_FILES: &[(&str, &str)] = &[
     ("/proc/sys/vm/max_map_count", "65530"),
     ("/proc/sys/vm/overcommit_memory", "1"),
     ("/sys/fs/cgroup/cgroup.controllers", "cpu memory"),
-    ("/sys/fs/cgroup/cpu.max", "max 100000"),
-    ("/sys/fs/cgroup/memory.max", "max"),
     (
         "/sys/kernel/mm/transparent_hugepage/enabled",
         "always madvise [never]",
@@ -44,7 +42,7 @@ const CONSTANT_FILES: &[(&str, &str)] = &[
 
 /// The files in `/proc` and `/sys` that [`Task::machine_file`] computes. Directory listings need
 /// their names.
-const COMPUTED_FILES: [&str; 14] = [
+const COMPUTED_FILES: [&str; 16] = [
     "/proc/cpuinfo",
     "/proc/meminfo",
     "/proc/net/if_inet6",
@@ -59,6 +57,8 @@ const COMPUTED_FILES: [&str; 14] = [
     "/sys/devices/system/cpu/online",
     "/sys/devices/system/cpu/possible",
     "/sys/devices/system/cpu/present",
+    "/sys/fs/cgroup/cpu.max",
+    "/sys/fs/cgroup/memory.max",
 ];
 
 /// The target of `/etc/localtime`. If it is missing, libraries fall back to UTC anyway.
@@ -94,7 +94,9 @@ impl Task {
     /// except for those about host names.
     pub(super) fn generates_in_etc(&mut self, visible: &[u8]) -> bool {
         match visible.strip_prefix(b"/etc/") {
-            Some(b"host.conf" | b"hostname" | b"hosts" | b"resolv.conf") => true,
+            Some(b"host.conf" | b"hostname" | b"hosts" | b"resolv.conf") => {
+                !self.hides_generated(visible)
+            }
             Some(name) if self.image().is_none() => {
                 name == b"localtime"
                     || self
@@ -212,7 +214,12 @@ impl Task {
                 if setup.ip_family.has_ipv6() {
                     text += "\n::1 localhost";
                 }
-                for (name, host) in setup.local_names() {
+                let listed = if setup.has_embedded_dns {
+                    1
+                } else {
+                    usize::MAX
+                };
+                for (name, host) in setup.local_names().into_iter().take(listed) {
                     for address in setup.ip_family.addresses(host) {
                         text += &format!("\n{address} {name}");
                     }
@@ -221,6 +228,7 @@ impl Task {
             }
             "/etc/resolv.conf" => match setup.name_server {
                 Some(server) => format!("nameserver {}", setup.ip_family.first_address(server)),
+                None if setup.has_embedded_dns => "nameserver 127.0.0.11\noptions ndots:0".into(),
                 None => "nameserver 127.0.0.53\noptions timeout:1 attempts:1".into(),
             },
             "/proc/net/tcp" => self.tcp_table(AF_INET),
@@ -300,6 +308,9 @@ impl Task {
             "/sys/devices/system/cpu/online"
             | "/sys/devices/system/cpu/possible"
             | "/sys/devices/system/cpu/present" => format!("0-{}", cpus - 1),
+            _ if name.contains("cgroup") && !name.ends_with("controllers") => {
+                self.cgroup_file(name)?
+            }
             _ => CONSTANT_FILES
                 .iter()
                 .find(|(path, _)| *path == name)?

@@ -2,6 +2,7 @@
 //! `utimensat`. The program sees virtual inode numbers, timestamps and owners, which are the same
 //! in every run.
 
+use super::container::Use;
 use super::inodes::{BLOCK_SIZE, DEVICE, inode_number};
 use super::links::Target;
 use super::path::{Node, Path};
@@ -128,10 +129,11 @@ impl Task {
                     self.initial_time()[0],
                     (inode_number(bytes, 0) % SECOND) as i64,
                 ];
+                let is_editable = self.may_edit_generated(&path.visible);
                 Stat {
                     size: bytes.len() as u64,
                     modified,
-                    ..generated(S_IFREG | 0o444)
+                    ..generated(S_IFREG | if is_editable { 0o644 } else { 0o444 })
                 }
             }
             Some(Node::ThreadName(_)) => generated(S_IFREG | 0o644),
@@ -243,11 +245,17 @@ impl Task {
                 fs::abort_if_executable_is_noexec(path.open(O_PATH, 0));
             }
             access?;
+            if mode & R_OK != 0 {
+                self.authorize(path, Use::Read)?;
+            }
             if mode & W_OK == 0 {
                 return Ok(0);
             }
+            if self.setup.container.is_some() {
+                return self.authorize(path, Use::Write).and(Ok(0));
+            }
             let stat = self.stat(path, flags)?;
-            let may_write = self.credentials().may_write(stat.owner, stat.mode);
+            let may_write = self.credentials().may_access(stat.owner, stat.mode, W_OK);
             return if may_write { Ok(0) } else { Err(EACCES) };
         }
         let granted = self.stat(path, flags)?.mode as usize >> 6;

@@ -5,6 +5,8 @@
 //! simulator.
 
 mod bytecode;
+mod cgroup;
+pub mod container;
 mod cross_device;
 mod directory;
 mod disk;

@@ -1,6 +1,7 @@
 //! Opens files. A path leads to a *native* file, which Linux implements, to a *generated* file,
 //! whose contents the shim computes, or to an *emulated* file such as a pipe or terminal.
 
+use super::container::Use;
 use super::links::Target;
 use super::path::{Node, Path, Storage, join, parent};
 use crate::preload::kernel::fs::inodes::{Area, Identity};
@@ -73,7 +74,13 @@ impl Task {
             }
             Some(Node::Directory(_)) => path.open(flags, 0)?,
             Some(_) if flags & O_DIRECTORY != 0 => return Err(ENOTDIR),
-            Some(Node::Contents(_)) if flags & O_ACCMODE != O_RDONLY => return Err(EACCES),
+            Some(Node::Contents(_)) if flags & O_ACCMODE != O_RDONLY => {
+                if !self.may_edit_generated(&path.visible) {
+                    return Err(EACCES);
+                }
+                let copy = self.edit_generated(&path)?;
+                return self.open_native(copy, flags, mode);
+            }
             Some(Node::Contents(bytes)) => fs::memory_file(bytes)?,
             Some(Node::ThreadName(tid)) => fs::memory_file(&self.comm(*tid))?,
             Some(Node::Random) => return self.open_emulated(Kind::Random, flags),
@@ -142,6 +149,9 @@ impl Task {
             return self.open_fifo(key, number, flags);
         }
         let writes = flags & O_ACCMODE != O_RDONLY;
+        if flags & O_PATH == 0 && existing.is_some_and(|it| it.is(S_IFREG) || !writes) {
+            self.authorize(&path, if writes { Use::Write } else { Use::Read })?;
+        }
         let path = &match existing {
             None if !is_unnamed => self.creatable(path)?,
             Some(stat) if !writes || !stat.is(S_IFREG) => path,

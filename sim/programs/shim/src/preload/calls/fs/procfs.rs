@@ -81,7 +81,13 @@ impl Task {
             ["environ"] => Node::Contents(process.image.environment.clone()),
             ["cgroup"] => text("0::/".into()),
             ["mountinfo"] => {
-                text("1 1 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:2 / /proc rw - proc proc rw".into())
+                let mut mounts =
+                    "1 1 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:2 / /proc rw - proc proc rw"
+                        .to_string();
+                if self.has_cgroup() {
+                    mounts += "\n3 1 0:3 / /sys/fs/cgroup ro - cgroup2 cgroup rw";
+                }
+                text(mounts)
             }
             ["mounts"] | ["net", _] => text(
                 self.machine_file(&format!("/proc/{}", components.join("/")))

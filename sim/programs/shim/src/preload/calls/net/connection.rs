@@ -154,17 +154,19 @@ impl Task {
         if !self.is_local(to.ip()) {
             return self.connect_remote(id, from, to);
         }
-        match self.find_receiver(SOCK_STREAM, from, to) {
-            Some(listener) => {
+        let mut forwarded = self.setup.forwarded_ports.iter().copied();
+        let forwarded = forwarded.find(|it| it.0 == to.port() && to.ip().is_loopback());
+        let own = self.own_address(from.port());
+        match (self.find_receiver(SOCK_STREAM, from, to), forwarded) {
+            (Some(listener), _) => {
                 let peer = self.queue_connection(listener, Address::Inet(to))?;
                 self.connect_pair([id, peer])?
             }
-            None if self.setup.has_neighbors => self.connect_remote(
-                id,
-                self.own_address(from.port()),
-                self.own_address(to.port()),
-            )?,
-            None => self.socket(id)?.fail(ECONNREFUSED),
+            (_, Some((_, target))) => self.connect_remote(id, own, self.visible(target))?,
+            _ if self.setup.has_neighbors => {
+                self.connect_remote(id, own, self.own_address(to.port()))?
+            }
+            _ => self.socket(id)?.fail(ECONNREFUSED),
         }
         Ok(())
     }

@@ -61,7 +61,11 @@ impl Task {
             (AF_UNIX, ..) => return Err(ENOTCONN),
             (_, to, _) => {
                 let to = to.inet().or(socket.remote.inet()).ok_or(EDESTADDRREQ)?;
-                return self.send_udp(id, to, bytes).and(Ok(buffers.length));
+                let sent = match socket.icmp {
+                    Some(_) => self.send_ping(id, to, bytes),
+                    None => self.send_udp(id, to, bytes),
+                };
+                return sent.and(Ok(buffers.length));
             }
         };
         let is_peer = self.socket(id)?.peer == Peer::Local(receiver);
@@ -101,7 +105,7 @@ impl Task {
                     false => Event::Datagram { from, to, bytes },
                 })
             }
-            (from, to) if to == super::dns::SERVER => {
+            (from, to) if to == self.dns_server() => {
                 if let Some(response) = self.dns_response(&bytes) {
                     self.deliver_udp(to, from, response);
                 }

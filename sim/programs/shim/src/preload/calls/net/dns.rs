@@ -1,15 +1,18 @@
-//! The host's own DNS server, for resolvers that do not read `/etc/hosts`. It knows the same names
-//! as that file, and never fails.
+//! The host's own DNS server, which never fails. It serves the resolvers that do not read
+//! `/etc/hosts`, and stands for Docker's embedded server.
 
 use crate::preload::prelude::*;
 use crate::protocol::dns;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-
-/// The server's address. The generated `/etc/resolv.conf` names it, unless the simulator provides a
-/// name server.
-pub const SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 53)), 53);
+use std::net::SocketAddr;
 
 impl Task {
+    /// Returns the server's address. The generated `/etc/resolv.conf` names it, unless the
+    /// simulator provides a name server.
+    pub(super) fn dns_server(&self) -> SocketAddr {
+        let last = if self.setup.has_embedded_dns { 11 } else { 53 };
+        ([127, 0, 0, last], 53).into()
+    }
+
     /// Returns the response to a query, or `None` if the query is malformed.
     pub(super) fn dns_response(&self, query: &[u8]) -> Option<Vec<u8>> {
         dns::respond(query, &self.setup.local_names(), self.setup.ip_family)

@@ -13,6 +13,7 @@ mod dns;
 mod interfaces;
 mod messages;
 mod options;
+mod ping;
 mod remote;
 mod socket;
 mod table;

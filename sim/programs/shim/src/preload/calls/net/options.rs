@@ -105,6 +105,7 @@ impl Socket {
             (IPPROTO_TCP, _) if self.is_tcp() => Ok(4),
             (IPPROTO_IP, IP_OPTIONS) => Ok(0),
             (IPPROTO_IP, _) => Ok(4),
+            (IPPROTO_RAW, _) if self.icmp.is_some() => Ok(4),
             (IPPROTO_IPV6, _) if self.domain == AF_INET6 => Ok(4),
             _ => Err(ENOPROTOOPT),
         }

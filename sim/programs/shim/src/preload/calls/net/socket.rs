@@ -81,6 +81,7 @@ impl Task {
             identity: self.identity(),
             ..Socket::default()
         };
+        let is_container = self.setup.container.is_some();
         match (domain, socket.kind, protocol) {
             (AF_UNIX, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET, 0 | AF_UNIX) => {}
             (AF_INET | AF_INET6, SOCK_STREAM, 0 | IPPROTO_TCP) => {}
@@ -88,6 +89,10 @@ impl Task {
             (AF_NETLINK, SOCK_RAW | SOCK_DGRAM, NETLINK_ROUTE) => {
                 (socket.kind, socket.local) = (SOCK_DGRAM, Address::Netlink(self.pid))
             }
+            (AF_INET, kind @ (SOCK_RAW | SOCK_DGRAM), IPPROTO_ICMP) if is_container => {
+                (socket.kind, socket.icmp) = (SOCK_DGRAM, Some(kind))
+            }
+            (AF_INET6, _, IPPROTO_ICMPV6) if is_container => return Err(EAFNOSUPPORT),
             (AF_INET | AF_INET6, SOCK_RAW, _) => return self.unsupported("raw sockets", EPERM),
             (AF_NETLINK, ..) => {
                 return self.unsupported(&format!("netlink protocol {protocol}"), EPROTONOSUPPORT);

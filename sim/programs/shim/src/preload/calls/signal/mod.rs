@@ -37,10 +37,12 @@ enum Disposition {
     Handle,
 }
 
-/// Returns the effect of `signal`, given the process's current signal actions.
-fn disposition(process: &Process, signal: i32) -> Disposition {
+/// Returns the effect of `signal`, given the process's current signal actions. The signals in
+/// `shielded` have no default action.
+fn disposition(process: &Process, signal: i32, shielded: u64) -> Disposition {
     match process.actions[signal as usize].handler {
         IGNORE => Disposition::Ignore,
+        DEFAULT if bit(signal) & shielded != 0 => Disposition::Ignore,
         DEFAULT if bit(signal) & IGNORED_BY_DEFAULT != 0 => Disposition::Ignore,
         DEFAULT if bit(signal) & STOP_SIGNALS != 0 => Disposition::Stop,
         DEFAULT => Disposition::Terminate,
@@ -62,6 +64,15 @@ fn accepted_signals(thread: &Thread) -> u64 {
 }
 
 impl Task {
+    /// Returns the signals that Linux discards if process `pid` has no handler, because it is a
+    /// container's first process. `abort` ends that process anyway, by a faulting instruction.
+    fn shielded_signals(&self, pid: Pid) -> u64 {
+        match &self.setup.container {
+            Some(container) if pid == INIT && !container.has_init => !(UNBLOCKABLE | bit(SIGABRT)),
+            _ => 0,
+        }
+    }
+
     /// Iterates over the threads of process `pid` with their IDs, lowest ID first.
     pub fn threads_of(&self, pid: Pid) -> impl Iterator<Item = (Pid, &Thread)> {
         self.threads
@@ -106,11 +117,12 @@ impl Task {
         let is_unblocked = self
             .threads_of(pid)
             .any(|(id, thread)| tid.is_none_or(|tid| tid == id) && thread.mask & bit(signal) == 0);
+        let shielded = self.shielded_signals(pid);
         let kernel = &mut **self;
         let Some(process) = kernel.processes.get_mut(&pid) else {
             return;
         };
-        match disposition(process, signal) {
+        match disposition(process, signal, shielded) {
             Disposition::Ignore if is_unblocked => {}
             Disposition::Stop if is_unblocked => self.set_stopped(pid, Some(signal)),
             Disposition::Terminate if is_unblocked && (!process.stopped || signal == SIGKILL) => {
@@ -228,7 +240,8 @@ impl Task {
                 self.restore_mask();
                 continue;
             };
-            match disposition(self.process(), info.signal) {
+            let shielded = self.shielded_signals(self.pid);
+            match disposition(self.process(), info.signal, shielded) {
                 Disposition::Ignore => {}
                 Disposition::Stop => self.set_stopped(self.pid, Some(info.signal)),
                 Disposition::Terminate => self.exit_process(info.signal),
@@ -258,7 +271,7 @@ impl Task {
     /// Delivers a signal that the current instruction caused. It cannot be blocked or ignored.
     pub fn deliver_fault(&mut self, context: &mut Context, info: SignalInfo) {
         let is_blocked = self.thread().mask & bit(info.signal) != 0;
-        if is_blocked || disposition(self.process(), info.signal) != Disposition::Handle {
+        if is_blocked || disposition(self.process(), info.signal, 0) != Disposition::Handle {
             self.exit_process(info.signal);
         }
         self.run_handler(context, info);

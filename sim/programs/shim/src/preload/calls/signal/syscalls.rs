@@ -13,7 +13,7 @@ impl Task {
         let previous = self.process().actions[signal as usize];
         if let Some(action) = user::read_optional::<Action>(new)? {
             self.process().actions[signal as usize] = action;
-            if disposition(self.process(), signal) == Disposition::Ignore {
+            if disposition(self.process(), signal, 0) == Disposition::Ignore {
                 self.discard_signals(self.pid, bit(signal));
             }
         }

@@ -80,6 +80,8 @@ pub struct Socket {
     pub domain: usize,
     /// `SOCK_STREAM`, `SOCK_DGRAM` or `SOCK_SEQPACKET`.
     pub kind: usize,
+    /// For an ICMP socket, the type with which it was created: `SOCK_RAW` or `SOCK_DGRAM`.
+    pub icmp: Option<usize>,
     pub state: State,
     /// Whether a `connect` has returned `EINPROGRESS`, and no later `connect` has reported the
     /// outcome.

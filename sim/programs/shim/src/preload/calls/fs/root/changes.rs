@@ -85,7 +85,11 @@ impl Task {
         if path.visible == b"/" || mounts.any(|it| it.visible == path.visible) {
             return Err(EBUSY);
         }
-        match fs::stat_at(AT_FDCWD, entry, AT_SYMLINK_NOFOLLOW) {
+        let found = fs::stat_at(AT_FDCWD, entry, AT_SYMLINK_NOFOLLOW);
+        if found.is_ok() {
+            self.authorize_entry(&path)?;
+        }
+        match found {
             Ok(stat) if !stat.is(S_IFDIR) && !ending.is_empty() => Err(ENOTDIR),
             _ if !self.is_lower(path.area) => Ok(path),
             Ok(stat) if stat.is(S_IFDIR) || self.is_open(self.fs.key(&stat)) => {
@@ -105,7 +109,11 @@ impl Task {
         if !self.is_in_root(&path) {
             return Ok(path);
         }
-        match fs::stat_at(AT_FDCWD, split_ending(&path).0, AT_SYMLINK_NOFOLLOW) {
+        let found = fs::stat_at(AT_FDCWD, split_ending(&path).0, AT_SYMLINK_NOFOLLOW);
+        if found.is_err() {
+            self.authorize_entry(&path)?;
+        }
+        match found {
             Ok(_) => Err(EEXIST),
             Err(ENOENT) if self.adds_machine_bytecode(&path) => Err(EROFS),
             Err(ENOENT) if self.is_lower(path.area) => {
@@ -133,6 +141,9 @@ impl Task {
             return Err(EBUSY);
         }
         let [from, to] = paths;
+        if from.stat(AT_SYMLINK_NOFOLLOW).is_ok() {
+            self.authorize_entry(&to)?;
+        }
         let from = match split_ending(&from).1 {
             b"" => self.changeable(from).and_then(|it| self.replaceable(it))?,
             _ => self.replaceable(from).and_then(|it| self.changeable(it))?,

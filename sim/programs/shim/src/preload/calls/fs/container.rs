@@ -1,0 +1,115 @@
+//! The file rules of a container: read-only mounts, permissions, and the files in `/etc` that its
+//! runtime generates. Other hosts have none of them.
+//!
+//! Permissions apply to a file and to the directory of a changed entry, but not to the directories
+//! above. Bind mounts are exempt, because their owners depend on the machine.
+
+use super::path::{Node, Path, parent, strip_directory};
+use crate::preload::kernel::fs::inodes::Area;
+use crate::preload::prelude::*;
+use crate::preload::sys::fs::{self, OwnedFd};
+use crate::protocol::Mount;
+
+/// The generated files that a container can edit, or hide with a mount.
+const EDITABLE: [&[u8]; 3] = [b"/etc/hostname", b"/etc/hosts", b"/etc/resolv.conf"];
+
+/// The way in which a call uses an existing file.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Use {
+    Read,
+    Write,
+    /// A change of the mode, the times or an attribute.
+    ChangeMetadata,
+}
+
+impl Task {
+    fn is_read_only(&self, visible: &[u8]) -> bool {
+        let mounts = self.setup.container.iter().flat_map(|it| &it.mounts);
+        let around = mounts.filter(|(path, _)| strip_directory(visible, path).is_some());
+        around
+            .max_by_key(|(path, _)| path.len())
+            .is_some_and(|(_, is_read_only)| *is_read_only)
+    }
+
+    fn is_subject_to_rules(&self, path: &Path) -> bool {
+        self.setup.container.is_some()
+            && path.node.is_none()
+            && path.area != Area::System
+            && !path.visible.starts_with(b"/memfd:")
+    }
+
+    /// Fails if the container may not use the file at `path` in this way. A missing file passes.
+    pub fn authorize(&mut self, path: &Path, how: Use) -> SysResult<()> {
+        if !self.is_subject_to_rules(path) {
+            return Ok(());
+        }
+        if how != Use::Read && self.is_read_only(&path.visible) && path.stat(0).is_ok() {
+            return Err(EROFS);
+        }
+        let access = match how {
+            Use::Read => R_OK,
+            Use::Write => W_OK,
+            Use::ChangeMetadata => return Ok(()),
+        };
+        let mut binds = self.setup.root.iter().flat_map(|it| &it.binds);
+        if binds.any(|(bound, _)| strip_directory(&path.visible, bound).is_some())
+            || self.credentials().can(CAP_DAC_OVERRIDE)
+        {
+            return Ok(());
+        }
+        match self.stat(path, 0) {
+            Ok(stat) if !self.credentials().may_access(stat.owner, stat.mode, access) => {
+                Err(EACCES)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if the container may not add, remove or replace the entry at `path`.
+    pub fn authorize_entry(&mut self, path: &Path) -> SysResult<()> {
+        if !self.is_subject_to_rules(path) {
+            return Ok(());
+        }
+        let directory = self.resolve(AT_FDCWD, parent(&path.visible))?;
+        self.authorize(&directory, Use::Write)
+    }
+
+    /// Whether a mount hides the generated file at a visible path.
+    pub(super) fn hides_generated(&self, visible: &[u8]) -> bool {
+        self.setup.container.is_some() && self.mounted_at(visible).is_some()
+    }
+
+    /// Whether the process may edit the generated file at a visible path.
+    pub(super) fn may_edit_generated(&self, visible: &[u8]) -> bool {
+        self.setup.container.is_some()
+            && EDITABLE.contains(&visible)
+            && self.owner()[0] == 0
+            && !self.is_read_only(visible)
+    }
+
+    /// Mounts a copy over the generated file at `path`, and returns the path of that copy. The next
+    /// start of the container generates the file again.
+    pub(super) fn edit_generated(&mut self, path: &Path) -> SysResult<Path> {
+        let temporary = self.setup.mounts.iter().find(|it| it.volatile);
+        let (Some(Node::Contents(bytes)), Some(temporary)) = (&path.node, temporary) else {
+            return Err(EACCES);
+        };
+        let directory = [parent(&temporary.native), b"/etc"].concat();
+        let native = [parent(&temporary.native), &path.visible].concat();
+        let (directory, file) = (fs::nul_terminated(&directory), fs::nul_terminated(&native));
+        let _ = native!(mkdir, directory.as_ptr(), 0o755);
+        let flags = O_WRONLY | O_CREAT | O_TRUNC;
+        let copy = OwnedFd::new(native!(open, file.as_ptr(), flags, 0o644))?;
+        native!(fchmod, copy.0, 0o644)?;
+        native!(write, copy.0, bytes.as_ptr(), bytes.len())?;
+        let mount = Mount {
+            visible: path.visible.clone(),
+            native,
+            private: true,
+            volatile: true,
+            reports_writes: false,
+        };
+        self.setup.mounts.push(mount);
+        self.resolve(AT_FDCWD, &path.visible)
+    }
+}
