@@ -31,7 +31,7 @@ pub use zabsim_images::HealthCheck;
 pub mod internal {
     pub use crate::deferred::{read_env_files, split_command, translate_with_references};
     pub use crate::reference::{EnvFiles, Source, Variable, WORDS, placeholder};
-    pub use crate::scenario::escape_braces;
+    pub use crate::scenario::{escape_braces, zookeeper_workload};
 }
 
 /// Supplies file contents, variables and images. The translation itself asks the file system only

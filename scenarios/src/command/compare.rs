@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write;
 use zabsim_format::internal::format::Scenario;
-use zabsim_format::internal::library;
 use zabsim_reports::internal::{reason, typed};
 use zabsim_runner::internal::run::{Finished, RunSettings, display_seed, run_as};
 use zabsim_simulator::internal::parse_seeds;
@@ -37,7 +36,7 @@ pub(super) struct Arguments {
 
 pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let name = arguments.name.to_string_lossy();
-    let mut real = library::find_named(&arguments.name).map_err(|error| error.to_string())?;
+    let mut real = super::survey::load(&arguments.name, output)?;
     let seeds = parse_seeds(&arguments.seeds)?;
     select_servers(&mut real, arguments.zookeeper.as_deref())?;
     // Drop the expectations about coverage marks and internal checks. Real servers report neither,

@@ -2,6 +2,7 @@
 
 mod command_line;
 mod configuration;
+mod deployment;
 mod ignored;
 mod observations;
 mod starter;
@@ -33,9 +34,34 @@ pub(super) struct Arguments {
     /// Overwrite the file if it exists
     #[arg(long)]
     force: bool,
+    /// Write out the workloads for this Compose file, instead of running a command
+    #[arg(value_name = "FILE", conflicts_with_all = ["command", "name", "environment"])]
+    deployment: Option<PathBuf>,
     /// Run this command. Pass {servers} or localhost:2181 as the ZooKeeper connection string
-    #[arg(last = true, required = true)]
+    #[arg(last = true, required_unless_present = "deployment")]
     command: Vec<String>,
+}
+
+impl Arguments {
+    /// Fails if `file` exists and may not be overwritten. `option` selects another file.
+    fn require_new(&self, file: &Path, option: &str) -> Result<(), String> {
+        match file.symlink_metadata() {
+            Ok(_) if !self.force => Err(format!(
+                "{} already exists\nhint: choose another file with {option}, or pass --force",
+                file.display()
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn write(file: &Path, text: &str) -> Result<(), String> {
+    std::fs::write(file, text).map_err(|error| {
+        format!(
+            "cannot write {}: {error}\nhint: choose another file with --out",
+            file.display()
+        )
+    })
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
@@ -47,6 +73,9 @@ fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
 /// Runs the command as a trial, writes the scenario and returns the trial run's exit code. The
 /// scenario is written even if that run fails.
 pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    if let Some(source) = &arguments.deployment {
+        return deployment::init(source, arguments, output);
+    }
     if arguments.command[0].is_empty() {
         return Err(
             "the command is empty\nhint: for example, zabsim init -- python3 app.py".into(),
@@ -60,14 +89,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         .out
         .clone()
         .unwrap_or_else(|| format!("{name}.toml").into());
-    let require_new = |file: &Path, option: &str| match file.symlink_metadata() {
-        Ok(_) if !arguments.force => Err(format!(
-            "{} already exists\nhint: choose another file with {option}, or pass --force",
-            file.display()
-        )),
-        _ => Ok(()),
-    };
-    require_new(&file, "--out")?;
+    arguments.require_new(&file, "--out")?;
     let table = |may_copy: &dyn Fn(&str) -> bool| {
         let (table, files) = command_line::program_table(
             &name,
@@ -97,7 +119,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         }
     }
     for configuration in &configurations {
-        require_new(configuration.template_path(&name).as_ref(), "--name")?;
+        arguments.require_new(configuration.template_path(&name).as_ref(), "--name")?;
     }
     let alone = Observations::of(&finished, 1);
     let replicated = alone.coordinates().then(|| {
@@ -118,12 +140,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     for configuration in &configurations {
         program += &configuration.write_template(&name)?;
     }
-    std::fs::write(&file, starter::scenario(&name, &program, &seen)).map_err(|error| {
-        format!(
-            "cannot write {}: {error}\nhint: choose another file with --out",
-            file.display()
-        )
-    })?;
+    write(&file, &starter::scenario(&name, &program, &seen))?;
     let mut label = "Observed";
     for fact in seen.facts() {
         output.print(&format!("{:<9}  {fact}\n", std::mem::take(&mut label)));

@@ -14,7 +14,6 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::{Outcome, Purpose, Reason, Selection};
 use zabsim_format::internal::corpus::Corpus;
-use zabsim_format::internal::library;
 use zabsim_reports::internal::{Detail, overwrite_error, render};
 use zabsim_runner::internal::run::shell_word;
 use zabsim_simulator::internal::account::Conclusion;
@@ -84,8 +83,7 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let name = arguments.name.to_string_lossy();
-    let found = library::find_named(&arguments.name);
-    let mut scenario = found.map_err(|error| error.to_string())?;
+    let mut scenario = super::survey::load(&arguments.name, output)?;
     inject_bugs(&mut scenario, &arguments.bugs)?;
     select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
     if arguments.warm_up {

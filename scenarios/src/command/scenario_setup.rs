@@ -1,13 +1,12 @@
 //! Applies `--bug` and `--zookeeper` to a scenario, and points out settings that have no effect.
 
-use super::Output;
+use super::{Output, survey};
 use std::ffi::OsStr;
 use zabsim_bugs::Component;
 use zabsim_bugs::internal::Bug;
 use zabsim_campaign::CampaignScenario;
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::format::bug_named;
-use zabsim_format::internal::library;
 use zabsim_simulator::internal::find_servers;
 use zabsim_simulator::internal::spec::{Action, Fault, Plan, RealServerSettings, ServerProgram};
 
@@ -28,7 +27,7 @@ impl WorkerSetup<'_> {
         name: &OsStr,
         output: &mut Output<'_>,
     ) -> Result<CampaignScenario, String> {
-        let mut scenario = library::find_named(name).map_err(|error| error.to_string())?;
+        let mut scenario = survey::load(name, output)?;
         let name = name.to_string_lossy().into_owned();
         inject_bugs(&mut scenario, self.bugs)?;
         select_servers(&mut scenario, self.zookeeper)?;

@@ -81,7 +81,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     if let Some(failure) = CargoFailure::open(arguments.run.as_ref(), output)? {
         return shrink_test(&failure, arguments, output);
     }
-    let failure = load_failure(arguments)?;
+    let failure = load_failure(arguments, output)?;
     let file = arguments.out.as_ref().unwrap_or(&failure.file);
     require_new(file, arguments)?;
     let threads = arguments.jobs.map_or_else(cores, usize::from);
@@ -245,11 +245,10 @@ fn format_summary(shrunk: &Shrunk, file: &Path, is_saved: bool) -> String {
 }
 
 /// Loads the scenario or saved run, and checks that a saved failure reproduces.
-fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
+fn load_failure(arguments: &Arguments, output: &mut Output<'_>) -> Result<Failure, String> {
     let path = Path::new(&arguments.run);
     if !path.is_dir() && !library::has_extension(path, "json") {
-        let mut scenario =
-            library::find_named(&arguments.run).map_err(|error| error.to_string())?;
+        let mut scenario = super::survey::load(&arguments.run, output)?;
         select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
         if arguments.warm_up {
             scenario.add_warm_up(None);

@@ -159,7 +159,9 @@ fn run(
 
 fn load(arguments: &Arguments, file: &Path) -> Result<ScenarioTest, Problem> {
     let found = library::find_named(file.as_os_str());
-    let mut scenario = found.map_err(|it| Problem::Usage(it.to_string().into()))?;
+    let scenario = found.map_err(|it| Problem::Usage(it.to_string().into()))?;
+    let survey = super::survey::survey(scenario, &mut |_| {});
+    let mut scenario = survey.map_err(|it| Problem::Usage(it.into()))?.scenario;
     select_servers(&mut scenario, None).map_err(|it| Problem::Usage(it.into()))?;
     let threads = arguments.jobs.map_or_else(cores, NonZeroUsize::get);
     Ok(ScenarioTest {

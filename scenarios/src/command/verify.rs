@@ -13,7 +13,6 @@ use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
 use zabsim_driver::internal::cargo::{Request, Task};
 use zabsim_driver::internal::verification_json;
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
-use zabsim_format::internal::library::find_named;
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_runner::internal::divergence;
 use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
@@ -81,9 +80,8 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let fixed = arguments
         .with
         .as_ref()
-        .map(|it| find_named(it.as_os_str()))
-        .transpose()
-        .map_err(|it| it.to_string())?;
+        .map(|it| super::survey::load(it.as_os_str(), output))
+        .transpose()?;
     let mut failures = Vec::new();
     for path in &arguments.failures {
         let (paths, further) = (expand(path)?, runs_with_unlisted_failures(path)?);
@@ -318,8 +316,8 @@ fn saved_source(path: &Path, has_replacement: bool, output: &mut Output<'_>) -> 
         .then(|| SavedRun::read(path, Execution::FORBIDDEN))?
         .ok()?;
     let file = saved.report.scenario_file.as_ref()?;
-    if let Ok(current) = find_named(file.as_ref())
-        && !has_replacement
+    if !has_replacement
+        && let Ok(current) = super::survey::load(file.as_ref(), output)
         && current.plan.name == saved.scenario.plan.name
         && (&current.programs, &current.accepted)
             != (&saved.scenario.programs, &saved.scenario.accepted)

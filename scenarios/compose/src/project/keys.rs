@@ -6,7 +6,7 @@ use crate::node::Node;
 
 /// For each kind of mapping: its path, the keys that apply or cannot affect a simulation, and the
 /// keys that are ignored although they could. `*` stands for any name.
-const MAPPINGS: [(&str, &str, &str); 13] = [
+const MAPPINGS: [(&str, &str, &str); 15] = [
     (
         "",
         "name version services networks volumes configs secrets models",
@@ -14,23 +14,26 @@ const MAPPINGS: [(&str, &str, &str); 13] = [
     ),
     (
         "/services/*",
-        "annotations attach build cgroup cgroup_parent command configs container_name depends_on \
-         deploy develop domainname entrypoint environment expose extra_hosts healthcheck hostname \
-         image init isolation label_file labels links logging network_mode networks platform ports \
-         profiles pull_policy pull_refresh_after restart scale secrets stop_grace_period \
-         stop_signal tmpfs user volumes working_dir",
+        "annotations attach build cgroup cgroup_parent command configs container_name cpus \
+         depends_on deploy develop domainname entrypoint environment expose extra_hosts \
+         healthcheck hostname image init isolation label_file labels links logging mem_limit \
+         network_mode networks platform ports profiles pull_policy pull_refresh_after read_only \
+         restart scale secrets stop_grace_period stop_signal tmpfs user volumes working_dir",
         "blkio_config cap_add cap_drop cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period \
-         cpu_rt_runtime cpu_shares cpus cpuset credential_spec device_cgroup_rules dns dns_opt \
-         dns_search group_add ipc mac_address mem_limit mem_reservation mem_swappiness \
-         memswap_limit oom_kill_disable oom_score_adj pid pids_limit privileged read_only runtime \
+         cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules dns dns_opt \
+         dns_search group_add ipc mac_address mem_reservation mem_swappiness \
+         memswap_limit oom_kill_disable oom_score_adj pid pids_limit privileged runtime \
          security_opt shm_size stdin_open storage_opt sysctls tty ulimits use_api_socket \
          userns_mode uts",
     ),
     (
         "/services/*/deploy",
-        "replicas restart_policy mode labels placement endpoint_mode update_config rollback_config",
-        "resources",
+        "replicas restart_policy mode labels placement endpoint_mode update_config rollback_config \
+         resources",
+        "",
     ),
+    ("/services/*/deploy/resources", "limits", "reservations"),
+    ("/services/*/deploy/resources/limits", "cpus memory", "pids"),
     (
         "/services/*/deploy/restart_policy",
         "condition delay window",

@@ -1,13 +1,14 @@
 //! Translates the keys that programs and servers have in common.
 
 use super::mounts::Mounts;
-use super::values::{literal, literals};
+use super::values::{literal, literals, size_bytes};
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
 
 /// The keys that can differ between copies.
-pub const KEYS: [&str; 10] = [
+pub const KEYS: [&str; 11] = [
+    "container",
     "image",
     "entrypoint",
     "run",
@@ -67,5 +68,43 @@ pub fn table<'a>(
     for (name, value) in keys.entries_of("environment").filter(|it| !it.1.is_null()) {
         table.add("environment", value.new_map([(name, literal(value)?)]));
     }
-    mounts.apply(service, is_server, &mut table).map(|()| table)
+    mounts.apply(service, is_server, &mut table)?;
+    for (key, value) in runtime_options(keys)? {
+        table.add("container", keys.new_map([(key, value)]));
+    }
+    Ok(table)
+}
+
+/// Returns the entries of `container` that differ from their defaults, apart from read-only mounts.
+fn runtime_options(keys: &Node) -> Result<Vec<(&'static str, Node)>> {
+    let mut options = Vec::new();
+    if keys.flag("init")? == Some(true) {
+        options.push(("init", keys.new_plain(true)));
+    }
+    if keys.flag("read_only")? == Some(true) {
+        options.push(("read_only", keys.new_list([keys.new_text("/")])));
+    }
+    let limit = |newer: &str, older| {
+        let newer = keys.find(&format!("deploy.resources.limits.{newer}"));
+        newer
+            .or(keys.get(older))
+            .filter(|it| it.as_str() != Some(""))
+    };
+    // In Docker, zero means no limit.
+    if let Some(memory) = limit("memory", "mem_limit")
+        && let mib @ 1.. = size_bytes(memory)?.div_ceil(1 << 20)
+    {
+        options.push(("memory_mib", memory.new_plain(mib)));
+    }
+    if let Some(cpus) = limit("cpus", "cpus") {
+        let count = cpus.str()?.parse::<f64>().ok().filter(|it| *it >= 0.0);
+        let count = count.ok_or_else(|| cpus.expected("a number such as 0.5"))?;
+        if let millicpus @ 1.. = (count * 1e3).round() as u64 {
+            options.push(("millicpus", cpus.new_plain(millicpus)));
+        }
+    }
+    for (name, value) in keys.entries_of("environment").filter(|it| it.1.is_null()) {
+        options.push(("unset", value.new_list([value.new_text(name)])));
+    }
+    Ok(options)
 }

@@ -5,6 +5,7 @@ mod hosts;
 mod mounts;
 mod network;
 mod order;
+mod ports;
 pub mod references;
 mod supervision;
 mod toml;
@@ -45,6 +46,7 @@ pub fn build(project: &Project) -> Result<Node> {
     let mut scenario = root.new_map([
         ("name", root.new_text(&project.name)),
         ("duration", root.new_text("60s")),
+        ("platform", root.new_text("docker")),
     ]);
     zookeeper::settings::apply(&servers, &mut scenario)?;
     if servers.iter().any(|it| it.client_port != CLIENT_PORT) {
@@ -60,6 +62,8 @@ pub fn build(project: &Project) -> Result<Node> {
         );
     }
     network::add_names(project, &builder.hosts, &mut scenario)?;
+    network::add_networks(project, &builder.hosts, &mut scenario);
+    network::add_published_ports(project, &builder.hosts, &mut scenario);
     if !is_built_in && !servers.is_empty() {
         scenario.set("server", builder.server(&servers)?);
     }
@@ -83,7 +87,14 @@ pub fn write(scenario: &Node, project: &Project) -> Translation {
     toml::write(scenario, project.inputs.take_warnings(&project.root.file))
 }
 
-/// Returns the workload for a project without programs, which is slow enough for real servers.
+/// Returns the text of ZooKeeper's default `[[workload]]`.
+pub fn zookeeper_workload() -> String {
+    let at = Node::default();
+    let scenario = at.new_map([("workload", at.new_list([default_workload(&at)]))]);
+    toml::write(&scenario, Vec::new()).toml
+}
+
+/// Returns ZooKeeper's default workload, which is slow enough for real servers.
 fn default_workload(at: &Node) -> Node {
     // Older servers fail on `check` (ZOOKEEPER-2623) and `add_watch` (ZOOKEEPER-4466).
     const OPS: &str = "create delete set get exists children sync multi get_acl set_acl who_am_i \

@@ -146,6 +146,10 @@ impl<'a> Mounts<'a> {
                     self.project
                         .definition(section, mount.require("source")?.str()?, mount)?;
                 self.project.inputs.admit_copy(definition, 0)?;
+                // Compose binds a file, but copies any other content into the container.
+                if definition.get("file").is_some() {
+                    add_read_only(table, target, mount);
+                }
                 table.add("files", mount.new_map([(target, contents(definition)?)]));
             }
         }
@@ -186,6 +190,9 @@ impl<'a> Mounts<'a> {
             inputs.ignore(mount, &format!("the mount of {path}"));
             return Ok(());
         };
+        if mount.flag("read_only")? == Some(true) {
+            add_read_only(table, target, mount);
+        }
         if source == Source::Tmpfs {
             self.tmpfs(target, mount, is_server, table);
             return Ok(());
@@ -256,6 +263,11 @@ fn add_empty_directory(table: &mut Node, target: &str, at: &Node) {
         "files",
         at.new_map([(&format!("{target}/"), at.new_text(""))]),
     );
+}
+
+fn add_read_only(table: &mut Node, target: &str, at: &Node) {
+    let paths = at.new_list([at.new_text(target)]);
+    table.add("container", at.new_map([("read_only", paths)]));
 }
 
 fn add_volume(table: &mut Node, volume: String, at: &Node) {

@@ -1,6 +1,8 @@
-//! Builds `[names]`, and checks that one network with assigned addresses can replace Docker's.
+//! Builds `[names]`, `[networks]` and `[published_ports]`, and checks that no service depends on a
+//! fixed address.
 
 use super::hosts::Hosts;
+use super::ports;
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Project, Service};
@@ -89,9 +91,9 @@ fn fixed_addresses<'a>(project: &'a Project) -> BTreeMap<&'a str, (&'a Service, 
     addresses.collect()
 }
 
-/// Fails if a command or variable uses a fixed address. Warns if two services share no network.
+/// Fails if a command or variable uses a fixed address.
 pub fn check(project: &Project) -> Result<()> {
-    let (addresses, mut memberships) = (fixed_addresses(project), BTreeSet::new());
+    let addresses = fixed_addresses(project);
     for service in &project.services {
         let (keys, command) = (&service.keys, service.command_line());
         let texts = keys
@@ -109,16 +111,50 @@ pub fn check(project: &Project) -> Result<()> {
         for (name, at) in keys.entries_of("networks").filter(|it| it.0 != "default") {
             project.definition("networks", name, at)?;
         }
-        if service.host.is_none() {
-            let mut networks = BTreeSet::from_iter(keys.entries_of("networks").map(|it| it.0));
-            networks.extend(networks.is_empty().then_some("default"));
-            if memberships.iter().any(|other| networks.is_disjoint(other)) {
-                project
-                    .inputs
-                    .ignore(keys.get("networks").unwrap_or(keys), "separate networks");
-            }
-            memberships.insert(networks);
-        }
     }
     Ok(())
+}
+
+/// Adds the hosts of each network, if two services share none.
+pub fn add_networks(project: &Project, hosts: &Hosts, scenario: &mut Node) {
+    let memberships = Vec::from_iter(project.services.iter().map(|service| {
+        let mut owner = service;
+        // `Order` has rejected cycles.
+        while let Some(next) = owner.host.as_ref().and_then(|it| project.service(it)) {
+            owner = next;
+        }
+        let mut networks = BTreeSet::from_iter(owner.keys.entries_of("networks").map(|it| it.0));
+        networks.extend(networks.is_empty().then_some("default"));
+        (service, networks)
+    }));
+    let distinct = BTreeSet::from_iter(memberships.iter().map(|it| &it.1));
+    if distinct
+        .iter()
+        .all(|a| distinct.iter().all(|b| !a.is_disjoint(b)))
+    {
+        return;
+    }
+    for (service, networks) in &memberships {
+        let at = service.keys.get("networks").unwrap_or(&service.keys);
+        for name in networks {
+            let member = at.new_list([at.new_text(hosts.target(service))]);
+            scenario.add("networks", at.new_map([(name, member)]));
+        }
+    }
+}
+
+/// Adds the published TCP ports that have a fixed number outside their container.
+pub fn add_published_ports(project: &Project, hosts: &Hosts, scenario: &mut Node) {
+    for service in &project.services {
+        for entry in service.keys.items_of("ports") {
+            for (outer, inner) in ports::mappings(entry) {
+                let host = entry.new_text(hosts.target(service));
+                let target = entry.new_map([("host", host), ("port", entry.new_plain(inner))]);
+                scenario.add(
+                    "published_ports",
+                    entry.new_map([(&outer.to_string(), target)]),
+                );
+            }
+        }
+    }
 }

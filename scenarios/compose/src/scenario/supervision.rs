@@ -4,7 +4,6 @@ use super::values::{duration_us, literals, timeout};
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
-use std::num::NonZeroU16;
 
 /// Docker's default for both the interval and the timeout of a health check.
 const DEFAULT_US: u64 = 30_000_000;
@@ -13,7 +12,7 @@ const DEFAULT_US: u64 = 30_000_000;
 const EVERY_US_MAX: u64 = 5_000_000;
 /// A scenario's default `start_timeout`.
 const START_TIMEOUT_US: u64 = 120_000_000;
-/// The shortest `restart` that a scenario allows.
+/// Docker's first restart delay, which is also the shortest that a scenario allows.
 const RESTART_US_MIN: u64 = 100_000;
 
 /// Sets `ready` from the service's health check, whose defaults come from the image's.
@@ -83,20 +82,10 @@ pub fn health_check(service: &Service, inputs: &Inputs, program: &mut Node) -> R
 /// Sets `ports` to the container's published TCP ports.
 pub fn ports(service: &Service, program: &mut Node) {
     for entry in service.keys.items_of("ports") {
-        if let Some(port) = tcp_port(entry) {
+        if let Some(port) = super::ports::inner(entry) {
             program.add("ports", entry.new_list([entry.new_plain(port)]));
         }
     }
-}
-
-/// Returns the container's port in an entry such as `127.0.0.1:8080:80/tcp`, or the first of its
-/// range. Returns `None` for another protocol or an invalid entry.
-fn tcp_port(entry: &Node) -> Option<NonZeroU16> {
-    let text = entry.text("target").or(entry.as_str())?;
-    let default = entry.text("protocol").unwrap_or("tcp");
-    let (mapping, protocol) = text.split_once('/').unwrap_or((text, default));
-    let port = mapping.rsplit(':').next()?.split('-').next()?.parse().ok();
-    port.filter(|_| protocol.eq_ignore_ascii_case("tcp"))
 }
 
 /// Sets `restart`. A job restarts only after a failure, because it could not finish otherwise.
@@ -123,7 +112,7 @@ pub fn restart(service: &Service, is_job: bool, inputs: &Inputs, program: &mut N
         _ if condition.starts_with("on-failure:") => inputs.ignore(policy, "the limit of restart"),
         _ => return Err(policy.expected("no, always, unless-stopped or on-failure")),
     }
-    let delay_us = policy.get("delay").map_or(Ok(1_000_000), duration_us)?;
+    let delay_us = policy.get("delay").map_or(Ok(0), duration_us)?;
     program.set("restart", timeout(delay_us.max(RESTART_US_MIN), policy));
     Ok(())
 }

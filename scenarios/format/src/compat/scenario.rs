@@ -56,6 +56,7 @@ impl Released for Scenario {
             programs: self.programs.to_engine(),
             generate_all: self.whole,
             warnings: Default::default(),
+            is_translated: Default::default(),
             workloads: self.workloads.clone(),
             holds: self.holds.clone(),
             random: self.random.clone(),

@@ -193,11 +193,10 @@ pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenar
         Some((_, after)) => Some(after.clone()),
         None => (name == program.name || !program.matches_name(name)).then(|| name.to_string()),
     };
-    let aliases = &mut out.plan.deployment.names;
+    let deployment = &mut out.plan.deployment;
+    deployment.retain_targets(|hosts| rename_target(hosts, &rename));
     // A single copy takes the name of its program, which then cannot be an alias too.
-    aliases.retain(|alias, hosts| {
-        rename_target(hosts, &rename) && (copies > 1 || *alias != program.name)
-    });
+    (deployment.names).retain(|alias, _| copies > 1 || *alias != program.name);
     for fault in &mut out.plan.faults {
         if !rename_hosts(fault, &rename) {
             orphans.push(fault.label.clone());
@@ -261,12 +260,12 @@ pub fn with_servers(scenario: &Scenario, (voters, observers): (u8, u8)) -> Scena
 }
 
 /// Redirects each fault target that refers to a removed server to a server that still exists, and
-/// removes that server from `[names]`.
+/// removes that server from the deployment's tables.
 fn retarget_to_remaining_servers(out: &mut Scenario) {
     let servers = out.plan.ensemble.servers() as u8;
     let observers = out.plan.ensemble.observers;
     out.plan.deployment.client_ports.truncate(servers.into());
-    out.plan.deployment.names.retain(|_, hosts| {
+    out.plan.deployment.retain_targets(|hosts| {
         let exists = |host: &&Target| !matches!(host, Target::Server(id) if id.0 > servers);
         let remaining = Vec::from_iter(hosts.members().into_iter().filter(exists).cloned());
         let is_kept = !remaining.is_empty();

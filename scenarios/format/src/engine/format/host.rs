@@ -11,18 +11,20 @@ use zabsim_simulator::internal::spec::{
 };
 
 /// The keywords of `restart_on`. The first is the default.
-pub(super) const POLICIES: [(&str, RestartPolicy); 4] = [
+pub(super) const POLICIES: [(&str, RestartPolicy); 5] = [
     ("failure", RestartPolicy::Failure),
     ("success", RestartPolicy::Success),
     ("signal", RestartPolicy::Signal),
     ("always", RestartPolicy::Always),
+    ("fault", RestartPolicy::Fault),
 ];
 
 /// The keywords of `kind`.
-pub(super) const KINDS: [(&str, ProgramKind); 3] = [
+pub(super) const KINDS: [(&str, ProgramKind); 4] = [
     ("service", ProgramKind::Service),
     ("job", ProgramKind::Job),
     ("check", ProgramKind::Check),
+    ("workload", ProgramKind::Workload),
 ];
 
 /// Reads the host keys of a `[[program]]`. `budget` limits the total size of the scenario's regular
@@ -31,11 +33,7 @@ pub(super) fn read(
     table: &Table<'_>,
     budget: &mut PatternBudget,
 ) -> Result<HostOptions, FormatError> {
-    let strings = |key| {
-        table.get(key).map_or(Ok(Vec::new()), |value| {
-            value.list()?.iter().map(string).collect()
-        })
-    };
+    let strings = |key| super::layers::strings(table, key);
     let flag = |key| table.get(key).map_or(Ok(false), |value| value.bool());
     let timeout = |key| {
         table
@@ -156,6 +154,9 @@ fn read_ready(
             timeout_us,
         });
     }
+    if table.get("exit").map_or(Ok(false), |it| it.bool())? {
+        return table.finish().and(Ok(Readiness::Exit));
+    }
     let keys = (table.get("port"), table.get("line"), table.get("sdk"));
     table.finish()?;
     match keys {
@@ -167,7 +168,9 @@ fn read_ready(
                 .map_err(|error| line.error(error.to_string()))?;
             string(&line).map(Readiness::Line)
         }
-        _ => Err(value.error("`ready` needs either `port` or `line`, or `run`, or `sdk = true`")),
+        _ => Err(value.error(
+            "`ready` needs either `port` or `line`, or `run`, or `sdk = true`, or `exit = true`",
+        )),
     }
 }
 
@@ -256,6 +259,7 @@ fn write_ready(ready: &Readiness, host: &HostOptions) -> String {
             }
             format!("{{ {keys} }}")
         }
+        Readiness::Exit => "{ exit = true }".to_string(),
         Readiness::Sdk => "{ sdk = true }".to_string(),
         Readiness::Line(pattern) => format!("{{ line = {} }}", quoted(pattern)),
         other => unreachable!("{other:?} has no scenario syntax"),

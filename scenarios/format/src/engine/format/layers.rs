@@ -3,7 +3,7 @@
 
 use super::quoted;
 use super::reader::{FormatError, Table, Value};
-use zabsim_simulator::internal::spec::{FileSource, Layers, ProcessSettings};
+use zabsim_simulator::internal::spec::{ContainerSettings, FileSource, Layers, ProcessSettings};
 
 /// Reads the settings of `copies` copies. Only servers can have `zookeeper`.
 pub(super) fn read(table: &Table<'_>, copies: u32, is_server: bool) -> Result<Layers, FormatError> {
@@ -78,11 +78,52 @@ fn read_settings(table: &Table<'_>, is_server: bool) -> Result<ProcessSettings, 
         working_directory: text("working_directory", "remove it")?,
         stop_signal: text("stop_signal", "remove it")?,
         hostname: text("hostname", "remove it")?,
+        container: table
+            .get("container")
+            .as_ref()
+            .map(read_container)
+            .transpose()?,
     };
     match table.get("run").filter(|_| settings.zookeeper.is_some()) {
         Some(run) => Err(run.error("`zookeeper` and `run` cannot be used together")),
         None => Ok(settings),
     }
+}
+
+fn read_container(value: &Value<'_>) -> Result<ContainerSettings, FormatError> {
+    let table = value.table("`container`")?;
+    let number = |key, max| table.get(key).map(|it| it.int(1, max)).transpose();
+    let container = ContainerSettings {
+        read_only: strings(&table, "read_only")?,
+        init: table.get("init").map_or(Ok(false), |it| it.bool())?,
+        memory_mib: number("memory_mib", 1 << 20)?,
+        millicpus: number("millicpus", 1_000_000)?,
+        unset: strings(&table, "unset")?,
+    };
+    table.finish().and(Ok(container))
+}
+
+fn write_container(container: &ContainerSettings) -> String {
+    let list = |words: &[String]| words.first().map(|_| write_list(words));
+    let keys = [
+        ("read_only", list(&container.read_only)),
+        ("init", container.init.then(|| "true".into())),
+        ("memory_mib", container.memory_mib.map(|it| it.to_string())),
+        ("millicpus", container.millicpus.map(|it| it.to_string())),
+        ("unset", list(&container.unset)),
+    ];
+    let pairs = keys
+        .into_iter()
+        .filter_map(|(key, it)| Some(format!("{key} = {}", it?)));
+    format!("{{ {} }}", Vec::from_iter(pairs).join(", "))
+}
+
+/// Reads a list of strings, which is empty if `key` is absent.
+pub(super) fn strings(table: &Table<'_>, key: &'static str) -> Result<Vec<String>, FormatError> {
+    super::optional_list(table, key)?
+        .iter()
+        .map(string)
+        .collect()
 }
 
 pub(super) fn write(layers: &Layers) -> String {
@@ -125,6 +166,10 @@ fn write_settings(settings: &ProcessSettings) -> String {
         ("working_directory", text(&settings.working_directory)),
         ("stop_signal", text(&settings.stop_signal)),
         ("hostname", text(&settings.hostname)),
+        (
+            "container",
+            settings.container.as_ref().map(write_container),
+        ),
     ];
     let lines = keys
         .into_iter()

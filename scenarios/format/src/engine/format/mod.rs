@@ -63,6 +63,7 @@ pub use schema::json_schema;
 pub use target::TARGETS;
 pub use tree::{LoadedTree, is_tree_file};
 pub use variables::Variables;
+pub use zabsim_compose::internal::zookeeper_workload;
 pub use zabsim_simulator::internal::RequiredHolder;
 pub use zoo_cfg::parse_zoo_cfg;
 
@@ -112,6 +113,17 @@ impl PartialEq for ParserWarnings {
     }
 }
 
+/// Whether a scenario was read from a deployment's own files, such as a Compose file. The command
+/// then completes it by a trial run. It is not stored, and does not affect equality.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct IsTranslated(pub bool);
+
+impl PartialEq for IsTranslated {
+    fn eq(&self, _: &IsTranslated) -> bool {
+        true
+    }
+}
+
 /// A parsed scenario file.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Scenario {
@@ -141,6 +153,8 @@ pub struct Scenario {
     pub tree: Option<String>,
     /// The warnings about the file that the scenario was parsed from.
     pub warnings: ParserWarnings,
+    /// Whether that file is a Compose file, or extends one.
+    pub is_translated: IsTranslated,
     /// Whether the warnings about what the runs left untested are errors.
     pub strict: bool,
     /// The violations that do not fail a run (`[[accept]]`).
@@ -211,6 +225,10 @@ impl Scenario {
         }
         tree::read(&top, &mut scenario)?;
         names::read(&top, &mut scenario)?;
+        scenario.is_translated.0 = bases.iter().any(|it| !it.origins.is_empty());
+        if dialect == Dialect::Released && scenario.is_translated.0 {
+            compose::remove_platform(&mut scenario);
+        }
         branching::read(&top, &mut scenario)?;
         top.finish()?;
         program::expand_program_names(&mut scenario, &locations)?;
@@ -311,6 +329,8 @@ const GENERATED_KEYS: &[&str] = &[
     "groups",
     "weights",
     "names",
+    "networks",
+    "published_ports",
     "client_ports",
     "tree",
     "zoo_cfg",
@@ -417,6 +437,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         op_claims,
         tree: None,
         warnings,
+        is_translated: IsTranslated::default(),
         programs,
         random,
         fault_selection,

@@ -1,52 +1,82 @@
-//! Reads and writes `[names]`, the additional names of servers and programs.
+//! Reads and writes `[names]`, `[networks]` and `[published_ports]`, which determine how hosts
+//! reach each other.
 
 use super::reader::{FormatError, Table, Value};
 use super::{Scenario, quoted, target};
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::num::NonZeroU16;
 use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{Deployment, Target};
+use zabsim_simulator::internal::spec::{Deployment, Target, fixed_hosts};
 
-/// The maximum number of entries. Each lookup visits all names.
-const NAMES_MAX: usize = 1_000;
+/// The maximum number of entries in a table. Each lookup visits all names.
+const ENTRIES_MAX: usize = 1_000;
 
-/// Reads `[names]` into a scenario that already has its servers and programs.
+/// Reads the tables into a scenario that already has its servers and programs.
 pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), FormatError> {
-    let Some(table) = top.get("names") else {
-        return Ok(());
-    };
-    let entries = table.entries()?;
-    if entries.len() > NAMES_MAX {
-        return Err(table.error(format!(
-            "[names] exceeds the limit of {NAMES_MAX} entries\nhint: use %n for the name of each \
-             host, as in \"%n.example.com\""
-        )));
-    }
     let servers = (1..=scenario.plan.ensemble.servers()).map(|id| format!("s{id}"));
-    let hosts = Vec::from_iter(servers.chain(ProgramSpec::all_names(&scenario.programs)));
-    for (name, value) in entries {
-        let target = read_hosts(name, &value)?;
-        for member in target.members() {
-            let entry = Deployment {
-                names: [(name.to_string(), member.clone())].into(),
-                ..Deployment::default()
-            };
-            let aliases = entry.aliases(&hosts, &scenario.programs);
-            if aliases.is_empty() {
-                return Err(value.error(format!(
-                    "{} is not a fixed host of this scenario\nhint: use a server such as \"s1\", a \
-                     program, one of its copies, \"servers\" or \"programs\"",
-                    target::write(member)
-                )));
-            }
-            for (alias, _) in aliases {
-                check_name(&alias, &hosts).map_err(|reason| {
-                    value.error(format!("invalid name {}: {reason}", quoted(&alias)))
-                })?;
-            }
+    let (programs, deployment) = (&scenario.programs, &mut scenario.plan.deployment);
+    let hosts = Vec::from_iter(servers.chain(ProgramSpec::all_names(programs)));
+    let read_fixed = |name: &str, value: &Value<'_>| {
+        let target = read_hosts(name, value)?;
+        let mut members = target.members().into_iter();
+        match members.find(|it| fixed_hosts(it, &hosts, programs).is_empty()) {
+            Some(member) => Err(value.error(format!(
+                "{} is not a fixed host of this scenario\nhint: use a server such as \"s1\", a \
+                 program, one of its copies, \"servers\" or \"programs\"",
+                target::write(member)
+            ))),
+            None => Ok(target.clone()),
         }
-        (scenario.plan.deployment.names).insert(name.to_string(), target);
+    };
+    for (name, value) in entries(top, "names")? {
+        let entry = Deployment {
+            names: [(name.to_string(), read_fixed(name, &value)?)].into(),
+            ..Deployment::default()
+        };
+        for (alias, _) in entry.aliases(&hosts, programs) {
+            check_name(&alias, &hosts).map_err(|reason| {
+                value.error(format!("invalid name {}: {reason}", quoted(&alias)))
+            })?;
+        }
+        deployment.names.extend(entry.names);
+    }
+    for (name, value) in entries(top, "networks")? {
+        (deployment.networks).insert(name.into(), read_fixed(name, &value)?);
+    }
+    for (key, value) in entries(top, "published_ports")? {
+        let outer = key.parse::<NonZeroU16>().map_err(|_| {
+            value.error(format!("invalid port {}; allowed: 1 to 65535", quoted(key)))
+        })?;
+        let table = value.table("a published port")?;
+        let host = read_fixed(key, &table.require("host")?)?;
+        let inner = table.require("port")?.int(1, u16::MAX.into())?;
+        table.finish()?;
+        deployment
+            .published_ports
+            .insert(outer.get(), (host, inner));
     }
     Ok(())
+}
+
+/// Returns the entries of the table `key`, or none if it is absent.
+fn entries<'a>(
+    top: &Table<'a>,
+    key: &'static str,
+) -> Result<Vec<(&'a str, Value<'a>)>, FormatError> {
+    let Some(table) = top.get(key) else {
+        return Ok(Vec::new());
+    };
+    match table.entries()? {
+        entries if entries.len() <= ENTRIES_MAX => Ok(entries),
+        _ => Err(table.error(format!(
+            "[{key}] exceeds the limit of {ENTRIES_MAX} entries\nhint: {}",
+            match key {
+                "names" => "use %n for the name of each host, as in \"%n.example.com\"",
+                _ => "remove those that the test does not need",
+            }
+        ))),
+    }
 }
 
 /// Reads the hosts of the entry `name`.
@@ -77,15 +107,27 @@ fn check_name(name: &str, hosts: &[String]) -> Result<(), &'static str> {
     }
 }
 
-/// Formats `[names]`, or returns an empty string if there are no names.
+/// Formats the tables that have entries.
 pub(super) fn write(deployment: &Deployment) -> String {
-    let line = |(name, hosts)| format!("{} = {}\n", quoted(name), target::write(hosts));
-    let names = deployment.names.iter();
-    let lines: String = names
-        .map(|(name, hosts)| line((name.as_str(), hosts)))
-        .collect();
-    match lines.is_empty() {
-        true => lines,
-        false => format!("\n[names]\n{lines}"),
-    }
+    let lines = |entries: &BTreeMap<String, Target>| {
+        let line =
+            |(name, hosts): (&String, _)| format!("{} = {}\n", quoted(name), target::write(hosts));
+        String::from_iter(entries.iter().map(line))
+    };
+    let published = deployment
+        .published_ports
+        .iter()
+        .map(|(outer, (host, port))| {
+            format!(
+                "{outer} = {{ host = {}, port = {port} }}\n",
+                target::write(host)
+            )
+        });
+    let tables = [
+        ("names", lines(&deployment.names)),
+        ("networks", lines(&deployment.networks)),
+        ("published_ports", published.collect()),
+    ];
+    let tables = tables.into_iter().filter(|it| !it.1.is_empty());
+    String::from_iter(tables.map(|(key, lines)| format!("\n[{key}]\n{lines}")))
 }

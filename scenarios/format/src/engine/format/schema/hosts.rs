@@ -9,7 +9,13 @@ use zabsim_simulator::internal::spec::{FileSystem, HINTS, Requirement};
 /// Returns the keys that a `copy` or an `upgrade` can change.
 fn process_keys(is_server: bool) -> Keys {
     let file = table(&[], keys([("template copy", text())]));
+    let container = keys([
+        ("read_only unset", list(text())),
+        ("init", flag()),
+        ("memory_mib millicpus", integer()),
+    ]);
     let mut all = keys([
+        ("container", table(&[], container)),
         ("image working_directory stop_signal hostname", text()),
         ("entrypoint run volumes", list(text())),
         ("environment", map(text())),
@@ -65,7 +71,7 @@ pub(super) fn program() -> Value {
     let ready = keys([
         ("port retries", integer()),
         ("line", text()),
-        ("sdk", flag()),
+        ("sdk exit", flag()),
         ("run", list(text())),
         ("every timeout interval", duration()),
     ]);

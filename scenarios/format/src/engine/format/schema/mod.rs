@@ -24,7 +24,12 @@ pub fn json_schema() -> Value {
     let seed = || either(integer(), text());
     let warm_up = keys([("seed", seed()), ("duration", duration())]);
     let branch = keys([("parent_seed", seed()), ("at", duration())]);
-    let accept = keys([("property when reason", text()), ("violation", map(text()))]);
+    let accept = keys([
+        ("property when reason", text()),
+        ("explained_by", list(text())),
+        ("violation", map(text())),
+    ]);
+    let published = keys([("host", text()), ("port", integer())]);
     let mut top = keys([
         ("name about tree zoo_cfg", text()),
         ("extends", one_or_more(text())),
@@ -37,7 +42,8 @@ pub fn json_schema() -> Value {
         ("groups", list(list(text()))),
         ("weights", list(list(either(text(), integer())))),
         ("environment climate", table(&[], settings(ENVIRONMENT))),
-        ("names", map(one_or_more(text()))),
+        ("names networks", map(one_or_more(text()))),
+        ("published_ports", map(table(&["host", "port"], published))),
         ("variables", map(variable())),
         ("workload", list(workload())),
         ("program", list(hosts::program())),

@@ -1,0 +1,64 @@
+//! Writes a scenario that extends a Compose file with its default workloads, for editing.
+
+use super::{Arguments, write};
+use crate::command::scenario_setup::warn_of_credentials;
+use crate::command::{Output, survey};
+use std::path::{Path, PathBuf};
+use zabsim_format::internal::library;
+use zabsim_runner::internal::run::shell_word;
+use zabsim_types::text::quoted;
+
+pub(super) fn init(
+    source: &Path,
+    arguments: &Arguments,
+    output: &mut Output<'_>,
+) -> Result<u8, String> {
+    if !library::has_extension(source, "yaml") && !library::has_extension(source, "yml") {
+        return Err(format!(
+            "{} is not a Compose file\nhint: put a command after `--`, as in zabsim init -- ./app",
+            source.display()
+        ));
+    }
+    let file = (arguments.out.clone()).unwrap_or_else(|| source.with_extension("toml"));
+    arguments.require_new(&file, "--out")?;
+    let scenario = library::find_named(source.as_os_str()).map_err(|it| it.to_string())?;
+    let workloads = match survey::survey(scenario.clone(), &mut |it| output.note(it)) {
+        Ok(found) => {
+            for warning in &found.scenario.warnings.0 {
+                output.warning(warning);
+            }
+            // The user can now repair the workloads that could not start.
+            found.workloads + &found.idle_workloads
+        }
+        Err(error) => {
+            output.warning(&format!("the workloads are untested, because {error}"));
+            survey::untried_workloads(&scenario)?
+        }
+    };
+    let head = format!("extends = {}\n", quoted(&reference(source, &file)));
+    write(&file, &(head + &workloads))?;
+    let name = shell_word(&file);
+    output.print(&format!("Wrote      {name}\n"));
+    let mut written = library::find_named(file.as_os_str()).map_err(|it| it.to_string())?;
+    written.programs.drain(..scenario.programs.len());
+    written.plan.ensemble.real_servers = None;
+    warn_of_credentials(&written, &name, output);
+    if workloads.is_empty() {
+        output.note("it has no workload, because none fits or the file declares its own property");
+    }
+    output.print(&format!(
+        "Next       edit it, then: zabsim campaign {name}\n"
+    ));
+    Ok(0)
+}
+
+/// Returns the path of `source` as the scenario `file` must name it.
+fn reference(source: &Path, file: &Path) -> String {
+    let directory = file.parent().unwrap_or(Path::new(""));
+    let path = match source.strip_prefix(directory) {
+        Ok(relative) => relative.into(),
+        Err(_) if source.is_absolute() => PathBuf::from(source),
+        Err(_) => Path::new("{here}").join(source),
+    };
+    path.display().to_string()
+}

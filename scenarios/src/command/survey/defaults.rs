@@ -1,0 +1,67 @@
+//! Fills in the settings that a deployment leaves open, from what its trial run did.
+
+use super::trial::Trial;
+use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::ProgramSpec;
+use zabsim_simulator::internal::spec::{ProgramKind, Readiness, RestartPolicy};
+
+/// The first delay before a service without a restart policy is started again, in microseconds.
+const RESTART_US: u64 = 1_000_000;
+
+fn may_be_service(program: &ProgramSpec) -> bool {
+    matches!(program.host.kind, None | Some(ProgramKind::Service))
+}
+
+/// Whether the faults could wait for the program. Scripted faults must keep their times.
+fn lacks_readiness(program: &ProgramSpec, scenario: &Scenario) -> bool {
+    scenario.plan.faults.is_empty() && program.host.ready.is_none() && may_be_service(program)
+}
+
+fn lacks_restart(program: &ProgramSpec, scenario: &Scenario) -> bool {
+    let has_faults = scenario.has_random_faults() || !scenario.plan.faults.is_empty();
+    let is_container = program.host.layers.has_image() && may_be_service(program);
+    has_faults && !scenario.strict && program.restart_us.is_none() && is_container
+}
+
+/// Whether the program could be a one-time setup, if it finishes.
+fn may_be_setup(program: &ProgramSpec, scenario: &Scenario) -> bool {
+    lacks_readiness(program, scenario)
+        && scenario.has_random_faults()
+        && program.host.kind.is_none()
+        && program.host.ports.is_empty()
+        && !super::workloads::has_property(program)
+}
+
+/// Whether a trial run could change the scenario.
+pub(super) fn has_open_settings(scenario: &Scenario) -> bool {
+    scenario.programs.iter().any(|it| {
+        lacks_readiness(it, scenario) && !it.host.ports.is_empty()
+            || lacks_restart(it, scenario)
+            || may_be_setup(it, scenario)
+    })
+}
+
+pub(super) fn apply(scenario: &mut Scenario, trial: &Trial, note: &mut dyn FnMut(&str)) {
+    let mut programs = scenario.programs.clone();
+    // If everything finishes, nothing would be left for the faults to hit.
+    let has_service = programs.iter().any(|it| trial.keeps_running(it));
+    for program in &mut programs {
+        if trial.keeps_running(program) {
+            if lacks_readiness(program, scenario) {
+                program.host.ready = trial.last_published_port(program).map(Readiness::Port);
+            }
+            if lacks_restart(program, scenario) {
+                program.restart_us = Some(RESTART_US);
+                program.host.restart_on = RestartPolicy::Fault;
+            }
+        } else if has_service && trial.succeeds(program) && may_be_setup(program, scenario) {
+            program.host.ready = Some(Readiness::Exit);
+            note(&format!(
+                "faults wait for {}, because it finishes like a one-time setup\n\
+                 hint: if it is a test, give it `kind: job` under `x-zabsim`",
+                program.name
+            ));
+        }
+    }
+    scenario.programs = programs;
+}

@@ -1,0 +1,156 @@
+//! Runs a deployment once without faults, together with its candidate workloads.
+
+use super::workloads::{Candidate, append};
+use std::collections::BTreeMap;
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::{RunSettings, run_as};
+use zabsim_simulator::internal::recovery::Basis;
+use zabsim_simulator::internal::spec::ProgramKind;
+use zabsim_simulator::internal::{
+    ExternalInput, HostEvent, ProgramEnd, ProgramEvent, ProgramSpec, machine,
+};
+use zabsim_types::internal::run::Verdict;
+
+/// The seed of the trial. It is fixed, so that every command completes a scenario in the same way.
+const SEED: u64 = 1;
+
+/// The shortest duration of a trial with workloads, in microseconds. The recovery period follows it.
+const WORKLOAD_START_US: u64 = 60_000_000;
+
+/// What one copy of a program did.
+#[derive(Default)]
+struct Observed {
+    /// The ports on which it listened, in the order of their first use.
+    ports: Vec<u16>,
+    /// Its stdout and stderr, in which secrets are masked.
+    lines: Vec<String>,
+    /// Its final exit, or `None` if it was still running or restarting at the end.
+    end: Option<ProgramEnd>,
+}
+
+/// The observations of a complete trial run.
+pub(super) struct Trial {
+    copies: BTreeMap<String, Observed>,
+}
+
+impl Trial {
+    /// Runs the trial. Returns `None` if the deployment fails to start, which its real runs will
+    /// report. Marks the candidates whose commands cannot start.
+    pub(super) fn run(
+        scenario: &Scenario,
+        candidates: &mut [Candidate],
+    ) -> Result<Option<Trial>, String> {
+        loop {
+            let (trial, is_complete) = Trial::execute(&without_faults(scenario, candidates)?)?;
+            // A command that cannot start ends the run if the faults wait for a health check.
+            let mut is_to_blame = false;
+            for candidate in candidates.iter_mut().filter(|it| it.problem.is_none()) {
+                let writer = trial.copies.get(&candidate.writer());
+                if let Some(ProgramEnd::Failed(reason)) = writer.and_then(|it| it.end.as_ref()) {
+                    candidate.problem = Some(format!("it {reason}"));
+                    is_to_blame = true;
+                }
+            }
+            if is_complete || !is_to_blame {
+                return Ok(is_complete.then_some(trial));
+            }
+        }
+    }
+
+    /// Returns the observations, and whether the run reached its recovery period.
+    fn execute(scenario: &Scenario) -> Result<(Trial, bool), String> {
+        let settings = RunSettings {
+            basis: Basis::Nothing,
+            ..RunSettings::default()
+        };
+        let finished = run_as(scenario, &scenario.plan.name, SEED, settings);
+        if let Some(problem) = machine::problem_of(&finished.report) {
+            return Err(problem.into());
+        }
+        let names = ProgramSpec::all_names(&scenario.programs);
+        let (mut copies, mut is_complete) = (BTreeMap::<_, Observed>::new(), false);
+        for (_, input) in finished.inputs.into_iter().flat_map(|it| it.inputs) {
+            is_complete |= matches!(input, ExternalInput::Heal);
+            let ExternalInput::Program(id, event) = input else {
+                continue;
+            };
+            let copy = copies.entry(names[id.0 as usize - 1].clone()).or_default();
+            match event {
+                ProgramEvent::Host(HostEvent::Listening(port)) => copy.ports.push(port),
+                ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => {
+                    copy.lines.push(line)
+                }
+                ProgramEvent::Ends(end) => copy.end = Some(end),
+                _ => {}
+            }
+        }
+        Ok((Trial { copies }, is_complete))
+    }
+
+    fn all(&self, program: &ProgramSpec, test: impl Fn(&Observed) -> bool) -> bool {
+        let names = program.names();
+        names
+            .iter()
+            .all(|it| self.copies.get(it).is_some_and(&test))
+    }
+
+    /// Whether no copy of the program ended for good.
+    pub(super) fn keeps_running(&self, program: &ProgramSpec) -> bool {
+        self.all(program, |it| it.end.is_none())
+    }
+
+    /// Whether every copy of the program exited with code 0.
+    pub(super) fn succeeds(&self, program: &ProgramSpec) -> bool {
+        self.all(program, |it| it.end == Some(ProgramEnd::Exited(0)))
+    }
+
+    /// Returns the last of the program's published ports to open, among those of all its copies.
+    pub(super) fn last_published_port(&self, program: &ProgramSpec) -> Option<u16> {
+        let first = self.copies.get(program.names().first()?)?;
+        first.ports.iter().copied().rfind(|port| {
+            program.host.ports.contains(port) && self.all(program, |it| it.ports.contains(port))
+        })
+    }
+
+    /// Returns the output of the copy `name`.
+    pub(super) fn lines(&self, name: &str) -> &[String] {
+        self.copies.get(name).map_or(&[], |it| &it.lines)
+    }
+}
+
+/// Returns the scenario of the trial. A candidate's writer delays nothing, and its reader is
+/// replaced by the script that finds its documented losses.
+fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Scenario, String> {
+    let mut trial = scenario.clone();
+    if !std::mem::take(&mut trial.plan.faults).is_empty() {
+        // These can refer to the faults.
+        trial.retain_ops(|_, _| false);
+        trial.retain_holds(|_, _| false);
+    }
+    if !candidates.is_empty() {
+        trial.plan.safety_us = trial.plan.safety_us.max(WORKLOAD_START_US);
+    }
+    (trial.random, trial.fault_selection) = Default::default();
+    (trial.plan.branching, trial.expect) = Default::default();
+    for candidate in candidates.iter_mut().filter(|it| it.problem.is_none()) {
+        let extended = append(&trial, &candidate.text(scenario)).and_then(|mut extended| {
+            let added = &mut extended.programs[trial.programs.len()..];
+            added.iter_mut().for_each(|it| candidate.adapt_to_trial(it));
+            extended.check_resolved(|it| ProgramSpec::check_all(&it.programs))?;
+            Ok(extended)
+        });
+        match extended {
+            Ok(extended) => trial = extended,
+            Err(error) => candidate.problem = error.lines().next().map(String::from),
+        }
+    }
+    // The deployment's own check commands would only cost time.
+    let is_needed = |it: &ProgramSpec| it.host.kind != Some(ProgramKind::Check);
+    if candidates.is_empty() && scenario.programs.iter().any(is_needed) {
+        let checks = trial.programs.iter_mut().filter(|it| !is_needed(it));
+        checks.for_each(|it| it.host.start_timeout_us = Some(1_000));
+    }
+    // A run that expects a failure does not end at the first one.
+    trial.expect.verdict = Verdict::Fail;
+    Ok(trial)
+}
