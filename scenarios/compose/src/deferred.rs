@@ -3,12 +3,12 @@
 use crate::node::Node;
 use crate::project::{Inputs, Project, command, env_file};
 use crate::reference::EnvFiles;
-use crate::{Context, Result, Translation, scenario};
+use crate::{Context, Result, Translation, manifests, scenario};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// Like [`translate`](crate::translate), but refers to the values of variables instead of storing
-/// them. `key_suffix` ends each key of `[variables]`. `is_credential` returns whether a variable's
+/// Like [`translate`](crate::translate), but also accepts Kubernetes manifests, and refers to the
+/// values of variables instead of storing them. `key_suffix` ends each key of `[variables]`. `is_credential` returns whether a variable's
 /// name suggests a secret.
 pub fn translate_with_references(
     files: &[PathBuf],
@@ -16,8 +16,13 @@ pub fn translate_with_references(
     key_suffix: &str,
     is_credential: fn(&str) -> bool,
 ) -> Result<Translation> {
-    let project = Project::load(files, Inputs::new(context, key_suffix))?;
-    let mut scenario = scenario::build(&project)?;
+    let inputs = Inputs::new(context, key_suffix);
+    let (mut scenario, project) = if manifests::are_manifests(files, context) {
+        manifests::translate(files, inputs)?
+    } else {
+        let project = Project::load(files, inputs)?;
+        (scenario::build(&project)?, project)
+    };
     scenario::references::insert(&mut scenario, &project, is_credential);
     Ok(scenario::write(&scenario, &project))
 }

@@ -8,6 +8,7 @@
 //! | Layer | Responsibility |
 //! | --- | --- |
 //! | `deferred` | Translates with references to variables, and resolves them later |
+//! | `manifests` | Translates Kubernetes manifests, with the layers below |
 //! | `scenario` | Builds the scenario and writes it as TOML |
 //! | `zookeeper` | Recognizes ZooKeeper services and reads their configuration |
 //! | `project` | Parses, interpolates and merges the files |
@@ -15,6 +16,7 @@
 //! | `reference` | References to values from the shell and env files |
 
 mod deferred;
+mod manifests;
 mod node;
 mod project;
 mod reference;
@@ -30,6 +32,7 @@ pub use zabsim_images::HealthCheck;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::deferred::{read_env_files, split_command, translate_with_references};
+    pub use crate::manifests::read_secrets;
     pub use crate::reference::{EnvFiles, Source, Variable, WORDS, placeholder};
     pub use crate::scenario::{escape_braces, zookeeper_workload};
 }

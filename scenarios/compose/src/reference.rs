@@ -36,11 +36,18 @@ pub enum Source {
     EnvFile,
     /// The whole contents of the first file.
     File,
+    /// A Secret in the Kubernetes manifests. The name is `NAMESPACE/SECRET/KEY`.
+    Manifest,
 }
 
 impl Source {
     /// All sources.
-    pub const ALL: [Source; 3] = [Source::Dotenv, Source::EnvFile, Source::File];
+    pub const ALL: [Source; 4] = [
+        Source::Dotenv,
+        Source::EnvFile,
+        Source::File,
+        Source::Manifest,
+    ];
 
     /// Returns the scenario key that lists the files.
     pub fn key(self) -> &'static str {
@@ -48,6 +55,7 @@ impl Source {
             Source::Dotenv => "dotenv",
             Source::EnvFile => "env_file",
             Source::File => "file",
+            Source::Manifest => "manifest",
         }
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Arguments {
     /// Overwrite the file if it exists
     #[arg(long)]
     force: bool,
-    /// Write out the workloads for this Compose file, instead of running a command
+    /// Write out the workloads for this Compose file or manifest, instead of running a command
     #[arg(value_name = "FILE", conflicts_with_all = ["command", "name", "environment"])]
     deployment: Option<PathBuf>,
     /// Run this command. Pass {servers} or localhost:2181 as the ZooKeeper connection string

@@ -1,6 +1,6 @@
 //! The interface for zabsim's other crates. Any release can change it.
 
-pub use zabsim_shim::protocol::internal::Container;
+pub use zabsim_shim::protocol::internal::{Container, Kubelet, LIVENESS, PodProbe, READINESS};
 
 /// Problems of the real machine.
 pub mod machine_problem {

@@ -5,7 +5,7 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
-use zabsim_shim::protocol::internal::Container;
+use zabsim_shim::protocol::internal::{Container, Kubelet};
 use zabsim_shim::protocol::{IpFamily, Probe, Relocation, Root};
 
 /// The output stream number of the first file in [`Options::tapped_files`]. Streams 1 and 2 are
@@ -115,9 +115,18 @@ pub struct Options {
     /// Whether `Launch::names` are in a DNS server at Docker's address, and not in `/etc/hosts`.
     #[doc(hidden)]
     pub has_embedded_dns: bool,
-    /// The TCP ports on loopback that lead to other hosts, unless the program listens on them.
+    /// The TCP destinations that lead elsewhere, as in `Control::Forwards`.
     #[doc(hidden)]
-    pub forwarded_ports: Vec<(u16, SocketAddrV4)>,
+    pub forwards: Vec<(SocketAddrV4, SocketAddrV4)>,
+    /// The Kubernetes namespace whose names the resolver searches, if any.
+    #[doc(hidden)]
+    pub namespace: Option<String>,
+    /// The fully qualified name of the host, if it has one.
+    #[doc(hidden)]
+    pub full_name: Option<String>,
+    /// The probes and the stop hook, or `None` if the host is not a pod's main container.
+    #[doc(hidden)]
+    pub kubelet: Option<Kubelet>,
 }
 
 impl Options {

@@ -451,7 +451,7 @@ fn run_while(
 }
 
 /// Converts a diagnosis into a violation of the check named `check`.
-fn violation_of(check: &str, at_ms: u64, found: Diagnosis) -> Finding {
+pub(crate) fn violation_of(check: &str, at_ms: u64, found: Diagnosis) -> Finding {
     let violation = Violation {
         check: check.to_string(),
         at_ms,

@@ -123,7 +123,12 @@ fn dotenv(options: &Node, directory: &Path, outer: Scope) -> Result<Node> {
 }
 
 fn parse(file: &Path, at: &Node, scope: Scope) -> Result<Vec<Node>> {
-    let documents = yaml::parse(&scope.inputs.read(file, at)?, file, scope.inputs)?;
+    let documents = yaml::parse(
+        &scope.inputs.read(file, at)?,
+        file,
+        scope.inputs,
+        yaml::Duplicates::Refuse,
+    )?;
     match documents.iter().find(|document| !document.is_map()) {
         Some(other) => {
             Err(other.error("this is not a Compose file\nhint: start it with `services:`"))

@@ -10,7 +10,7 @@ mod scope;
 mod service;
 mod sources;
 mod variables;
-mod yaml;
+pub mod yaml;
 
 pub use inputs::Inputs;
 pub use service::Service;

@@ -22,7 +22,7 @@ pub struct Service {
 }
 
 impl Service {
-    pub(super) fn read(name: &str, keys: &Node, project: &str) -> Result<Service> {
+    pub fn read(name: &str, keys: &Node, project: &str) -> Result<Service> {
         if name.is_empty()
             || !name
                 .chars()

@@ -9,8 +9,22 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::rc::Rc;
 
+/// The treatment of a key that a mapping has twice.
+#[derive(Clone, Copy)]
+pub enum Duplicates {
+    /// As in Compose.
+    Refuse,
+    /// As in Kubernetes, with a warning.
+    KeepLast,
+}
+
 /// Returns the documents in `text` that are not empty.
-pub fn parse(text: &str, file: &Path, inputs: &Inputs) -> Result<Vec<Node>> {
+pub fn parse(
+    text: &str,
+    file: &Path,
+    inputs: &Inputs,
+    duplicates: Duplicates,
+) -> Result<Vec<Node>> {
     // The parser panics if a block scalar ends without a line break. `event` removes this one.
     let terminated = format!("{text}\n");
     if let Some(line) = comma_after_tag(&terminated) {
@@ -33,6 +47,7 @@ pub fn parse(text: &str, file: &Path, inputs: &Inputs) -> Result<Vec<Node>> {
         inputs,
         position: Node::at(file, 0),
         anchors: IndexMap::new(),
+        duplicates,
     };
     let mut documents = reader.list(&"the file".into(), 0)?;
     documents.retain(|document| !document.is_null());
@@ -70,6 +85,7 @@ struct Reader<'a> {
     inputs: &'a Inputs<'a>,
     position: Node,
     anchors: IndexMap<String, Node>,
+    duplicates: Duplicates,
 }
 
 impl Reader<'_> {
@@ -168,9 +184,11 @@ impl Reader<'_> {
             let mut value = self.node(&name.into(), depth)?.unwrap_or_default();
             value.line = key.line;
             if let Some(Node { line, .. }) = map.insert(name.to_string(), value) {
-                return Err(key.error(format!(
-                    "duplicate key `{name}`\nhint: line {line} already sets it"
-                )));
+                let message = format!("duplicate key `{name}`\nhint: line {line} already sets it");
+                match self.duplicates {
+                    Duplicates::Refuse => return Err(key.error(message)),
+                    Duplicates::KeepLast => self.inputs.warn(&key, message),
+                }
             }
         }
         for defaults in map.shift_remove("<<").unwrap_or_default().items() {

@@ -97,7 +97,7 @@ fn copy_names(name: &str, service: &Service) -> Vec<String> {
 }
 
 /// Converts a service's name to one that `ProgramSpec::check_name` accepts.
-fn valid_name(service: &str) -> String {
+pub fn valid_name(service: &str) -> String {
     let name = format!("{service:.NAME_MAX$}")
         .to_lowercase()
         .replace(['_', '.'], "-");

@@ -1,7 +1,7 @@
 //! Builds the scenario for a project, and merges `x-zabsim` over it.
 
 mod container;
-mod hosts;
+pub mod hosts;
 mod mounts;
 mod network;
 mod order;
@@ -9,13 +9,13 @@ mod ports;
 pub mod references;
 mod supervision;
 mod toml;
-mod values;
+pub mod values;
 
 pub use values::escape_braces;
 
 use crate::node::Node;
 use crate::project::{Project, Service};
-use crate::zookeeper::{self, CLIENT_PORT, QUORUM_PORT, Server};
+use crate::zookeeper::{self, Server};
 use crate::{Result, Translation};
 use hosts::Hosts;
 use mounts::Mounts;
@@ -49,12 +49,6 @@ pub fn build(project: &Project) -> Result<Node> {
         ("platform", root.new_text("docker")),
     ]);
     zookeeper::settings::apply(&servers, &mut scenario)?;
-    if servers.iter().any(|it| it.client_port != CLIENT_PORT) {
-        scenario.set(
-            "client_ports",
-            root.new_list(servers.iter().map(|it| root.new_plain(it.client_port))),
-        );
-    }
     if extension.get("fault").is_none() {
         scenario.set(
             "random",
@@ -95,7 +89,7 @@ pub fn zookeeper_workload() -> String {
 }
 
 /// Returns ZooKeeper's default workload, which is slow enough for real servers.
-fn default_workload(at: &Node) -> Node {
+pub fn default_workload(at: &Node) -> Node {
     // Older servers fail on `check` (ZOOKEEPER-2623) and `add_watch` (ZOOKEEPER-4466).
     const OPS: &str = "create delete set get exists children sync multi get_acl set_acl who_am_i \
         remove_watches check_watches multi_read ephemerals all_children_number add_auth";
@@ -118,21 +112,7 @@ impl<'a> Builder<'a> {
     /// Builds `[server]` for at least one server.
     fn server(&self, servers: &[Server<'a>]) -> Result<Node> {
         let Service { keys, image, .. } = servers[0].service;
-        let mut table =
-            keys.new_map([("image", keys.get("image").unwrap_or(keys).new_text(image))]);
-        if servers.iter().any(|it| it.quorum_port != QUORUM_PORT) {
-            table.set(
-                "quorum_ports",
-                keys.new_list(servers.iter().map(|it| keys.new_plain(it.quorum_port))),
-            );
-        }
-        if let Some((setting, at)) = servers.iter().find_map(Server::setting_that_hides_log) {
-            table.set("zab", at.new_plain(false));
-            self.project.inputs.warn(
-                at,
-                format!("{setting} hides ZooKeeper's log, so only its responses are checked"),
-            );
-        }
+        let mut table = zookeeper::settings::server_table(servers, &self.project.inputs);
         for (Server { service, .. }, number) in servers.iter().zip(1..) {
             let mut copy = service
                 .keys

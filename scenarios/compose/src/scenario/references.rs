@@ -24,7 +24,12 @@ pub fn insert(scenario: &mut Node, project: &Project, is_credential: fn(&str) ->
         let is_in = |text: &&String| text.contains(&placeholder(key));
         if rewriter.used.contains(key) || nested.iter().any(is_in) {
             nested.extend(variable.files.with.values());
-            let entry = entry(variable, key, secrets.contains(key), scenario);
+            let entry = entry(
+                variable,
+                key,
+                variable.is_secret || secrets.contains(key),
+                scenario,
+            );
             scenario.add("variables", scenario.new_map([(key, entry)]));
         }
     }

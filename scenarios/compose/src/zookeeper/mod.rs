@@ -1,7 +1,7 @@
 //! Finds the ZooKeeper ensemble among the services.
 
 mod configuration;
-mod recognize;
+pub mod recognize;
 pub mod settings;
 
 use crate::Result;

@@ -41,7 +41,7 @@ fn contains_any(text: &str, parts: &[&str]) -> bool {
     parts.iter().any(|part| text.contains(part))
 }
 
-fn starts_server(command: &str) -> bool {
+pub fn starts_server(command: &str) -> bool {
     // A container that also runs a broker must remain a program.
     contains_any(command, &START_COMMANDS) && !command.contains("kafka-server-start")
 }
@@ -53,7 +53,7 @@ fn base_name(image: &str) -> &str {
 }
 
 /// Whether the name of the service's image suggests a server.
-fn has_server_image(service: &Service) -> bool {
+pub fn has_server_image(service: &Service) -> bool {
     let name = if service.keys.get("image").is_some() {
         base_name(&service.image)
     } else {

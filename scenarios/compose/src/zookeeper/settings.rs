@@ -1,8 +1,9 @@
 //! Converts an ensemble's configuration to top-level keys of a scenario.
 
-use super::{Server, numbered};
+use super::{CLIENT_PORT, QUORUM_PORT, Server, numbered};
 use crate::Result;
 use crate::node::Node;
+use crate::project::{Inputs, Service};
 
 /// A scenario's default `session_timeout`.
 const SESSION_TIMEOUT_MS: i64 = 6_000;
@@ -79,6 +80,10 @@ pub fn apply(servers: &[Server], scenario: &mut Node) -> Result<()> {
     let Some(Server { settings, .. }) = servers.first() else {
         return Ok(());
     };
+    if servers.iter().any(|it| it.client_port != CLIENT_PORT) {
+        let ports = servers.iter().map(|it| scenario.new_plain(it.client_port));
+        scenario.set("client_ports", scenario.new_list(ports));
+    }
     if observers > 0 {
         scenario.set("observers", settings.new_plain(observers));
     }
@@ -121,6 +126,22 @@ pub fn apply(servers: &[Server], scenario: &mut Node) -> Result<()> {
         scenario.add("weights", settings.new_list(pair));
     }
     Ok(())
+}
+
+/// Returns `[server]` for at least one server, without the settings of each copy.
+pub fn server_table(servers: &[Server], inputs: &Inputs) -> Node {
+    let Service { keys, image, .. } = servers[0].service;
+    let mut table = keys.new_map([("image", keys.get("image").unwrap_or(keys).new_text(image))]);
+    if servers.iter().any(|it| it.quorum_port != QUORUM_PORT) {
+        let ports = servers.iter().map(|it| keys.new_plain(it.quorum_port));
+        table.set("quorum_ports", keys.new_list(ports));
+    }
+    if let Some((setting, at)) = servers.iter().find_map(Server::setting_that_hides_log) {
+        table.set("zab", at.new_plain(false));
+        let warning = format!("{setting} hides ZooKeeper's log, so only its responses are checked");
+        inputs.warn(at, warning);
+    }
+    table
 }
 
 fn integer(value: &Node) -> Result<i64> {

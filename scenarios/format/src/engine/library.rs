@@ -1,6 +1,6 @@
 //! Loads scenarios from the built-in library or from files.
 
-use super::format::{BYTES_MAX, FormatError, Scenario, is_compose_file};
+use super::format::{BYTES_MAX, FormatError, Scenario, is_deployment};
 use std::ffi::OsStr;
 use std::path::Path;
 use zabsim_support::suggest::did_you_mean;
@@ -56,8 +56,9 @@ fn read_file(path: &Path) -> Result<(String, String), FormatError> {
         true => Err("this is a ZooKeeper server's data, not a scenario\n\
              hint: examine it with `zabsim inspect`, or name it in a scenario's `tree` key"
             .to_owned()),
-        false if is_compose_file(path) => {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
+        false if is_deployment(path) => {
+            let name = path.file_name().map(|it| it.to_string_lossy());
+            let name = name.unwrap_or_else(|| format!("{{here}}/{file}").into());
             Ok(format!("extends = {}", zabsim_types::text::quoted(&name)))
         }
         false => read_bounded(path, BYTES_MAX, "scenario"),

@@ -1,9 +1,10 @@
-//! Writes a scenario that extends a Compose file with its default workloads, for editing.
+//! Writes a scenario that extends a Compose file or manifests with its default workloads, for editing.
 
 use super::{Arguments, write};
 use crate::command::scenario_setup::warn_of_credentials;
 use crate::command::{Output, survey};
 use std::path::{Path, PathBuf};
+use zabsim_format::internal::format::is_deployment;
 use zabsim_format::internal::library;
 use zabsim_runner::internal::run::shell_word;
 use zabsim_types::text::quoted;
@@ -13,9 +14,9 @@ pub(super) fn init(
     arguments: &Arguments,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
-    if !library::has_extension(source, "yaml") && !library::has_extension(source, "yml") {
+    if !is_deployment(source) {
         return Err(format!(
-            "{} is not a Compose file\nhint: put a command after `--`, as in zabsim init -- ./app",
+            "{} is neither a Compose file nor a manifest\nhint: put a command after `--`, as in zabsim init -- ./app",
             source.display()
         ));
     }

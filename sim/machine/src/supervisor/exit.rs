@@ -45,11 +45,11 @@ impl Unit {
 impl Supervisor {
     pub(super) fn finish_exit(&mut self, at: Progress, id: UnitId, mut end: ProgramEnd) {
         let unit = &mut self.units[id];
-        let was_stopping = unit.is_stopping();
+        let was_stopping = unit.is_stopping() && !unit.is_condemned;
         if unit.is_retired && matches!(end, ProgramEnd::Exited(_) | ProgramEnd::Killed(_)) {
             end = ProgramEnd::Exited(0);
         }
-        let has_succeeded = end == ProgramEnd::Exited(0);
+        let has_succeeded = end == ProgramEnd::Exited(0) && !unit.is_condemned;
         unit.is_ready = false;
         if was_stopping && !unit.policy.shares_machine {
             self.effects.push((id, Effect::ReleaseMachine));

@@ -36,6 +36,8 @@ pub enum Input {
     Ready(UnitId),
     /// The unit's health check has failed.
     CheckFailed(UnitId),
+    /// The platform stops the running unit because it seems broken. That counts as a failure.
+    Condemn(UnitId),
     /// The unit's sign of readiness has disappeared.
     Unready(UnitId),
     /// The unit's command has ended, or could not start.
@@ -54,6 +56,8 @@ pub enum Input {
         id: u32,
         /// Whether the unit restarts with its upgraded version. `None` keeps its version.
         upgrades: Option<bool>,
+        /// The number of the restart's units that may be unready at a time.
+        at_once: u32,
     },
     /// Advances the rolling restarts. A timer does that too.
     ContinueRestarts,

@@ -111,7 +111,17 @@ impl Supervisor {
             Input::Recover(id) if self.units[id].phase == Phase::Crashed => self.start(at.now, id),
             Input::Recover(_) => {}
             Input::Wipe(id) => self.units[id].is_set_up = false,
-            Input::QueueRestart { unit, id, upgrades } => self.queue_restart(id, unit, upgrades),
+            Input::QueueRestart {
+                unit,
+                id,
+                upgrades,
+                at_once,
+            } => self.queue_restart(id, unit, upgrades, at_once),
+            Input::Condemn(id) => {
+                if self.stop_gracefully(at.now, id) {
+                    self.units[id].is_condemned = true;
+                }
+            }
             Input::ContinueRestarts => self.continue_restarts(at),
             Input::ExcuseFailuresUntil(end) => self.excused_until = end,
             Input::EndFaults => self.reset_backoffs(at.now),
@@ -164,7 +174,7 @@ impl Supervisor {
     }
 
     fn start(&mut self, now: Time, id: UnitId) {
-        self.units[id].started_at = now;
+        (self.units[id].started_at, self.units[id].is_condemned) = (now, false);
         self.effects.push((id, Effect::Starting));
         self.effects.push((id, Effect::Launch));
     }

@@ -89,7 +89,12 @@ impl Caller {
     }
 
     fn restart(&mut self, unit: UnitId, id: u32, upgrades: Option<bool>) -> String {
-        self.send(Input::QueueRestart { unit, id, upgrades })
+        self.send(Input::QueueRestart {
+            at_once: 1,
+            unit,
+            id,
+            upgrades,
+        })
     }
 }
 

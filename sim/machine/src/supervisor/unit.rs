@@ -58,6 +58,8 @@ pub struct Unit {
     pub(super) backoff_us: u64,
     /// Whether the copy has been told to stop for good, so that any exit is a success.
     pub(super) is_retired: bool,
+    /// Whether the platform is stopping the copy because it seems broken.
+    pub(super) is_condemned: bool,
     /// The time of the copy's latest start.
     pub(super) started_at: Time,
     /// The time until which the copy must keep running to show that its last failure does not
@@ -83,6 +85,7 @@ impl Unit {
             failed_checks: 0,
             backoff_us: 0,
             is_retired: false,
+            is_condemned: false,
             started_at: Time::ZERO,
             probation_until: Time::ZERO,
             is_overdue: false,

@@ -148,6 +148,13 @@ pub enum HostEvent {
     StaysUnhealthy(String),
     /// The program publishes this TCP port, but has quit without ever listening on any port.
     NeverListened(u16),
+    /// A probe of the program's pod has failed as often as it may.
+    ProbeFailed {
+        /// `startup`, `readiness` or `liveness`.
+        probe: String,
+        /// The end of its last output.
+        output: String,
+    },
 }
 
 /// The details of a claim that are not in the run's history of client operations.
@@ -217,6 +224,8 @@ pub(crate) enum HostOrder {
         injection: u32,
         /// Whether to use the `upgrade` settings from then on. `None` keeps the current ones.
         upgrades: Option<bool>,
+        /// Whether several may restart at a time, within their disruption budget.
+        is_eviction: bool,
     },
     Pause,
     Resume,

@@ -179,6 +179,9 @@ pub fn generate_host_faults(
     if has_processes && can_move && plan.deployment.has_pods() {
         faults.extend(generate(seed, profile, plan, &unprotected, cloud::PODS));
     }
+    if plan.ensemble.has_pods() {
+        faults.extend(generate(seed, profile, plan, &[], cloud::CONTROLLERS));
+    }
     faults
 }
 

@@ -61,8 +61,10 @@ pub fn resolve_commands(
             for version in &program.versions(index) {
                 if version.image.is_some() {
                     let expand = &|text: &str| placeholders.expand(text);
-                    image::resolve(version, expand)?;
-                    files::check_sources(&name, version, expand)?;
+                    for container in version.containers() {
+                        image::resolve(container, expand)?;
+                        files::check_sources(&name, container, expand)?;
+                    }
                     continue;
                 }
                 let commands = [version.command(), &host.setup]

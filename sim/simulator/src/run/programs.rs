@@ -23,6 +23,9 @@ use zabsim_types::{HistoryKind, ProgramId, SessionChange, Time, Zxid};
 /// all servers serve, as if the ensemble had been running for a long time.
 const PROGRAM_START_US_MAX: u64 = 10_000_000;
 
+/// The same if the servers are pods, which may start one after another.
+const POD_START_US_MAX: u64 = 180_000_000;
+
 /// Minimum time that programs run after all faults end, in microseconds, unless all programs exit
 /// first.
 const RECOVERY_US: u64 = 30_000_000;
@@ -171,9 +174,11 @@ fn run_phases(
     }
     let duration_us = live.simulator.plan.safety_us;
     if live.ensemble().servers() > 0 {
-        advance_while(live, Time(PROGRAM_START_US_MAX.min(duration_us)), |live| {
-            !live.all_serve()
-        });
+        let limit_us = match live.ensemble().has_pods() {
+            true => POD_START_US_MAX,
+            false => PROGRAM_START_US_MAX.min(duration_us),
+        };
+        advance_while(live, Time(limit_us), |live| !live.all_serve());
     }
     live.simulator.supervise(Input::Begin);
     // A warm-up waits until the programs are ready, but programs of the kind `check` start only at

@@ -92,6 +92,22 @@ table! {
         "rollback": "Hosts restart with their first version, each once the previous one is ready."
             r#"do = { rollback = "all" }"#;
     ]
+    /// Replaces pods one at a time, starting with the last.
+    40 Rollout "rollout" (ONCE) {
+        /// The target pods.
+        target: Target = Required "rollout" Servers,
+    } [
+        "rollout": "Pods are replaced from the last to the first, each once the others are ready."
+            r#"do = { rollout = "servers" }"#;
+    ]
+    /// Evicts pods, as many at a time as their disruption budget allows.
+    41 Evict "evict" (ONCE) {
+        /// The target pods.
+        target: Target = Required "evict" Servers,
+    } [
+        "eviction": "Pods are replaced as fast as their disruption budget allows, as in a drain."
+            r#"do = { evict = "servers" }"#;
+    ]
     /// Suspends servers, as a long garbage collection pause does.
     2 Pause "pause" (HAS_DURATION) {
         /// The target servers.

@@ -3,7 +3,7 @@
 
 use super::fields::Keyword;
 use super::programs::ProgramSpec;
-use super::{HostTarget, Target};
+use super::{HostTarget, KubernetesService, Target};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Defines an enum whose variants a scenario selects by name.
@@ -86,6 +86,8 @@ pub struct Deployment {
     pub networks: BTreeMap<String, Target>,
     /// The ports on a client's `localhost` that lead to a port of the first of these hosts.
     pub published_ports: BTreeMap<u16, (Target, u16)>,
+    /// The Services of a Kubernetes cluster.
+    pub services: Vec<KubernetesService>,
 }
 
 impl Deployment {
@@ -114,6 +116,9 @@ impl Deployment {
         self.names.retain(|_, hosts| keep(hosts));
         self.networks.retain(|_, hosts| keep(hosts));
         self.published_ports.retain(|_, (hosts, _)| keep(hosts));
+        for service in &mut self.services {
+            service.hosts.take_if(|hosts| !keep(hosts));
+        }
     }
 
     /// Returns each additional name with the index of each of its hosts. `hosts` and `programs` are

@@ -123,6 +123,8 @@ pub enum Readiness {
     },
     /// The program exits with code 0, as a one-time setup does.
     Exit,
+    /// The probes of the program's pod succeed.
+    Pod,
 }
 
 /// The exits after which a program is restarted, like systemd's `Restart=`.

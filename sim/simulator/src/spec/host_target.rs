@@ -160,6 +160,7 @@ impl Action {
         );
         kills
             || self.upgrades().is_some()
+            || matches!(self, Action::Rollout { .. } | Action::Evict { .. })
             || matches!(self, Restart { .. } | Pause { .. } | Preempt { .. })
     }
 
@@ -182,6 +183,8 @@ impl Action {
             | Action::Restart { target }
             | Action::Upgrade { target }
             | Action::Rollback { target }
+            | Action::Rollout { target }
+            | Action::Evict { target }
             | Action::Pause { target }
             | Action::NewAddress { target }
             | Action::SlowDisk { target, .. }

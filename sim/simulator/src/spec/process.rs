@@ -1,6 +1,7 @@
 //! The settings that select what one copy of a program or real server runs. They come in layers:
 //! those of all copies, those of one copy, and those that apply after an `upgrade` fault.
 
+use super::pod::PodSettings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
@@ -52,6 +53,9 @@ pub struct ProcessSettings {
     /// The options of the container runtime. With `None`, only the platform `docker` has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<ContainerSettings>,
+    /// The rules of the pod, or `None` if the container is not in one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod: Option<PodSettings>,
 }
 
 /// The options of the container runtime that runs an image.
@@ -88,6 +92,9 @@ pub(crate) enum Volume<'a> {
     Shared(&'a str),
     /// `tmpfs:/PATH` is empty at each start.
     Temporary,
+    /// `claim/NAME:/PATH` is on the host's disk, and shared by a pod's init and main containers.
+    /// A subdirectory can follow the name. `pod/NAME:/PATH` is also erased with its pod.
+    Named(&'a str),
 }
 
 impl Volume<'_> {
@@ -96,6 +103,9 @@ impl Volume<'_> {
         match text.split_once(':').filter(|_| !text.starts_with('/')) {
             None => (Volume::Private, text),
             Some(("tmpfs", path)) => (Volume::Temporary, path),
+            Some((name, path)) if name.starts_with("claim/") || name.starts_with("pod/") => {
+                (Volume::Named(name), path)
+            }
             Some((name, path)) => (Volume::Shared(name), path),
         }
     }
@@ -126,6 +136,14 @@ impl Layers {
             .values()
             .chain([&self.common])
             .any(|it| it.image.is_some())
+    }
+
+    /// Whether any copy runs in a pod.
+    pub fn has_pod(&self) -> bool {
+        self.copies
+            .values()
+            .chain([&self.common])
+            .any(|it| it.pod.is_some())
     }
 
     /// Iterates over all layers.
@@ -165,7 +183,15 @@ impl ProcessSettings {
             stop_signal: layer.stop_signal.or(self.stop_signal),
             hostname: layer.hostname.or(self.hostname),
             container: layer.container.or(self.container),
+            pod: layer.pod.or(self.pod),
         }
+    }
+
+    /// Iterates over these settings and those of their pod's init containers.
+    pub fn containers(&self) -> impl Iterator<Item = &ProcessSettings> + Clone {
+        [self]
+            .into_iter()
+            .chain(self.pod.iter().flat_map(|it| &it.init))
     }
 
     /// Returns `run`, which may be empty in an image.
@@ -193,8 +219,14 @@ impl ProcessSettings {
                 format!("only an image can get a new `image` or `volumes`\nhint: {hint}"),
             ));
         }
-        versions
-            .iter()
+        let containers = versions.iter().flat_map(ProcessSettings::containers);
+        if containers.clone().count() > versions.len()
+            && containers.clone().any(|it| it.image.is_none())
+        {
+            return Err(("pod", "an init container needs an `image`".into()));
+        }
+        containers
+            .into_iter()
             .try_for_each(|it| it.problem().map_or(Ok(()), Err))
     }
 
@@ -203,6 +235,7 @@ impl ProcessSettings {
         for (key, is_set) in [
             ("entrypoint", self.entrypoint.is_some()),
             ("container", self.container.is_some()),
+            ("pod", self.pod.is_some()),
             ("working_directory", self.working_directory.is_some()),
             (
                 "user",
@@ -248,6 +281,7 @@ impl ProcessSettings {
             _ if !has_image => !is_relative(text),
             ("files", _) => !is_absolute(text),
             (_, (Volume::Shared(name), _)) if !is_relative(name) || name.contains('/') => true,
+            (_, (Volume::Named(name), _)) if !is_relative(name) || name.ends_with('/') => true,
             (_, (_, path)) => !is_absolute(path),
         })?;
         let hint = match key {

@@ -10,8 +10,11 @@ use zabsim_simulator::internal::image_configuration;
 use zabsim_simulator::internal::spec::Platform;
 use zabsim_simulator::internal::spec::secrets::is_credential;
 
-pub(crate) fn is_compose_file(path: &Path) -> bool {
-    has_extension(path, "yaml") || has_extension(path, "yml")
+/// Whether `path` is a Compose file, a file of Kubernetes manifests, or a directory of those.
+pub fn is_deployment(path: &Path) -> bool {
+    let is_yaml = |path: &Path| has_extension(path, "yaml") || has_extension(path, "yml");
+    let mut entries = path.read_dir().into_iter().flatten().flatten();
+    is_yaml(path) || entries.any(|it| is_yaml(&it.path()))
 }
 
 /// Translates the files of one project to a scenario. `position` is the number of files that the

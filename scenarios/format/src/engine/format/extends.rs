@@ -51,8 +51,8 @@ fn add_bases(
         )));
     }
     // Consecutive Compose files form one project, as with `docker compose -f A -f B`.
-    for group in paths.chunk_by(|a, b| compose::is_compose_file(a) && compose::is_compose_file(b)) {
-        if compose::is_compose_file(&group[0]) {
+    for group in paths.chunk_by(|a, b| compose::is_deployment(a) && compose::is_deployment(b)) {
+        if compose::is_deployment(&group[0]) {
             bases.push(compose::translate(group, bases.len())?);
             continue;
         }

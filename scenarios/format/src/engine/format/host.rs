@@ -154,8 +154,10 @@ fn read_ready(
             timeout_us,
         });
     }
-    if table.get("exit").map_or(Ok(false), |it| it.bool())? {
-        return table.finish().and(Ok(Readiness::Exit));
+    for (key, readiness) in [("exit", Readiness::Exit), ("pod", Readiness::Pod)] {
+        if table.get(key).map_or(Ok(false), |it| it.bool())? {
+            return table.finish().and(Ok(readiness));
+        }
     }
     let keys = (table.get("port"), table.get("line"), table.get("sdk"));
     table.finish()?;
@@ -260,6 +262,7 @@ fn write_ready(ready: &Readiness, host: &HostOptions) -> String {
             format!("{{ {keys} }}")
         }
         Readiness::Exit => "{ exit = true }".to_string(),
+        Readiness::Pod => "{ pod = true }".to_string(),
         Readiness::Sdk => "{ sdk = true }".to_string(),
         Readiness::Line(pattern) => format!("{{ line = {} }}", quoted(pattern)),
         other => unreachable!("{other:?} has no scenario syntax"),

@@ -38,7 +38,10 @@ pub(super) fn read(table: &Table<'_>, copies: u32, is_server: bool) -> Result<La
     Ok(layers)
 }
 
-fn read_settings(table: &Table<'_>, is_server: bool) -> Result<ProcessSettings, FormatError> {
+pub(super) fn read_settings(
+    table: &Table<'_>,
+    is_server: bool,
+) -> Result<ProcessSettings, FormatError> {
     let text = |key, hint: &str| match table.get(key) {
         Some(value) if value.str()?.is_empty() => {
             Err(value.error(format!("`{key}` is empty\nhint: {hint}")))
@@ -82,6 +85,11 @@ fn read_settings(table: &Table<'_>, is_server: bool) -> Result<ProcessSettings, 
             .get("container")
             .as_ref()
             .map(read_container)
+            .transpose()?,
+        pod: table
+            .get("pod")
+            .as_ref()
+            .map(super::pod::read)
             .transpose()?,
     };
     match table.get("run").filter(|_| settings.zookeeper.is_some()) {
@@ -148,7 +156,7 @@ pub(super) fn write_list(words: &[String]) -> String {
     )
 }
 
-fn write_settings(settings: &ProcessSettings) -> String {
+pub(super) fn write_settings(settings: &ProcessSettings) -> String {
     let text = |value: &Option<String>| value.as_deref().map(quoted);
     let keys = [
         ("image", text(&settings.image)),
@@ -170,6 +178,7 @@ fn write_settings(settings: &ProcessSettings) -> String {
             "container",
             settings.container.as_ref().map(write_container),
         ),
+        ("pod", settings.pod.as_ref().map(super::pod::write)),
     ];
     let lines = keys
         .into_iter()

@@ -33,6 +33,7 @@ mod listing;
 mod names;
 mod op;
 mod outcome;
+mod pod;
 mod program;
 mod properties;
 mod reader;
@@ -51,7 +52,7 @@ mod zoo_cfg;
 
 pub use action::ACTIONS;
 pub use command::{read_command, read_fault, write_fault};
-pub(crate) use compose::is_compose_file;
+pub use compose::is_deployment;
 pub use expect::{Expect, ExpectedNode, FaultOutcome, HoldOutcome};
 pub use op::OPS;
 pub use op::is_expressible;
@@ -331,6 +332,7 @@ const GENERATED_KEYS: &[&str] = &[
     "names",
     "networks",
     "published_ports",
+    "service",
     "client_ports",
     "tree",
     "zoo_cfg",

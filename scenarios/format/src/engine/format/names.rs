@@ -1,13 +1,13 @@
-//! Reads and writes `[names]`, `[networks]` and `[published_ports]`, which determine how hosts
-//! reach each other.
+//! Reads and writes `[names]`, `[networks]`, `[published_ports]` and `[[service]]`, which determine
+//! how hosts reach each other.
 
 use super::reader::{FormatError, Table, Value};
-use super::{Scenario, quoted, target};
+use super::{Scenario, pod, quoted, target};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::num::NonZeroU16;
 use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{Deployment, Target, fixed_hosts};
+use zabsim_simulator::internal::spec::{Deployment, Platform, Target, fixed_hosts};
 
 /// The maximum number of entries in a table. Each lookup visits all names.
 const ENTRIES_MAX: usize = 1_000;
@@ -43,6 +43,15 @@ pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), Forma
     }
     for (name, value) in entries(top, "networks")? {
         (deployment.networks).insert(name.into(), read_fixed(name, &value)?);
+    }
+    for value in super::optional_list(top, "service")? {
+        if deployment.platform != Platform::Kubernetes {
+            return Err(
+                value.error("a Service needs its platform\nhint: set platform = \"kubernetes\"")
+            );
+        }
+        let service = pod::read_service(&value, |it| read_fixed("hosts", it))?;
+        deployment.services.push(service);
     }
     for (key, value) in entries(top, "published_ports")? {
         let outer = key.parse::<NonZeroU16>().map_err(|_| {
@@ -130,4 +139,5 @@ pub(super) fn write(deployment: &Deployment) -> String {
     ];
     let tables = tables.into_iter().filter(|it| !it.1.is_empty());
     String::from_iter(tables.map(|(key, lines)| format!("\n[{key}]\n{lines}")))
+        + &String::from_iter(deployment.services.iter().map(pod::write_service))
 }

@@ -60,11 +60,11 @@ pub(super) fn read(
     table.finish()?;
     for versions in (1..=servers).map(|id| server.versions(id)) {
         ProcessSettings::validate(&versions).map_err(|(_, reason)| value.error(reason))?;
-        if versions
-            .iter()
-            .flat_map(|it| &it.volumes)
-            .any(|it| !it.starts_with('/'))
-        {
+        if versions.iter().flat_map(|it| &it.volumes).any(|it| {
+            !["/", "claim/", "pod/"]
+                .iter()
+                .any(|start| it.starts_with(start))
+        }) {
             return Err(value.error(
                 "a server's `volumes` must be private paths of its `image`, such as \"/data\"",
             ));

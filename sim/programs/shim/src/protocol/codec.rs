@@ -144,6 +144,15 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
+impl<T: Field> Field for Box<T> {
+    fn put(&self, to: &mut Vec<u8>) {
+        (**self).put(to);
+    }
+    fn take(from: &mut &[u8]) -> Option<Self> {
+        T::take(from).map(Box::new)
+    }
+}
+
 impl<A: Field, B: Field> Field for (A, B) {
     fn put(&self, to: &mut Vec<u8>) {
         self.0.put(to);

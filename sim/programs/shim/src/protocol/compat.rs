@@ -57,7 +57,7 @@ encode_as_current!(Setup {
 } + {
     instruments ip_family name_server machine_id relocation has_simulator preloaded_classes root
     changes probes health_interval_ns has_neighbors initial_time_s container has_embedded_dns
-    forwarded_ports
+    forwards namespace full_name kubelet
 });
 
 /// See [`frames::Request`].

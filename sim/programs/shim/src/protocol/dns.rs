@@ -20,12 +20,25 @@ const NO_SUCH_NAME: u16 = 3;
 const A: u16 = 1;
 const PTR: u16 = 12;
 const AAAA: u16 = 28;
+const SRV: u16 = 33;
+
+/// An SRV record (RFC 2782): its name in lowercase, a port, and the name of the host.
+pub type ServiceRecord = (String, u16, String);
 
 /// Returns the response to `query`, or `None` if the query is malformed.
 ///
 /// `names` has one entry for each name and host. The response lists addresses in that order, and a
 /// reverse lookup returns the first name of a host.
 pub fn respond(query: &[u8], names: &[(String, Ipv4Addr)], family: IpFamily) -> Option<Vec<u8>> {
+    respond_with_services(query, (names, &[]), family)
+}
+
+/// Like [`respond`], with SRV records.
+pub fn respond_with_services(
+    query: &[u8],
+    (names, services): (&[(String, Ipv4Addr)], &[ServiceRecord]),
+    family: IpFamily,
+) -> Option<Vec<u8>> {
     let (mut rest, mut labels) = (query.get(HEADER_BYTES..)?, Vec::new());
     while let length @ 1.. = *rest.split_off_first()? {
         labels.push(rest.split_off(..usize::from(length))?);
@@ -37,7 +50,12 @@ pub fn respond(query: &[u8], names: &[(String, Ipv4Addr)], family: IpFamily) -> 
         return None;
     }
 
-    let records = records_of(&name, names, family);
+    let mut records = records_of(&name, names, family);
+    for (_, port, target) in services.iter().filter(|it| it.0 == name) {
+        // The priority and the weight precede the port.
+        let fields = [0, 1, *port].map(u16::to_be_bytes);
+        records.push((SRV, [fields.as_flattened(), &encode_name(target)].concat()));
+    }
     let (mut answers, mut count) = (Vec::new(), 0);
     for (_, data) in records.iter().filter(|record| record.0 == kind) {
         // The fields are a pointer to the name in the question, the type, the class `IN`, the two

@@ -6,6 +6,7 @@ use super::container::{Container, Probe, Root};
 use super::host::{Epoch, IpFamily};
 use super::inspection;
 use super::messages::{Control, Event, Input, Output};
+use super::pod::Kubelet;
 use super::preemption::Query;
 use super::relocation::Relocation;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -88,14 +89,21 @@ pub struct Setup {
     pub container: Option<Container>,
     /// Whether the shim's DNS server has Docker's address, and `/etc/hosts` omits `names`.
     pub has_embedded_dns: bool,
-    /// The TCP ports on loopback that lead to other hosts, unless this host listens on them.
-    pub forwarded_ports: Vec<(u16, SocketAddrV4)>,
+    /// The TCP destinations that lead elsewhere, as in `Control::Forwards`.
+    pub forwards: Vec<(SocketAddrV4, SocketAddrV4)>,
+    /// The Kubernetes namespace whose names the resolver searches, if any.
+    pub namespace: Option<String>,
+    /// The fully qualified name of the host, if it has one.
+    pub full_name: Option<String>,
+    /// The probes and the stop hook, or `None` if the host is not a pod's main container.
+    pub kubelet: Option<Box<Kubelet>>,
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
-    health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwarded_ports
+    health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwards namespace
+    full_name kubelet
 });
 
 impl Setup {

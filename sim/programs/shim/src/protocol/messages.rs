@@ -359,6 +359,13 @@ pub enum Control {
         /// Each host name and its address.
         names: Vec<(String, Ipv4Addr)>,
     },
+    /// Replaces the TCP destinations that lead elsewhere.
+    #[doc(hidden)]
+    Forwards {
+        /// Each destination with one of its targets, which take turns. A target with port 0 refuses
+        /// connections. A destination on loopback applies unless this host listens there.
+        forwards: Vec<(SocketAddrV4, SocketAddrV4)>,
+    },
 }
 encode_enum!(Control {
     0 Datagram { from to bytes }
@@ -379,6 +386,7 @@ encode_enum!(Control {
     42 EndPreemptions {}
     43 CancelSyncError {}
     44 Names { names }
+    45 Forwards { forwards }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.
@@ -598,6 +606,14 @@ pub enum Event {
         /// program has continued without each of its unsupported calls.
         call: Option<(String, u64)>,
     },
+    /// A pod's probe has reached one of its thresholds.
+    #[doc(hidden)]
+    Probed {
+        /// `STARTUP`, `READINESS` or `LIVENESS`.
+        probe: u32,
+        /// The output of the last attempt if the probe has failed, and otherwise `None`.
+        failure: Option<String>,
+    },
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -634,4 +650,5 @@ encode_enum!(Event {
     46 ClassLoaded { name bytes }
     47 LookedUp { path }
     48 Suspected { call }
+    49 Probed { probe failure }
 });

@@ -21,6 +21,7 @@ mod frames;
 mod host;
 pub mod inspection;
 mod messages;
+mod pod;
 mod preemption;
 mod ranges;
 mod relocation;
@@ -45,6 +46,7 @@ pub use relocation::Relocation;
 pub mod internal {
     pub use super::container::Container;
     pub use super::frames::{Report, Request, Resume, Setup};
+    pub use super::pod::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
 
     /// A [`watch`](super::watch) word that the shim sets to 1 if a real disk is full.
     pub const DISK_FULL: usize = 52;

@@ -55,6 +55,10 @@ pub(crate) enum Trait {
     Cloud,
     /// The platform gives a rescheduled host a new address.
     Pods,
+    /// The host is the first container of a pod from a manifest.
+    Controlled,
+    /// The servers are pods from a manifest.
+    ServerPods,
 }
 
 /// The hosts that a fault is injected into, relative to the copy that it is aimed at.
@@ -183,6 +187,9 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "drop-idle"         [4, 0, 0, 0, 0, 0]   Connection Host     Background Cloud Network;
     "reschedule"        [8, 0, 0, 0, 0, 0]   Process    Host     Downtime   Pods Machine;
     "server-reschedule" [8, 0, 0, 0, 0, 0]   Connection Server   Downtime   Pods Ensemble;
+    "eviction"          [8, 0, 0, 0, 0, 0]   Process    Copies   Shutdown   Controlled Machine;
+    "server-eviction"   [6, 0, 0, 0, 0, 0]   Connection Server   Expiry     ServerPods Ensemble;
+    "server-rollout"    [6, 0, 0, 0, 0, 0]   Connection Server   Expiry     ServerPods Ensemble;
 };
 
 #[cfg(test)]

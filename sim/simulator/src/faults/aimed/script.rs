@@ -209,6 +209,13 @@ impl Aim {
                 resets: self.pick([false, false, true]),
             },
             "reschedule" => Action::NewAddress { target },
+            "eviction" => Action::Evict { target: group },
+            "server-eviction" => Action::Evict {
+                target: HostTarget::Servers.into(),
+            },
+            "server-rollout" => Action::Rollout {
+                target: HostTarget::Servers.into(),
+            },
             "server-reschedule" => Action::NewAddress { target: servers },
             _ => return None,
         })

@@ -104,6 +104,9 @@ impl Usage {
                 (plan.clients > 0).then_some(Trait::Ensemble),
                 plan.deployment.has_dns().then_some(Trait::Cloud),
                 plan.deployment.has_pods().then_some(Trait::Pods),
+                (spec.host.layers.has_pod() && spec.host.shared_with.is_none())
+                    .then_some(Trait::Controlled),
+                plan.ensemble.has_pods().then_some(Trait::ServerPods),
             ];
             let group = programs[..program]
                 .iter()

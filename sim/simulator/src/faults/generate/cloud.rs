@@ -6,7 +6,7 @@ use super::Generator;
 use super::clients::beyond_session_timeout;
 use super::hosts::{inject_lasting, random_program};
 use super::templates::{Template, timed};
-use crate::spec::{Action, Target, Trigger};
+use crate::spec::{Action, HostTarget, Target, Trigger};
 
 /// Faults of every platform that has DNS. They need a program or a real server.
 pub(super) const NETWORK: &[Template] = &[
@@ -33,6 +33,18 @@ pub(super) const PODS: &[Template] = &[
         inject_lasting(g, Action::DnsMissing { target });
     }),
     timed("dns-stale", 400, 250, reschedule_with_stale_dns),
+];
+
+/// The voluntary disruptions of servers that are pods from a manifest.
+pub(super) const CONTROLLERS: &[Template] = &[
+    timed("rollout", 600, 400, |g| {
+        let target = HostTarget::Servers.into();
+        g.inject(Action::Rollout { target }, None);
+    }),
+    timed("eviction", 600, 400, |g| {
+        let target = HostTarget::Servers.into();
+        g.inject(Action::Evict { target }, None);
+    }),
 ];
 
 fn dns(target: Target, mode: &str, extra_us: (u64, u64)) -> Action {

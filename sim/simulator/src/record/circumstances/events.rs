@@ -148,6 +148,14 @@ impl Events {
                 ProgramEvent::Host(HostEvent::Terminating | HostEvent::Stopping(_)) => {
                     self.add(index, Kind::Shutdown, "was shut down", now);
                 }
+                ProgramEvent::Host(HostEvent::ProbeFailed { probe, .. }) => {
+                    self.add(
+                        index,
+                        Kind::Shutdown,
+                        &format!("failed its {probe} probe"),
+                        now,
+                    );
+                }
                 ProgramEvent::Host(HostEvent::Upgraded(true)) => {
                     self.add(index, Kind::Crash, "was upgraded", now);
                 }

@@ -120,6 +120,10 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::NotRunning => "is a service, but is not running steadily at the end".into(),
         HostEvent::NotFinished => "has not finished at the end".into(),
         HostEvent::Unhealthy(output) => format!("is unhealthy; {}", failed_check(output)),
+        HostEvent::ProbeFailed { probe, output } => match output.is_empty() {
+            true => format!("fails its {probe} probe"),
+            false => format!("fails its {probe} probe: {output}"),
+        },
         HostEvent::Healthy => "is healthy again".into(),
         HostEvent::StaysUnhealthy(output) => {
             format!("stays unhealthy until the end; {}", failed_check(output))

@@ -302,6 +302,7 @@ impl Simulator {
                     Some(index as usize)
             }
             HostEvent::Upgraded(_)
+            | HostEvent::ProbeFailed { .. }
             | HostEvent::SetUp
             | HostEvent::Ready
             | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),

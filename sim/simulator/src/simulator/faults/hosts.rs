@@ -111,7 +111,11 @@ impl Simulator {
             let program = &self.programs()[index];
             !program.is_protected && (program.is_up() || program.is_crashed() && !needs_process)
         });
-        for &program in &programs {
+        let mut in_order = Vec::from_iter(programs.iter().copied());
+        if matches!(action, Action::Rollout { .. }) {
+            in_order.reverse();
+        }
+        for program in in_order {
             self.inject_into_host(context, program, action);
         }
         programs.first()?;
@@ -129,6 +133,8 @@ impl Simulator {
             Action::Restart { .. } => format!("restarts {names}"),
             Action::Upgrade { .. } => format!("upgrades {names}"),
             Action::Rollback { .. } => format!("rolls back {names}"),
+            Action::Rollout { .. } => format!("rolls out {names}"),
+            Action::Evict { .. } => format!("evicts {names}"),
             Action::Pause { .. } => format!("pauses {names}"),
             Action::NewAddress { .. } => format!("changes the address of {names}"),
             Action::Wipe { .. } => format!("wipes the disk of {names}"),
@@ -165,12 +171,15 @@ impl Simulator {
                 self.program_faults(program).crashed_by.clear();
                 HostOrder::Start
             }
-            Action::Restart { .. } | Action::Upgrade { .. } | Action::Rollback { .. } => {
-                HostOrder::Restart {
-                    injection,
-                    upgrades: action.upgrades(),
-                }
-            }
+            Action::Restart { .. }
+            | Action::Upgrade { .. }
+            | Action::Rollback { .. }
+            | Action::Rollout { .. }
+            | Action::Evict { .. } => HostOrder::Restart {
+                injection,
+                upgrades: action.upgrades(),
+                is_eviction: matches!(action, Action::Evict { .. }),
+            },
             Action::SlowDisk { extra_us, .. } => HostOrder::SlowDisk {
                 injection,
                 extra_us,

@@ -12,6 +12,7 @@ mod disk;
 mod hosts;
 mod network;
 mod periods;
+mod pods;
 mod preemptions;
 mod process;
 mod programs;
@@ -380,6 +381,8 @@ impl Simulator {
             Action::Restart { target } => self.restart(context, target),
             Action::Upgrade { target } => self.upgrade(context, target, "upgrades"),
             Action::Rollback { target } => self.upgrade(context, target, "rolls back"),
+            Action::Rollout { target } => self.disrupt(context, target, false),
+            Action::Evict { target } => self.disrupt(context, target, true),
             Action::Pause { target } => self.pause(context, target),
             Action::Preempt { target, site, .. } => {
                 return self.preempt(context, target, site.as_deref());
@@ -488,6 +491,9 @@ impl Simulator {
         let injection = injection as usize;
         if let Some(upgrade) = self.faults.upgrades.remove(&injection) {
             return self.continue_upgrade(injection, upgrade);
+        }
+        if let Some(disruption) = self.faults.disruptions.remove(&injection) {
+            return self.continue_disruption(injection, disruption);
         }
         if self.faults.injections[injection].is_undone {
             return;

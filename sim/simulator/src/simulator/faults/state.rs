@@ -35,6 +35,8 @@ pub(crate) struct Faults {
     pub(super) replaced_pods: LookupSet<usize>,
     /// The upgrades and rollbacks of servers that are in progress, by injection.
     pub(super) upgrades: std::collections::BTreeMap<usize, super::upgrade::ServerUpgrade>,
+    /// The rollouts and evictions of servers that are in progress, by injection.
+    pub(super) disruptions: BTreeMap<usize, super::pods::Disruption>,
     /// The time at which faults stopped firing, or `None` during the safety phase.
     healed_at: Option<Time>,
 }
@@ -57,6 +59,7 @@ impl Faults {
             periods: FaultPeriods::default(),
             replaced_pods: LookupSet::new(),
             upgrades: Default::default(),
+            disruptions: BTreeMap::new(),
             healed_at: None,
         }
     }

@@ -17,6 +17,7 @@ use super::activity::{Classes, record_step};
 use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
 use super::identity::Identity;
+use super::launch::pod::PodProgress;
 use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};
@@ -81,6 +82,7 @@ pub(crate) struct Host {
     pub(super) stop_signal: i32,
     /// The digest of the host's image, and a file by which a replay finds the image's checkout.
     pub(super) image: Option<(String, Option<PathBuf>)>,
+    pub(crate) pod: PodProgress,
     pub(crate) disk: Disk,
     /// A digest of what has happened to `disk`, which is not updated while a tape is playing.
     pub(super) disk_history: u64,
@@ -174,6 +176,7 @@ impl Host {
             wants_upgrade: false,
             stop_signal: SIGTERM,
             image: None,
+            pod: PodProgress::default(),
             disk_history: 0,
             guest: Guest::default(),
             shares_files: false,

@@ -2,6 +2,7 @@
 
 use super::Hosts;
 use super::launch::image_cache;
+use crate::environment::host_event::HostEvent;
 use crate::environment::network::Net;
 use crate::environment::server_process::ServerProcess;
 use crate::spec::limits::Capture;
@@ -36,10 +37,17 @@ impl Hosts {
     ) -> Result<(), Error> {
         self.network.start(now, host);
         self.known_records.remove(&host);
+        self.known_forwards.remove(&host);
         let (address, names) = (self.network.address(host), self.hosts_file(host, servers));
         let machine = self.machine(host);
         (machine.launch.address, machine.launch.names) = (address, names);
         machine.start(now, now.plus(delay_us), capture)
+    }
+
+    /// Begins a graceful stop, and returns the event that reports it.
+    pub(super) fn terminate(&mut self, now: Time, host: HostId) -> HostEvent {
+        self.set_pod_readiness(now, host, false);
+        self.machine(host).terminate()
     }
 
     /// Ends the host's processes, and resets the connections whose input they have not read. Its
@@ -51,6 +59,10 @@ impl Hosts {
         host: HostId,
         unsynced: Unsynced,
     ) -> io::Result<Loss> {
+        self.set_pod_readiness(now, host, false);
+        if let Some(container) = self.pods.get_mut(&host) {
+            container.is_pending = false;
+        }
         let unread = self.machine(host).take_unread_connections(now);
         if unsynced == Unsynced::Kept {
             let server = self.ensemble.servers.get(host);

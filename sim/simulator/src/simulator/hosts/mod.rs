@@ -20,10 +20,12 @@ pub(crate) mod launch;
 mod life_cycle;
 mod name_server;
 mod names;
+mod pods;
 mod preloading;
 pub(crate) mod programs;
 mod restart_image;
 mod schedule;
+mod services;
 pub(crate) mod shared_files;
 mod step_report;
 mod survivors;
@@ -43,8 +45,8 @@ use crate::spec::limits::{HostDirectories, PROCESSES_MAX};
 use crate::spec::{Deployment, Plan};
 use directory::{RunDirectory, VOLUMES, scratch_name};
 use name_server::{NameServer, Records};
-use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 use survivors::{Survivor, Survivors};
 use zabsim_collections::Lookup;
@@ -76,6 +78,10 @@ pub(crate) struct Hosts {
     separated: BTreeSet<(HostId, HostId)>,
     /// The records that each running host's embedded DNS server last received.
     known_records: Lookup<HostId, Records>,
+    /// The targets of the Services' virtual addresses that each running host last received.
+    known_forwards: Lookup<HostId, Vec<(SocketAddrV4, SocketAddrV4)>>,
+    /// The hosts that are containers of pods.
+    pods: BTreeMap<HostId, pods::Container>,
     programs: programs::Programs,
     /// Chooses the random faults of programs. `None` if the run aims no faults.
     aimer: Option<Aimer>,
@@ -112,6 +118,8 @@ impl Hosts {
             name_server: NameServer::new(seed),
             separated: BTreeSet::new(),
             known_records: Lookup::new(),
+            known_forwards: Lookup::new(),
+            pods: BTreeMap::new(),
             session_closers: Lookup::new(),
             programs: programs::Programs::default(),
             aimer: None,

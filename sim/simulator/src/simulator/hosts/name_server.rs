@@ -17,12 +17,18 @@ pub(super) const ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 0, 
 /// The address of each host, by host ID. It is `None` for a host that has no records.
 pub(super) type Records = Vec<Option<Ipv4Addr>>;
 
+/// A name with an address, and with the host that has this address unless it is virtual.
+pub(super) type Published = (String, Option<HostId>, Ipv4Addr);
+
 /// The names that a host can resolve.
 pub(super) struct Zone {
     /// The own names of the hosts with the lowest IDs.
     pub(super) hosts: Vec<String>,
     /// The additional names of those hosts, with one entry for each name and host.
     pub(super) aliases: Vec<(String, HostId)>,
+    /// The addresses of the Services and their pods.
+    pub(super) published: Vec<Published>,
+    pub(super) ports: Vec<dns::ServiceRecord>,
 }
 
 impl Zone {
@@ -115,6 +121,11 @@ impl NameServer {
         // stay first, for reverse lookups.
         let own_names = records.iter().take(zone.hosts.len()).flatten().count();
         stream.shuffle(&mut table[own_names..]);
-        Some((dns::respond(query, &table, family)?, delay_us))
+        for (name, owner, address) in &zone.published {
+            let old = stale.zip(*owner).and_then(|(it, owner)| it.records[owner]);
+            table.push((name.clone(), old.unwrap_or(*address)));
+        }
+        let response = dns::respond_with_services(query, (&table, &zone.ports), family)?;
+        Some((response, delay_us))
     }
 }

@@ -11,7 +11,7 @@ use crate::environment::server_process::ServerProcess;
 use crate::spec::{Platform, fixed_hosts};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use zabsim_machine::internal::{HostId, Impairment};
-use zabsim_programs::Input;
+use zabsim_programs::{Control, Input};
 use zabsim_types::Time;
 
 impl Hosts {
@@ -22,8 +22,11 @@ impl Hosts {
             false => (&self.names[..], &self.programs.specs[..]),
         };
         Zone {
-            hosts: names.to_vec(),
+            // A pod resolves other pods only through Services.
+            hosts: self.pod(host).map_or(names, |_| &[]).to_vec(),
             aliases: self.deployment.aliases(names, programs),
+            published: Vec::new(),
+            ports: Vec::new(),
         }
     }
 
@@ -41,12 +44,12 @@ impl Hosts {
     }
 
     /// Returns each published port with the address to which it leads.
-    pub(super) fn published_ports(&self) -> Vec<(u16, SocketAddrV4)> {
+    pub(super) fn published_ports(&self) -> Vec<(SocketAddrV4, SocketAddrV4)> {
         let ports = self.deployment.published_ports.iter();
         Vec::from_iter(ports.filter_map(|(outer, (target, inner))| {
             let host = *fixed_hosts(target, &self.names, &self.programs.specs).first()?;
             Some((
-                *outer,
+                SocketAddrV4::new(Ipv4Addr::LOCALHOST, *outer),
                 SocketAddrV4::new(self.network.address(host), *inner),
             ))
         }))
@@ -118,7 +121,8 @@ impl Hosts {
         query: &[u8],
         servers: &[ServerProcess],
     ) {
-        let (zone, records) = (self.zone(host), self.records_for(host, servers));
+        let (mut zone, records) = (self.zone(host), self.records_for(host, servers));
+        (zone.published, zone.ports) = self.service_records(now, host);
         let family = self.machine(host).options.ip_family;
         let response = (self.name_server).respond(host, query, (&zone, &records), family);
         if let Some((bytes, delay_us)) = response {
@@ -130,6 +134,15 @@ impl Hosts {
     /// Gives a host a new address, which the other hosts see at their next lookup.
     pub(super) fn move_host(&mut self, moved: HostId, servers: &[ServerProcess]) {
         for moved in self.network.move_host(moved) {
+            if self.has_machine(moved)
+                && let Some(container) = self.pods.get_mut(&moved)
+            {
+                container.exists = false;
+                let address = self.network.address(moved);
+                // The pod's other containers keep running.
+                self.machine(moved).control(Control::Address { address });
+                self.machine(moved).pod.is_replaced = true;
+            }
             let program = moved.checked_sub(self.servers);
             if let Some(instance) = program.and_then(|index| self.programs.instances.get_mut(index))
             {

@@ -62,6 +62,12 @@ impl Hosts {
     pub(crate) fn listening_ports(&mut self) -> Vec<Vec<u16>> {
         match *self {}
     }
+    pub(crate) fn pod_settings(&self, _: usize) -> Option<&crate::spec::PodSettings> {
+        None
+    }
+    pub(crate) fn is_pod_ready(&self, _: usize) -> bool {
+        true
+    }
     pub(crate) fn is_aiming(&self) -> bool {
         match *self {}
     }
@@ -119,6 +125,10 @@ impl Simulator {
         None
     }
     pub(crate) fn supervise(&mut self, _: supervisor::Input) {}
+    pub(super) fn pod_name(&self, _: usize) -> String {
+        String::new()
+    }
+    pub(super) fn report_pod_violation(&mut self, _: zabsim_types::cause::Diagnosis) {}
     pub(crate) fn finish_programs(&mut self, _: bool) {}
     pub(super) fn program_delivery_due(&mut self) {}
     pub(super) fn heal_hosts(&mut self) {}

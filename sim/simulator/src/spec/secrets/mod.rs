@@ -82,7 +82,7 @@ impl Secrets {
     ) -> Mask {
         for program in programs {
             for version in (1..=program.copies).flat_map(|copy| program.versions(copy)) {
-                self.examine_process(&version);
+                version.containers().for_each(|it| self.examine_process(it));
             }
             for command in program
                 .host
@@ -97,6 +97,7 @@ impl Secrets {
             servers
                 .all_versions()
                 .iter()
+                .flat_map(ProcessSettings::containers)
                 .for_each(|it| self.examine_process(it));
             servers
                 .configuration

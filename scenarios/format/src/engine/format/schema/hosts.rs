@@ -8,22 +8,41 @@ use zabsim_simulator::internal::spec::{FileSystem, HINTS, Requirement};
 
 /// Returns the keys that a `copy` or an `upgrade` can change.
 fn process_keys(is_server: bool) -> Keys {
+    let probe = keys([
+        ("run headers", list(text())),
+        ("path", text()),
+        ("port failures successes", integer()),
+        ("delay every timeout", duration()),
+    ]);
+    let pod = keys([
+        ("namespace subdomain after", text()),
+        ("init", list(table(&["image"], container_keys()))),
+        ("startup readiness liveness", table(&[], probe)),
+        ("pre_stop", list(text())),
+        ("pre_stop_delay grace", duration()),
+        ("max_unavailable", integer()),
+    ]);
+    let mut all = container_keys();
+    all.extend(keys([("pod", table(&[], pod))]));
+    all.extend(is_server.then(|| ("zookeeper".into(), text())));
+    all
+}
+
+fn container_keys() -> Keys {
     let file = table(&[], keys([("template copy", text())]));
     let container = keys([
         ("read_only unset", list(text())),
         ("init", flag()),
         ("memory_mib millicpus", integer()),
     ]);
-    let mut all = keys([
+    keys([
         ("container", table(&[], container)),
         ("image working_directory stop_signal hostname", text()),
         ("entrypoint run volumes", list(text())),
         ("environment", map(text())),
         ("files", map(either(text(), file))),
         ("user", either(integer(), text())),
-    ]);
-    all.extend(is_server.then(|| ("zookeeper".into(), text())));
-    all
+    ])
 }
 
 /// Adds the keys that programs and real servers share.
@@ -71,7 +90,7 @@ pub(super) fn program() -> Value {
     let ready = keys([
         ("port retries", integer()),
         ("line", text()),
-        ("sdk exit", flag()),
+        ("sdk exit pod", flag()),
         ("run", list(text())),
         ("every timeout interval", duration()),
     ]);

@@ -44,6 +44,7 @@ pub fn json_schema() -> Value {
         ("environment climate", table(&[], settings(ENVIRONMENT))),
         ("names networks", map(one_or_more(text()))),
         ("published_ports", map(table(&["host", "port"], published))),
+        ("service", list(service())),
         ("variables", map(variable())),
         ("workload", list(workload())),
         ("program", list(hosts::program())),
@@ -87,10 +88,21 @@ fn settings(rows: &[Setting]) -> Keys {
     rows.collect()
 }
 
+fn service() -> Value {
+    let port = keys([("name", text()), ("port target", integer())]);
+    let keys = keys([
+        ("name namespace address", text()),
+        ("hosts", one_or_more(text())),
+        ("publish_unready", flag()),
+        ("ports", list(table(&["port"], port))),
+    ]);
+    documented("[[service]]", &["name"], keys)
+}
+
 fn variable() -> Value {
     let keys = keys([
         ("name", text()),
-        ("dotenv env_file file raw", one_or_more(text())),
+        ("dotenv env_file file manifest raw", one_or_more(text())),
         ("with", map(text())),
         ("secret", flag()),
         ("checksum", integer()),

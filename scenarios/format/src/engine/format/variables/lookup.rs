@@ -6,7 +6,9 @@ use crate::engine::format::tree::without_here;
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_compose::Context;
-use zabsim_compose::internal::{EnvFiles, Source, Variable, escape_braces, read_env_files};
+use zabsim_compose::internal::{
+    EnvFiles, Source, Variable, escape_braces, read_env_files, read_secrets,
+};
 use zabsim_simulator::internal::spec::secrets::Secrets;
 
 /// The maximum number of variables that refer to each other in a chain.
@@ -93,6 +95,21 @@ impl<'a> Lookup<'a> {
             (Source::File, [path]) => Some(read_file(path).map_err(|reason| {
                 format!("{path}: {reason}\nhint: the variable {name} needs this file")
             })?),
+            (Source::Manifest, paths) => {
+                if !self.files.contains_key(files) {
+                    let paths =
+                        Vec::from_iter(paths.iter().map(|it| without_here(it).to_string().into()));
+                    let secrets = read_secrets(&paths, &Machine).map_err(|it| it.to_string())?;
+                    self.files.insert(files, secrets);
+                }
+                let missing = || {
+                    format!(
+                        "{} has no Secret value {name}\nhint: restore that manifest",
+                        paths.join(", ")
+                    )
+                };
+                Some(self.files[files].get(name).cloned().ok_or_else(missing)?)
+            }
             (Source::Dotenv, _) if in_shell.is_some() => in_shell,
             _ => self.contents(files)?.get(name).cloned().or(in_shell),
         };

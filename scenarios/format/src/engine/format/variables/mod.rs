@@ -61,7 +61,7 @@ fn read_entry(key: &str, value: &Value<'_>) -> Result<Variable, FormatError> {
     }
     if sources.count() > 0 || variable.source == Source::File && variable.files.paths.len() != 1 {
         return Err(value.error(
-            "a variable has one source\nhint: specify `dotenv`, `env_file` or a single `file`",
+            "a variable has one source\nhint: specify `dotenv`, `env_file`, `manifest` or a single `file`",
         ));
     }
     variable.files.raw = table.get("raw").map_or(Ok(Vec::new()), paths)?;

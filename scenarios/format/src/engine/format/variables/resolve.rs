@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use zabsim_compose::internal::{WORDS, split_command};
 use zabsim_simulator::internal::spec::secrets::{Mask, Secrets};
 use zabsim_simulator::internal::spec::{
-    Expectation, FileSource, Layers, PollSource, Readiness, Relocation, ServerProgram,
+    Expectation, FileSource, Layers, PollSource, ProcessSettings, Readiness, Relocation,
+    ServerProgram,
 };
 use zabsim_simulator::internal::{ProgramSpec, validate_programs};
 
@@ -149,15 +150,21 @@ impl Resolver<'_> {
     }
 
     fn layers(&mut self, layers: &mut Layers) {
-        for layer in layers.iter_mut() {
-            for command in [&mut layer.entrypoint, &mut layer.run]
-                .into_iter()
-                .flatten()
-            {
-                self.command(command);
-            }
-            self.environment(&mut layer.environment);
-            self.files(&mut layer.files);
+        layers.iter_mut().for_each(|it| self.process(it));
+    }
+
+    fn process(&mut self, settings: &mut ProcessSettings) {
+        for command in [&mut settings.entrypoint, &mut settings.run]
+            .into_iter()
+            .flatten()
+        {
+            self.command(command);
+        }
+        self.environment(&mut settings.environment);
+        self.files(&mut settings.files);
+        if let Some(pod) = &mut settings.pod {
+            pod.probes_mut().for_each(|it| self.command(&mut it.run));
+            pod.init.iter_mut().for_each(|it| self.process(it));
         }
     }
 

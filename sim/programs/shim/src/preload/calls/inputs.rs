@@ -39,8 +39,16 @@ impl Task {
                 remaining_ns,
             } => self.hold_port(address, is_reusable, remaining_ns),
             Control::Signal { signal } => {
-                self.send_signal(INIT, None, SignalInfo::new(signal, SI_USER))
+                let (pid, signal) = match &mut self.stop_hook {
+                    Some(hook) => {
+                        hook.signal = Some(signal);
+                        (hook.pid, SIGCONT)
+                    }
+                    None => (INIT, signal),
+                };
+                self.send_signal(pid, None, SignalInfo::new(signal, SI_USER))
             }
+            Control::Forwards { forwards } => self.setup.forwards = forwards,
             Control::BadRead { skipped } => self.fs.disk.reads_before_bad = Some(skipped),
             Control::WriteDelay { min_ns, max_ns } => self.fs.disk.write_delay = (min_ns, max_ns),
             Control::Address { address } => self.change_address(address),

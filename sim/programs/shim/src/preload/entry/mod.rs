@@ -3,6 +3,7 @@
 
 mod backtrace;
 mod bootstrap;
+mod kubelet;
 mod loader;
 mod probes;
 mod random_device;

@@ -13,11 +13,15 @@ const NAME: &[u8] = b"zabsim-probe";
 /// Output beyond this size is dropped.
 const OUTPUT_BYTES_MAX: usize = 1 << 20;
 
-fn call(task: &mut Task, number: usize, [first, second, third]: [usize; 3]) -> SysResult {
+pub(super) fn call(
+    task: &mut Task,
+    number: usize,
+    [first, second, third]: [usize; 3],
+) -> SysResult {
     arch::decode(task.reentry().syscall(number, first, second, third))
 }
 
-fn exit(task: &mut Task, code: usize) -> ! {
+pub(super) fn exit(task: &mut Task, code: usize) -> ! {
     loop {
         let _ = call(task, nr::exit_group, [code, 0, 0]);
     }
@@ -33,10 +37,11 @@ pub fn start(task: &mut Task) {
             Err(_) => task.fail("the shim cannot start a probe"),
         }
     }
+    super::kubelet::start(task);
 }
 
 /// Keeps the program and its tools from mistaking the process `pid` for one of the program's.
-fn detach(task: &mut Task, pid: Pid) {
+pub(super) fn detach(task: &mut Task, pid: Pid) {
     if let Ok(process) = task.target(pid) {
         (
             process.parent,
@@ -79,13 +84,13 @@ fn repeat(task: &mut Task, probe: &Probe) -> ! {
     }
 }
 
-fn sleep(task: &mut Task, duration_ns: u64) {
+pub(super) fn sleep(task: &mut Task, duration_ns: u64) {
     let duration = [duration_ns / SECOND, duration_ns % SECOND];
     let _ = call(task, nr::nanosleep, [duration.as_ptr() as usize, 0, 0]);
 }
 
 /// Executes the probe's command once, and returns its wait status.
-fn execute(task: &mut Task, probe: &Probe, output: &mut Vec<u8>) -> SysResult<i32> {
+pub(super) fn execute(task: &mut Task, probe: &Probe, output: &mut Vec<u8>) -> SysResult<i32> {
     let mut pipe = [0u32; 2];
     call(task, nr::pipe2, [&raw mut pipe as usize, O_CLOEXEC, 0])?;
     let [reader, writer] = pipe.map(|fd| fd as usize);

@@ -67,6 +67,8 @@ pub struct Kernel {
     /// The number of signals queued so far. Edge-triggered `epoll` uses it to detect new signals on
     /// a `signalfd`.
     pub signals_sent: u64,
+    /// The process that runs the pod's `preStop` hook, if there is one.
+    pub stop_hook: Option<signal::StopHook>,
     pub scheduler: scheduler::Scheduler,
     pub preemptions: Preemptions,
     pub preloading: Preloading,
@@ -106,6 +108,7 @@ impl Kernel {
             files: BTreeMap::new(),
             timers: BTreeMap::new(),
             signals_sent: 0,
+            stop_hook: None,
             scheduler: Default::default(),
             preemptions: Preemptions::default(),
             preloading: Preloading::new(&setup),

@@ -46,3 +46,11 @@ impl SignalInfo {
         words
     }
 }
+
+/// The stopped process that runs a pod's `preStop` hook, and then sends the stop signal.
+#[derive(Clone, Copy)]
+pub struct StopHook {
+    pub pid: super::ids::Pid,
+    /// The stop signal, once the simulator has sent it.
+    pub signal: Option<i32>,
+}

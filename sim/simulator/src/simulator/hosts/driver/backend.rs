@@ -6,6 +6,7 @@ use crate::environment::host_event::HostEvent;
 use crate::environment::network::{Arrival, LinkKind, Node, Termination};
 use crate::environment::server_process::ServerProcess;
 use crate::record::trace::describe_program_event;
+use crate::run::violation_of;
 use crate::simulator::clients::put_in_order;
 use crate::simulator::hosts::zookeeper::{Shutdown, final_reads, wipe_data};
 use crate::simulator::servers::backend::{Crash, ServerBackend};
@@ -17,6 +18,9 @@ use zabsim_types::internal::run::{CheckReport, Topic};
 use zabsim_types::recording::ServerState;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, OpResult, ServerId, SessionId, SyncMode};
+
+/// The name of the check of the servers' pods.
+const PODS_CHECK: &str = "pods";
 
 pub(super) struct HostBackend;
 
@@ -50,13 +54,14 @@ impl ServerBackend for HostBackend {
     }
 
     fn restart(&self, simulator: &mut Simulator, server: usize, downtime_us: u64) {
-        let kill_at = simulator.now.plus(STOP_TIMEOUT_US);
+        let (now, pod) = (simulator.now, simulator.hosts().pod(server));
+        let kill_at = now.plus(pod.map_or(STOP_TIMEOUT_US, |it| it.settings.grace_us));
         let shutdown = &mut simulator.hosts().observed(server).shutdown;
         shutdown.get_or_insert(Shutdown {
             kill_at,
             downtime_us,
         });
-        let event = simulator.host(server).terminate();
+        let event = simulator.hosts().terminate(now, server);
         log_host_event(simulator, server, event);
         simulator.schedule_host(server);
     }
@@ -201,7 +206,24 @@ impl ServerBackend for HostBackend {
         let (report, lost) = hosts.ensemble.durability(elections.into());
         checks.retain(|check| check.examined > 0);
         checks.push(report);
-        lost.or_else(|| hosts.sanitizer_finding(checks))
+        let unready = || Some((simulator.now, simulator.unready_server_pod()?));
+        let in_pods = hosts.ensemble.pod_violation.clone().or_else(unready);
+        if hosts.pod(0).is_some() {
+            checks.push(CheckReport {
+                name: PODS_CHECK.into(),
+                ok: in_pods.is_none(),
+                examined: simulator
+                    .servers
+                    .iter()
+                    .map(|it| u64::from(it.incarnation) + 1)
+                    .sum(),
+                cause: None,
+                detail: (in_pods.as_ref())
+                    .map_or("starts of servers' pods".into(), |it| it.1.message.clone()),
+            });
+        }
+        let in_pods = in_pods.map(|(at, found)| violation_of(PODS_CHECK, at.as_ms(), found));
+        in_pods.or(lost).or_else(|| hosts.sanitizer_finding(checks))
     }
 }
 

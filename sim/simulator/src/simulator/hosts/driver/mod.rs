@@ -18,6 +18,7 @@ mod backend;
 mod client_port;
 mod debugging;
 mod disks;
+mod kubelet;
 mod output;
 mod program_effects;
 mod quorum;
@@ -78,6 +79,7 @@ impl Simulator {
                 }
                 let hosts = present(&mut self.hosts);
                 hosts.refresh_names(host, &self.servers);
+                hosts.refresh_forwards(now, host);
                 hosts.begin_step(&self.queue, now, host, &self.clients, &self.net);
             }
             self.hosts().scheduled[host] = None;
@@ -126,6 +128,9 @@ impl Simulator {
             {
                 hosts.serve_dns(now, host, from, &bytes, &self.servers)
             }
+            Effect::Event(GuestEvent::Probed { probe, failure }) => {
+                self.probe_changed(host, probe, failure)
+            }
             Effect::Event(event) => {
                 self.observe_threads(host, &event);
                 self.hosts().network.apply_event(now, host, event);
@@ -137,6 +142,9 @@ impl Simulator {
 
     /// Starts the host's command, whose first instruction runs after `delay_us`.
     fn start_host(&mut self, host: HostId, delay_us: u64) -> Result<(), Error> {
+        if !present(&mut self.hosts).admit_container(self.now, host) {
+            return Ok(());
+        }
         self.update_random_preemptions();
         let hosts = present(&mut self.hosts);
         if let Some(variable) = self.control.debugger().and_then(|it| it.variable.clone())
@@ -155,6 +163,9 @@ impl Simulator {
         }
         started?;
         self.schedule_host(host);
+        if self.hosts().pod(host).is_some() {
+            self.start_pending_containers(host);
+        }
         Ok(())
     }
 

@@ -63,6 +63,10 @@ impl Simulator {
                 self.report_all(host, reports);
             }
         }
+        if !self.hosts().supervised(host).is_stopping() && self.finish_init_container(host, &end) {
+            self.handle_gateway_inputs(host);
+            return self.launch_supervised(host);
+        }
         if end == ProgramEnd::Exited(0) {
             self.instance(host).end_deadlock();
         }

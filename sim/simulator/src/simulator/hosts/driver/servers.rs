@@ -86,9 +86,11 @@ impl Simulator {
             self.hosts().observed(server).versions.clone(),
             self.plan.relocation.clone(),
         );
+        self.check_log_survives(server);
+        let address = self.hosts().network.address(server);
         let machine = self.host(server);
         let was_upgraded = machine.is_upgraded;
-        let prepared = configure_server(machine, server, &versions, &relocation)
+        let prepared = configure_server(machine, (server, address), &versions, &relocation)
             .inspect_err(|it| _ = machine_problem::check_error(it))
             .map_err(|error| error.to_string());
         if machine.is_upgraded != was_upgraded {
@@ -161,6 +163,11 @@ impl Simulator {
     /// Handles the exit of a server's process. The exit counts as a fatal error unless a shutdown
     /// was requested.
     fn server_exited(&mut self, server: usize, end: ProgramEnd) {
+        if self.hosts().observed(server).shutdown.is_none()
+            && self.finish_init_container(server, &end)
+        {
+            return self.start_real_server(server);
+        }
         let was_orderly = matches!(end, ProgramEnd::Exited(_) | ProgramEnd::Killed(_));
         let mut reason = describe_program_event(&ProgramEvent::Ends(end));
         let observed = self.hosts().observed(server);

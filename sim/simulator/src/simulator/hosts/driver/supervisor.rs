@@ -5,6 +5,7 @@ use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::{HostEvent, HostOrder, NetworkOrder};
 use crate::faults::aimed::Usage;
 use crate::simulator::Simulator;
+use crate::simulator::hosts::programs::Report;
 use crate::spec::Unsynced;
 use zabsim_machine::internal::HostId;
 use zabsim_machine::internal::supervisor::{Effect, Input, Progress};
@@ -32,13 +33,7 @@ impl Simulator {
                     let reports = self.hosts().start_reports(host);
                     self.report_all(host, reports);
                 }
-                Effect::Launch => {
-                    let result = match self.launch(host) {
-                        Ok(()) => Input::Launched(copy),
-                        Err(reason) => Input::Exited(copy, failed_start(&reason)),
-                    };
-                    self.supervise(result);
-                }
+                Effect::Launch => self.launch_supervised(host),
                 Effect::SetUp => {
                     // The setup models an installation that finished long ago, so its files must
                     // survive a crash.
@@ -54,13 +49,14 @@ impl Simulator {
                 Effect::AllReady => self.report(host, HostEvent::AllReady),
                 Effect::NeverReady => {
                     self.report(host, HostEvent::NeverReady);
-                    if let Some(warning) = self.instance(host).explain_unreadiness() {
+                    let of_pod = self.hosts().describe_unready_pod(host).map(Report::Warning);
+                    if let Some(warning) = self.instance(host).explain_unreadiness().or(of_pod) {
                         self.report(host, warning);
                     }
                 }
                 Effect::SelectVersion(upgrades) => self.host(host).wants_upgrade = upgrades,
                 Effect::Terminate => {
-                    let event = self.host(host).terminate();
+                    let event = self.hosts().terminate(now, host);
                     self.report(host, event);
                     self.schedule_host(host);
                 }
@@ -80,6 +76,16 @@ impl Simulator {
                 Effect::Resume(next) => self.supervise(Input::Resume(copy, next)),
             }
         }
+    }
+
+    /// Starts the host's next command, and passes the result to the supervisor.
+    pub(super) fn launch_supervised(&mut self, host: HostId) {
+        let copy = host - self.servers.len();
+        let result = match self.launch(host) {
+            Ok(()) => Input::Launched(copy),
+            Err(reason) => Input::Exited(copy, failed_start(&reason)),
+        };
+        self.supervise(result);
     }
 
     /// Starts the setup command if it has not succeeded yet, and otherwise the program.
@@ -111,11 +117,17 @@ impl Simulator {
             HostOrder::Restart {
                 injection,
                 upgrades,
-            } => self.supervise(Input::QueueRestart {
-                unit: copy,
-                id: injection,
-                upgrades,
-            }),
+                is_eviction,
+            } => {
+                let pod = self.hosts().pod_settings(host).filter(|_| is_eviction);
+                let at_once = pod.map_or(1, |it| it.max_unavailable.unwrap_or(u32::MAX));
+                self.supervise(Input::QueueRestart {
+                    unit: copy,
+                    id: injection,
+                    upgrades,
+                    at_once,
+                })
+            }
             HostOrder::MoveClock(_) | HostOrder::Drift { .. }
                 if instance.options.history.is_some() =>
             {

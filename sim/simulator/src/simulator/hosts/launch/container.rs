@@ -14,7 +14,8 @@ fn visible(path: impl AsRef<Path>) -> Vec<u8> {
 /// Configures the host's next start. Call it after its image and mounts are configured.
 pub(super) fn configure(host: &mut Host, settings: &ProcessSettings) {
     let (launch, options) = (&mut host.launch, &mut host.options);
-    let default = options.has_embedded_dns.then(ContainerSettings::default);
+    let default =
+        (options.has_embedded_dns || settings.pod.is_some()).then(ContainerSettings::default);
     let Some(container) = settings.container.as_ref().or(default.as_ref()) else {
         options.container = None;
         return;

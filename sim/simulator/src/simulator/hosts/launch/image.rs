@@ -168,6 +168,11 @@ fn mount<'a>(
         let native = match volume {
             Volume::Private => private_volume(directory, &visible),
             Volume::Shared(name) => volume_directory(directory, name),
+            Volume::Named(name) => {
+                let native = directory.join("volumes").join(name);
+                create_for_host(&native)?;
+                native
+            }
             Volume::Temporary => {
                 options.temporary_directories.push(visible);
                 continue;
@@ -187,6 +192,34 @@ pub(crate) fn replace(directory: &Path, [old, new]: [&ProcessSettings; 2]) -> io
         fs::remove_file(&volume).or_else(|_| remove_directory(&volume))?;
     }
     remove_directory(&directory.join("root"))
+}
+
+/// Returns the directories that a container loses when it restarts. Those of a pod's container
+/// include the volumes without a name.
+pub(crate) fn layer_directories(directory: &Path, is_pod: bool) -> Vec<PathBuf> {
+    let volumes = fs::read_dir(directory.join("volumes"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let unnamed =
+        volumes.filter(|it| is_pod && it.file_name().as_encoded_bytes().starts_with(b"%"));
+    Vec::from_iter(unnamed.map(|it| it.path()).chain([directory.join("root")]))
+}
+
+/// Returns the directory of the volumes that are erased with their pod.
+pub(crate) fn pod_volumes(directory: &Path) -> PathBuf {
+    directory.join("volumes/pod")
+}
+
+pub(super) fn discard_layer(directory: &Path, is_pod: bool) -> io::Result<()> {
+    let remove = |path: &PathBuf| fs::remove_file(path).or_else(|_| remove_directory(path));
+    layer_directories(directory, is_pod)
+        .iter()
+        .try_for_each(remove)
+}
+
+pub(super) fn discard_pod_volumes(directory: &Path) -> io::Result<()> {
+    remove_directory(&pod_volumes(directory))
 }
 
 /// Removes the rendered inline files and templates after a run, so that they are not saved with the

@@ -7,6 +7,7 @@ pub(crate) mod files;
 pub(crate) mod image;
 pub(crate) mod image_cache;
 mod placeholders;
+pub(crate) mod pod;
 mod resolve;
 
 pub(crate) use placeholders::{escape_unknown, expand, relocate};
@@ -17,7 +18,9 @@ use super::identity::Identity;
 use super::name_server;
 use crate::environment::setup_error::SetupError;
 use crate::spec::process::signal_number;
-use crate::spec::{Action, FileSystem, IpVersions, Plan, Platform, ProcessSettings};
+use crate::spec::{
+    Action, DEFAULT_NAMESPACE, FileSystem, IpVersions, Plan, Platform, ProcessSettings,
+};
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
@@ -73,6 +76,7 @@ pub(super) fn new_host(
     options.machine_id = identity.machine_id;
     options.name_server = (plan.deployment.has_dns()).then_some(*name_server::ADDRESS.ip());
     options.has_embedded_dns = plan.deployment.platform == Platform::Docker;
+    options.namespace = (plan.deployment.has_pods()).then(|| DEFAULT_NAMESPACE.into());
     options.initial_time_s = plan.start_date.map(|date| date.0 / 1_000_000);
     options.ip_family = match plan.deployment.ip_family {
         IpVersions::V4 => IpFamily::Ipv4,
@@ -136,8 +140,10 @@ pub(crate) fn select_version<'a>(
         .and_then(signal_number)
         .unwrap_or(SIGTERM);
     if new.image.is_some() {
-        image::configure(host, new, expand)?;
-        container::configure(host, new);
+        let current = pod::next_container(host, new)?;
+        image::configure(host, current, expand)?;
+        container::configure(host, current);
+        pod::configure(host, new, expand);
     } else if let Some(user) = &new.user {
         host.options.user = user.parse().ok();
     }

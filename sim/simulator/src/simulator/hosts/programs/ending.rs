@@ -52,7 +52,7 @@ impl Hosts {
         let has_process = self.supervised(host).has_process();
         let has_had_time = !is_cut_short || self.supervised(host).is_permanently_down();
         let outage = self.outage(host).filter(|_| !is_cut_short);
-        let served = self.served();
+        let (served, of_pod) = (self.served(), self.describe_unready_pod(host));
         let has_writers = self.programs.specs.iter().any(|it| {
             let mut expectations = it.host.expectations.iter();
             it.host.kind != Some(ProgramKind::Workload)
@@ -71,6 +71,11 @@ impl Hosts {
             let hint = "if it waits for a writer to stop, give that program `kind = \"workload\"`";
             reports.push(Report::Warning(hint.into()));
         }
+        reports.extend(
+            of_pod
+                .filter(|_| unmet == Some(Goal::Service))
+                .map(Report::Warning),
+        );
         reports.extend(outage.map(Report::from));
         if has_had_time {
             reports.extend(
@@ -133,5 +138,6 @@ impl Hosts {
             self.machines[host] = None;
         }
         self.programs = Programs::default();
+        self.pods.retain(|host, _| *host < self.servers);
     }
 }

@@ -14,6 +14,12 @@ const DOCKER_BACKOFF: Backoff = Backoff {
     reset_after_us: 10_000_000,
 };
 
+/// The constants of Kubernetes' "Pod Lifecycle", under "Container restart policy".
+const KUBERNETES_BACKOFF: Backoff = Backoff {
+    delay_us_max: 300_000_000,
+    reset_after_us: 600_000_000,
+};
+
 /// Returns the policy of each copy of each program.
 pub(super) fn policies(specs: &[ProgramSpec], platform: Platform) -> Vec<Policy> {
     let awaited = BTreeSet::from_iter(specs.iter().flat_map(|spec| &spec.host.after));
@@ -36,7 +42,7 @@ fn policy(
     shares_machine: bool,
 ) -> Policy {
     use RestartPolicy::{Always, Failure, Fault, Success};
-    let options = &spec.host;
+    let (options, pod) = (&spec.host, spec.host.layers.common.pod.as_ref());
     let must_serve = !options.ports.is_empty() || options.kind == Some(ProgramKind::Service);
     Policy {
         program: spec.name.clone(),
@@ -57,7 +63,10 @@ fn policy(
         health_retries: options.health_interval_us().map(|_| options.health_retries),
         restart: spec.restart_us.map(|delay_us| Restart {
             delay_us,
-            backoff: (platform == Platform::Docker).then_some(DOCKER_BACKOFF),
+            backoff: match pod {
+                Some(_) => Some(KUBERNETES_BACKOFF),
+                None => (platform == Platform::Docker).then_some(DOCKER_BACKOFF),
+            },
             only_after_faults: options.restart_on == Fault,
             after_success: match options.restart_on {
                 Fault => must_serve,
@@ -67,7 +76,9 @@ fn policy(
             after_signal: options.restart_on != Success,
         }),
         start_timeout_us: options.start_timeout_us.unwrap_or(START_TIMEOUT_US),
-        stop_timeout_us: options.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US),
-        shares_machine,
+        stop_timeout_us: (options.stop_timeout_us.or(pod.map(|it| it.grace_us)))
+            .unwrap_or(STOP_TIMEOUT_US),
+        // Stopping a pod's first container replaces the pod.
+        shares_machine: shares_machine && (pod.is_none() || options.shared_with.is_some()),
     }
 }

@@ -51,6 +51,10 @@ impl Hosts {
                 Some(machine),
             );
         }
+        for (number, instance) in programs.instances.iter().enumerate() {
+            let [host, owner] = [number, owners[number]].map(|it| self.servers + it);
+            self.add_pod(host, owner, &instance.versions[0]);
+        }
         self.assign_tapes(self.servers, checkpoint_use);
         self.network.use_gateways(self.client_ports());
         self.programs = programs;
@@ -99,7 +103,7 @@ impl Hosts {
         // These programs stand for tests on the developer's machine.
         let kind = instance.options.kind;
         if !has_image || matches!(kind, Some(ProgramKind::Workload | ProgramKind::Check)) {
-            machine.options.forwarded_ports = published;
+            machine.options.forwards = published;
         }
         if std::mem::take(&mut instance.has_moved) && !is_new {
             // Detaching a volume from the old machine syncs it.
@@ -120,6 +124,7 @@ impl Hosts {
         configure(&mut machine.launch, settings, setup, &placeholders);
         tap_files(machine, &instance.options, &placeholders);
         machine.options.probes.clear();
+        machine.pod.needs_new_layer &= !needs_setup;
         if !needs_setup {
             add_probes(machine, &instance.options, settings, &placeholders);
         } else {

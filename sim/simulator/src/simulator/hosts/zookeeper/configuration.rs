@@ -14,6 +14,7 @@ use crate::spec::streams;
 use crate::spec::{Plan, ProcessSettings, RealServerSettings, Relocation};
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::{env, fs, io};
 use zabsim_machine::internal::Stream;
@@ -77,22 +78,28 @@ pub(crate) fn server_hosts(
         host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
         host.launch.limits.output_bytes = u64::MAX;
         set_cpu_limits(&mut host.launch, plan, settings.cpus, settings.watchdog_us);
-        configure_server(&mut host, server, &versions, &plan.relocation)?;
+        let address = Ipv4Addr::new(10, 0, 0, server as u8 + 1);
+        configure_server(&mut host, (server, address), &versions, &plan.relocation)?;
+        host.pod.needs_new_layer = false;
         Ok((host, versions))
     };
     let hosts: io::Result<_> = all_versions.into_iter().enumerate().map(create).collect();
     hosts.map_err(|error| format!("cannot write their directories: {error}"))
 }
 
-/// Prepares the next start of the server with the zero-based index `server`.
+/// Prepares the next start of the server with the zero-based index `server`, at `address`.
 pub(crate) fn configure_server(
     host: &mut Host,
-    server: usize,
+    (server, address): (usize, Ipv4Addr),
     versions: &[ProcessSettings],
     relocation: &Relocation,
 ) -> io::Result<()> {
     let directory = host.launch.folder.clone();
-    let mut values = placeholders(&directory, server);
+    let mut values = placeholders(&directory, server).to_vec();
+    if versions[0].pod.is_some() {
+        let address = host.options.ip_family.first_address(address);
+        values.push(("{host.address}", address.to_string()));
+    }
     relocate(&mut values, relocation);
     let expand = &|text: &str| expand(text, &values);
     let (is_new, was_upgraded) = (host.launch.command.is_empty(), host.is_upgraded);

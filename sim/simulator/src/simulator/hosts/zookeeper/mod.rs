@@ -42,6 +42,8 @@ use zabsim_wire::{ClientConnection, QuorumStream};
 /// The observed state of an ensemble of real servers.
 #[derive(Default)]
 pub(crate) struct Observer {
+    /// The first mistake in the servers' pods that the run has revealed, with its time.
+    pub(crate) pod_violation: Option<(zabsim_types::Time, zabsim_types::cause::Diagnosis)>,
     pub(crate) servers: Vec<ObservedServer>,
     ports: quorum_streams::ZabPorts,
     /// The proposals and commits in the leaders' packets.

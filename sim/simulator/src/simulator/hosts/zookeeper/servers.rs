@@ -39,6 +39,7 @@ impl Hosts {
         }
         for (server, (machine, versions)) in machines.into_iter().enumerate() {
             let client_port = plan.deployment.client_port(server);
+            hosts.add_pod(server, server, &versions[0]);
             hosts.ensemble.servers.push(ObservedServer {
                 versions,
                 client_port,

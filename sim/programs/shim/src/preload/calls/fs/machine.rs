@@ -214,6 +214,12 @@ impl Task {
                 if setup.ip_family.has_ipv6() {
                     text += "\n::1 localhost";
                 }
+                if let Some(full_name) = &setup.full_name {
+                    for address in setup.ip_family.addresses(setup.address) {
+                        text += &format!("\n{address} {full_name} {}", setup.host);
+                    }
+                    return Some(text);
+                }
                 let listed = if setup.has_embedded_dns {
                     1
                 } else {
@@ -227,7 +233,15 @@ impl Task {
                 text
             }
             "/etc/resolv.conf" => match setup.name_server {
-                Some(server) => format!("nameserver {}", setup.ip_family.first_address(server)),
+                Some(server) => {
+                    let line = format!("nameserver {}", setup.ip_family.first_address(server));
+                    setup.namespace.iter().fold(line, |line, namespace| {
+                        format!(
+                            "search {namespace}.svc.cluster.local svc.cluster.local cluster.local\n\
+                             {line}\noptions ndots:5"
+                        )
+                    })
+                }
                 None if setup.has_embedded_dns => "nameserver 127.0.0.11\noptions ndots:0".into(),
                 None => "nameserver 127.0.0.53\noptions timeout:1 attempts:1".into(),
             },

@@ -7,7 +7,7 @@ use crate::preload::kernel::net::socket::{Address, Peer, Socket, State};
 use crate::preload::prelude::*;
 use crate::protocol::TIME_WAIT_NS;
 use std::mem::take;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, SocketAddrV4};
 
 /// The upper limit of the `listen` backlog (Linux's default `somaxconn`).
 const MAX_BACKLOG: u32 = 4096;
@@ -151,24 +151,44 @@ impl Task {
         let socket = self.socket(id)?;
         (socket.local, socket.remote) = (Address::Inet(from), Address::Inet(to));
         (socket.state, socket.connect_pending) = (State::Connecting, true);
+        let own = self.own_address(from.port());
+        let (from, to) = match self.forward(from, to) {
+            Some(target) if target.port() == 0 => {
+                self.socket(id)?.fail(ECONNREFUSED);
+                return Ok(());
+            }
+            Some(target) => (own, target),
+            None => (from, to),
+        };
         if !self.is_local(to.ip()) {
             return self.connect_remote(id, from, to);
         }
-        let mut forwarded = self.setup.forwarded_ports.iter().copied();
-        let forwarded = forwarded.find(|it| it.0 == to.port() && to.ip().is_loopback());
-        let own = self.own_address(from.port());
-        match (self.find_receiver(SOCK_STREAM, from, to), forwarded) {
-            (Some(listener), _) => {
+        match self.find_receiver(SOCK_STREAM, from, to) {
+            Some(listener) => {
                 let peer = self.queue_connection(listener, Address::Inet(to))?;
                 self.connect_pair([id, peer])?
             }
-            (_, Some((_, target))) => self.connect_remote(id, own, self.visible(target))?,
             _ if self.setup.has_neighbors => {
                 self.connect_remote(id, own, self.own_address(to.port()))?
             }
             _ => self.socket(id)?.fail(ECONNREFUSED),
         }
         Ok(())
+    }
+
+    /// Returns the target to which a connection is forwarded, if there is one.
+    fn forward(&self, from: SocketAddr, to: SocketAddr) -> Option<SocketAddr> {
+        let applies = |source: &SocketAddrV4| match source.ip().is_loopback() {
+            true => {
+                to.ip().is_loopback()
+                    && to.port() == source.port()
+                    && self.find_receiver(SOCK_STREAM, from, to).is_none()
+            }
+            false => self.visible(*source) == to,
+        };
+        let targets = Vec::from_iter(self.setup.forwards.iter().filter(|it| applies(&it.0)));
+        let index = usize::from(from.port()).checked_rem(targets.len())?;
+        Some(self.visible(targets[index].1))
     }
 
     /// Returns the result of a connection attempt, or `EAGAIN` while it is pending.

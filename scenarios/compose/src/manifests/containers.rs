@@ -1,0 +1,188 @@
+//! Translates each long-running container of a pod into a `[[program]]`.
+
+use super::environment::{Environment, expand};
+use super::objects::Objects;
+use super::pods::Pod;
+use super::services::Services;
+use super::{ensemble, probes};
+use crate::Result;
+use crate::node::Node;
+use crate::project::Inputs;
+
+/// The kubelet's first restart delay.
+const RESTART: &str = "10s";
+/// The time that a pod may take to become ready. It may have to wait for several others.
+const START_TIMEOUT: &str = "10m";
+
+pub struct Translator<'a> {
+    pub objects: &'a Objects,
+    pub pods: &'a [Pod<'a>],
+    pub services: &'a Services<'a>,
+    pub inputs: &'a Inputs<'a>,
+}
+
+/// Parses a quantity such as `500m`, `1.5` or `2Gi`.
+pub fn quantity(node: &Node) -> Result<f64> {
+    let text = node.str()?;
+    let number = text.trim_end_matches(char::is_alphabetic);
+    let power = |suffix: &str| {
+        ["", "k", "M", "G", "T", "P", "E"]
+            .iter()
+            .position(|it| *it == suffix)
+    };
+    let scale = match (
+        &text[number.len()..],
+        text[number.len()..].strip_suffix('i'),
+    ) {
+        ("m", _) => Some(1e-3),
+        (_, Some(prefix)) => power(&prefix.replace('K', "k")).map(|it| 1_024_f64.powi(it as i32)),
+        (suffix, None) => power(suffix).map(|it| 1e3_f64.powi(it as i32)),
+    };
+    let value = number
+        .parse::<f64>()
+        .ok()
+        .zip(scale)
+        .map(|(number, scale)| number * scale);
+    value
+        .filter(|it| *it >= 0.0)
+        .ok_or_else(|| node.expected("a quantity such as 500m or 2Gi"))
+}
+
+impl Translator<'_> {
+    pub fn is_server(&self, pod: &Pod) -> bool {
+        ensemble::server_container(pod).is_some()
+    }
+
+    /// Returns the programs of a pod. The first one owns the host and runs the init containers.
+    pub fn pod(&self, pod: &Pod) -> Result<Vec<Node>> {
+        let mut containers = pod.containers();
+        if let Some(index) = ensemble::server_container(pod) {
+            containers.swap(0, index);
+        }
+        let programs = containers
+            .iter()
+            .enumerate()
+            .map(|(index, it)| self.program(pod, it, index == 0));
+        programs.collect()
+    }
+
+    fn program(&self, pod: &Pod, container: &Node, is_first: bool) -> Result<Node> {
+        let at = container;
+        let own_name = container.require("name")?.str()?;
+        let name = pod.program_of(Some(own_name).filter(|_| !is_first));
+        let mut program = at.new_map([("name", at.new_text(name))]);
+        let environment = self.environment(pod, container)?;
+        program.merge(self.container(pod, container, &environment)?);
+        program.set("hostname", at.new_text(pod.hostname()));
+        let mut keys = at.new_map([("namespace", at.new_text(&pod.owner.namespace))]);
+        keys.set(
+            "subdomain",
+            pod.subdomain()
+                .map(|it| at.new_text(it))
+                .unwrap_or_default(),
+        );
+        if let Some(grace) = pod.spec.get("terminationGracePeriodSeconds") {
+            keys.set("grace", probes::seconds(grace)?);
+        }
+        probes::apply((pod, container), &environment, self.inputs, &mut keys)?;
+        if is_first {
+            keys.set(
+                "after",
+                pod.after
+                    .as_ref()
+                    .map(|it| at.new_text(it))
+                    .unwrap_or_default(),
+            );
+            keys.set(
+                "max_unavailable",
+                pod.max_unavailable
+                    .map(|it| at.new_plain(it))
+                    .unwrap_or_default(),
+            );
+            for init in pod.init_containers() {
+                let table = self.container(pod, init, &self.environment(pod, init)?)?;
+                keys.add("init", init.new_list([table]));
+            }
+            for port in self.services.ports_of(pod) {
+                program.add("ports", at.new_list([at.new_plain(port)]));
+            }
+        } else {
+            program.set("host", at.new_text(pod.program()));
+        }
+        let policy = pod
+            .spec
+            .text("restartPolicy")
+            .filter(|_| pod.owner.kind == "Pod");
+        let finishes = pod.owner.kind == "Job" || matches!(policy, Some("Never" | "OnFailure"));
+        if policy != Some("Never") {
+            program.set("restart", at.new_text(RESTART));
+        }
+        if !finishes || container.get("restartPolicy").is_some() {
+            program.set("restart_on", at.new_text("always"));
+            program.set("kind", at.new_text("service"));
+            if ["startup", "readiness", "init"]
+                .iter()
+                .any(|it| keys.get(it).is_some())
+            {
+                program.set("ready", at.new_map([("pod", at.new_plain(true))]));
+            }
+        }
+        program.set("start_timeout", at.new_text(START_TIMEOUT));
+        program.set("pod", keys);
+        Ok(program)
+    }
+
+    /// Returns the keys that init containers have too.
+    fn container(&self, pod: &Pod, container: &Node, environment: &Environment) -> Result<Node> {
+        let image = container.require("image")?;
+        let mut table = container.new_map([("image", image.new_text(image.str()?))]);
+        for (field, key) in [("command", "entrypoint"), ("args", "run")] {
+            for word in container.items_of(field) {
+                let word = expand(word, environment)?;
+                self.inputs.admit_copy(&word, 0)?;
+                table.add(key, container.new_list([word]));
+            }
+        }
+        for (name, value) in environment {
+            table.add("environment", value.new_map([(name, value.clone())]));
+        }
+        if let Some(directory) = container
+            .get("workingDir")
+            .filter(|it| it.as_str() != Some(""))
+        {
+            table.set("working_directory", directory.new_text(directory.str()?));
+        }
+        let security = |field: &str| {
+            let path = format!("securityContext.{field}");
+            container.find(&path).or(pod.spec.find(&path))
+        };
+        if let Some(user) = security("runAsUser") {
+            let group = security("runAsGroup").map(|it| it.number().map(|it| format!(":{it}")));
+            let text = format!(
+                "{}{}",
+                user.number()?,
+                group.transpose()?.unwrap_or_default()
+            );
+            table.set("user", user.new_text(text));
+        }
+        let mut option =
+            |key, value: Node| table.add("container", container.new_map([(key, value)]));
+        if container.flag("securityContext.readOnlyRootFilesystem")? == Some(true) {
+            option("read_only", container.new_list([container.new_text("/")]));
+        }
+        for (resource, key, unit) in [
+            ("memory", "memory_mib", f64::from(1 << 20)),
+            ("cpu", "millicpus", 1e-3),
+        ] {
+            if let Some(limit) = container.find(&format!("resources.limits.{resource}"))
+                && let amount @ 1.. = (quantity(limit)? / unit).round() as u64
+            {
+                option(key, limit.new_plain(amount));
+            }
+        }
+        for mount in container.items_of("volumeMounts") {
+            self.mount((pod, container), mount, environment, &mut table)?;
+        }
+        Ok(table)
+    }
+}

@@ -1,0 +1,108 @@
+//! Translates Kubernetes manifests, such as the output of `helm template`, into a scenario.
+//!
+//! Each container of each pod becomes a program, except that a ZooKeeper ensemble's pods become real
+//! servers. There is no API server, so only the objects in the manifests exist.
+
+mod containers;
+mod ensemble;
+mod environment;
+mod fields;
+mod objects;
+mod pods;
+mod probes;
+mod selectors;
+mod services;
+mod volumes;
+
+pub use objects::{are_manifests, read_secrets};
+
+use crate::Result;
+use crate::node::Node;
+use crate::project::{Inputs, Project};
+use crate::scenario::default_workload;
+use crate::zookeeper;
+use containers::Translator;
+use objects::Objects;
+use pods::Pod;
+use services::Services;
+use std::path::PathBuf;
+
+/// Returns the scenario, and the project that has its warnings and variables.
+pub fn translate<'a>(files: &[PathBuf], inputs: Inputs<'a>) -> Result<(Node, Project<'a>)> {
+    let objects = Objects::load(files, &inputs)?;
+    let pods = pods::all(&objects, &inputs)?;
+    let mut project = Project {
+        inputs,
+        name: objects.name.clone(),
+        root: objects.root.new_map([]),
+        services: Vec::new(),
+    };
+    let services = Services::read(&objects, &pods, &project.inputs)?;
+    let translator = Translator {
+        objects: &objects,
+        pods: &pods,
+        services: &services,
+        inputs: &project.inputs,
+    };
+    let translated = pods.iter().map(|pod| translator.pod(pod));
+    let translated = translated.collect::<Result<Vec<_>>>()?;
+    (project.root, project.services) = ensemble::describe(&objects, &pods, &translated)?;
+    let scenario = build(&project, &pods, translated, &services)?;
+    Ok((scenario, project))
+}
+
+/// Builds the scenario. `translated` has the program tables of each of the `pods`.
+fn build(
+    project: &Project,
+    pods: &[Pod],
+    translated: Vec<Vec<Node>>,
+    services: &Services,
+) -> Result<Node> {
+    let (root, inputs) = (&project.root, &project.inputs);
+    let servers = zookeeper::ensemble(project)?;
+    let mut scenario = root.new_map([
+        ("name", root.new_text(&project.name)),
+        ("platform", root.new_text("kubernetes")),
+        (
+            "random",
+            root.new_map([("profile", root.new_text("standard"))]),
+        ),
+    ]);
+    zookeeper::settings::apply(&servers, &mut scenario)?;
+    if !servers.is_empty() {
+        scenario.set(
+            "server",
+            zookeeper::settings::server_table(&servers, inputs),
+        );
+    }
+    let (mut programs, mut targets) = (Vec::new(), Vec::new());
+    for (pod, tables) in pods.iter().zip(translated) {
+        let Some(index) = servers
+            .iter()
+            .position(|it| it.service.name == pod.program())
+        else {
+            targets.push(format!("program:{}", pod.program()));
+            programs.extend(tables);
+            continue;
+        };
+        targets.push(format!("s{}", index + 1));
+        let copy = ensemble::server_settings(pod, tables, inputs);
+        let copies = root.new_map([(&(index + 1).to_string(), copy)]);
+        scenario.add("server", root.new_map([("copy", copies)]));
+    }
+    // Without programs, the faults do not wait for the servers, which may start one after another.
+    let duration = if programs.is_empty() { "180s" } else { "60s" };
+    scenario.set("duration", root.new_text(duration));
+    match programs.is_empty() {
+        true => scenario.set("workload", root.new_list([default_workload(root)])),
+        false => scenario.set("program", root.new_list(programs)),
+    }
+    if !services.0.is_empty() {
+        let tables = services.0.iter().map(|it| it.table(pods, &targets));
+        scenario.set(
+            "service",
+            root.new_list(tables.collect::<Result<Vec<_>>>()?),
+        );
+    }
+    Ok(scenario)
+}

@@ -1,0 +1,164 @@
+//! Lists the pods that the controllers in the manifests would create.
+
+use super::objects::{Object, Objects, is_in};
+use super::{fields, selectors};
+use crate::Result;
+use crate::node::Node;
+use crate::project::Inputs;
+use crate::scenario::hosts::valid_name;
+
+/// The maximum number of replicas of one controller.
+const REPLICAS_MAX: u32 = 50;
+/// The maximum number of pods.
+const PODS_MAX: usize = 200;
+/// The length to which a program's name is cut, before its ordinal.
+const STEM_MAX: usize = 46;
+
+pub struct Pod<'a> {
+    /// The controller, or the pod's own object.
+    pub owner: &'a Object,
+    pub name: String,
+    /// The position among the replicas, or `None` for a pod without a controller.
+    pub ordinal: Option<u32>,
+    /// The node with the pod's `metadata` and `spec`.
+    pub template: &'a Node,
+    pub spec: &'a Node,
+    /// The name of the pod that must be ready before this one is created.
+    pub after: Option<String>,
+    pub max_unavailable: Option<u32>,
+}
+
+impl<'a> Pod<'a> {
+    pub fn is_stateful(&self) -> bool {
+        self.owner.kind == "StatefulSet"
+    }
+
+    /// Returns the name of the program of the first container, or of another `container`.
+    pub fn program_of(&self, container: Option<&str>) -> String {
+        let whole = [Some(&*self.owner.name), container].into_iter().flatten();
+        let whole = Vec::from_iter(whole).join("-");
+        // The end tells the workloads of one release apart.
+        let stem = whole
+            .get(whole.len().saturating_sub(STEM_MAX)..)
+            .unwrap_or(&whole);
+        valid_name(&format!(
+            "{stem}{}",
+            self.ordinal.map_or(String::new(), |it| format!("-{it}"))
+        ))
+    }
+
+    pub fn program(&self) -> String {
+        self.program_of(None)
+    }
+
+    pub fn hostname(&self) -> &str {
+        let own = self.spec.text("hostname").filter(|_| !self.is_stateful());
+        own.unwrap_or(&self.name)
+    }
+
+    /// Returns the name of the Service under which the hostname resolves.
+    pub fn subdomain(&self) -> Option<&'a str> {
+        let name = match self.is_stateful() {
+            true => self.owner.node.text("spec.serviceName"),
+            false => self.spec.text("subdomain"),
+        };
+        name.filter(|it| !it.is_empty())
+    }
+
+    /// Returns the value of a label, including the two that a StatefulSet adds.
+    pub fn label(&self, key: &str) -> Option<&str> {
+        match key {
+            "statefulset.kubernetes.io/pod-name" if self.is_stateful() => Some(&self.name),
+            "apps.kubernetes.io/pod-index" if self.is_stateful() => self.name.rsplit('-').next(),
+            _ => self.template.find("metadata.labels")?.get(key)?.as_str(),
+        }
+    }
+
+    /// Returns the containers that keep running. Sidecars among the init containers come last.
+    pub fn containers(&self) -> Vec<&'a Node> {
+        let sidecars = self
+            .spec
+            .items_of("initContainers")
+            .iter()
+            .filter(|it| is_sidecar(it));
+        Vec::from_iter(self.spec.items_of("containers").iter().chain(sidecars))
+    }
+
+    pub fn init_containers(&self) -> impl Iterator<Item = &'a Node> {
+        self.spec
+            .items_of("initContainers")
+            .iter()
+            .filter(|it| !is_sidecar(it))
+    }
+
+    /// Returns the number of a port, which one of the containers may define by name.
+    pub fn port(&self, value: &Node) -> Option<u32> {
+        let containers = self.containers().into_iter();
+        let mut ports = containers.flat_map(|it| it.items_of("ports"));
+        let named = ports.find(|it| it.text("name") == value.as_str());
+        named
+            .and_then(|it| it.get("containerPort"))
+            .unwrap_or(value)
+            .number()
+            .ok()
+    }
+}
+
+fn is_sidecar(container: &Node) -> bool {
+    container.text("restartPolicy") == Some("Always")
+}
+
+pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
+    let mut pods = Vec::new();
+    let kinds = "DaemonSet Deployment Job Pod ReplicaSet StatefulSet";
+    for owner in objects.iter().filter(|it| is_in(kinds, &it.kind)) {
+        let own = owner.node.require("spec")?;
+        let template = match &*owner.kind {
+            "Pod" => &owner.node,
+            _ => own.require("template")?,
+        };
+        let spec = template.require("spec")?;
+        fields::check_pod(owner, spec, inputs)?;
+        let count = match own.get("replicas").or(own.get("parallelism")) {
+            Some(count) if count.number()? > REPLICAS_MAX => {
+                return Err(count.expected(&format!("at most {REPLICAS_MAX}")));
+            }
+            count => count.map_or(Ok(1), Node::number)?,
+        };
+        let first = own
+            .find("ordinals.start")
+            .map_or(Ok(0), Node::number)?
+            .min(999);
+        let is_ordered =
+            owner.kind == "StatefulSet" && own.text("podManagementPolicy") != Some("Parallel");
+        let name = |ordinal: u32| format!("{}-{ordinal}", owner.name);
+        for ordinal in first..first + count {
+            let has_controller = owner.kind != "Pod";
+            pods.push(Pod {
+                owner,
+                name: if has_controller {
+                    name(ordinal)
+                } else {
+                    owner.name.clone()
+                },
+                ordinal: has_controller.then_some(ordinal),
+                template,
+                spec,
+                after: (is_ordered && ordinal > first).then(|| name(ordinal - 1)),
+                max_unavailable: None,
+            });
+        }
+        if pods.len() > PODS_MAX {
+            return Err(own.error(format!("the manifests exceed the limit of {PODS_MAX} pods")));
+        }
+    }
+    if pods.is_empty() {
+        let ignored = inputs.take_warnings(&objects.root.file).concat();
+        return Err(objects.root.error(format!(
+            "the manifests create no pod\nhint: zabsim runs no operator, so it needs a StatefulSet, \
+             Deployment, Job or Pod{}{ignored}",
+            if ignored.is_empty() { "" } else { "; " }
+        )));
+    }
+    selectors::apply_budgets(objects, &mut pods).and(Ok(pods))
+}

@@ -1,0 +1,94 @@
+//! Translates a container's probes and its `preStop` hook into keys of `pod`.
+
+use super::environment::{Environment, expand};
+use super::pods::Pod;
+use crate::Result;
+use crate::node::Node;
+use crate::project::Inputs;
+use crate::scenario::values::literals;
+
+/// Formats a number of seconds as a duration.
+pub fn seconds(value: &Node) -> Result<Node> {
+    Ok(value.new_text(format!("{}s", value.number()?)))
+}
+
+/// Adds the container's keys to `table`.
+pub fn apply(
+    (pod, container): (&Pod, &Node),
+    environment: &Environment,
+    inputs: &Inputs,
+    table: &mut Node,
+) -> Result<()> {
+    for key in ["startup", "readiness", "liveness"] {
+        if let Some(probe) = container.get(&format!("{key}Probe")) {
+            let mut keys = action(probe, pod, environment, inputs)?;
+            let times = [
+                ("initialDelaySeconds", "delay"),
+                ("periodSeconds", "every"),
+                ("timeoutSeconds", "timeout"),
+            ];
+            // In Kubernetes, zero selects the default.
+            let field = |name| probe.get(name).filter(|it| it.as_str() != Some("0"));
+            for (value, key) in times
+                .iter()
+                .filter_map(|(name, key)| Some((field(name)?, key)))
+            {
+                keys.set(key, seconds(value)?);
+            }
+            let counts = [
+                ("failureThreshold", "failures"),
+                ("successThreshold", "successes"),
+            ];
+            for (value, key) in counts
+                .iter()
+                .filter_map(|(name, key)| Some((field(name)?, key)))
+            {
+                keys.set(key, value.new_plain(value.number()?));
+            }
+            table.set(key, keys);
+        }
+    }
+    if let Some(hook) = container.find("lifecycle.preStop") {
+        match (hook.find("exec.command"), hook.find("sleep.seconds")) {
+            (Some(command), _) => table.set("pre_stop", literals(command.items(), command)?),
+            (_, Some(pause)) => table.set("pre_stop_delay", seconds(pause)?),
+            _ => inputs.ignore(hook, "a preStop hook that sends a request"),
+        }
+    }
+    Ok(())
+}
+
+fn action(probe: &Node, pod: &Pod, environment: &Environment, inputs: &Inputs) -> Result<Node> {
+    if let Some(command) = probe.find("exec.command") {
+        let words = command.items().iter().map(|it| expand(it, environment));
+        return Ok(probe.new_map([("run", command.new_list(words.collect::<Result<Vec<_>>>()?))]));
+    }
+    let request = ["httpGet", "tcpSocket", "grpc"]
+        .iter()
+        .find_map(|it| probe.get(it));
+    let request =
+        request.ok_or_else(|| probe.expected("`exec`, `httpGet`, `tcpSocket` or `grpc`"))?;
+    let port = request.require("port")?;
+    let number = pod
+        .port(port)
+        .ok_or_else(|| port.expected("a number, or the name of one of the pod's ports"))?;
+    let mut keys = probe.new_map([("port", port.new_plain(number))]);
+    if &*request.key == "grpc" || request.text("scheme") == Some("HTTPS") {
+        inputs.ignore(request, "the response to an HTTPS or gRPC probe");
+    } else if &*request.key == "httpGet" {
+        let path = request
+            .text("path")
+            .unwrap_or_default()
+            .trim_start_matches('/');
+        keys.set("path", request.new_text(format!("/{path}")));
+        for header in request.items_of("httpHeaders") {
+            let line = format!(
+                "{}: {}",
+                header.require("name")?.str()?,
+                header.text("value").unwrap_or_default()
+            );
+            keys.add("headers", header.new_list([header.new_text(line)]));
+        }
+    }
+    Ok(keys)
+}

@@ -1,0 +1,175 @@
+//! Translates Services, and the variables that announce them to pods.
+
+use super::objects::{Object, Objects};
+use super::pods::Pod;
+use super::selectors::has_labels;
+use crate::Result;
+use crate::node::Node;
+use crate::project::Inputs;
+use std::net::Ipv4Addr;
+
+/// The address before that of the first Service. It is in kubeadm's default range.
+const BASE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
+
+/// The predecessor of `publishNotReadyAddresses`, which Kubernetes 1.24 removed.
+const OLD_ANNOTATION: &str = "service.alpha.kubernetes.io/tolerate-unready-endpoints";
+
+pub struct Service<'a> {
+    object: &'a Object,
+    spec: &'a Node,
+    /// `None` if the Service is headless.
+    address: Option<Ipv4Addr>,
+    /// The indexes of the pods that it selects.
+    pods: Vec<usize>,
+}
+
+pub struct Services<'a>(pub Vec<Service<'a>>);
+
+impl Service<'_> {
+    fn selects(&self, pod: &Pod) -> bool {
+        let selector = self
+            .spec
+            .get("selector")
+            .filter(|it| it.entries().next().is_some());
+        pod.owner.namespace == self.object.namespace
+            && selector.is_some_and(|it| has_labels(pod, it))
+    }
+
+    fn tcp_ports(&self) -> impl Iterator<Item = &Node> {
+        let ports = self.spec.items_of("ports").iter();
+        ports.filter(|it| it.text("protocol").is_none_or(|it| it == "TCP"))
+    }
+
+    /// Returns the `[[service]]` table. `targets` has the host of each of the `pods`.
+    pub fn table(&self, pods: &[Pod], targets: &[String]) -> Result<Node> {
+        let at = &self.object.node;
+        let mut table = at.new_map([
+            ("name", at.new_text(&self.object.name)),
+            ("namespace", at.new_text(&self.object.namespace)),
+        ]);
+        if let Some(address) = self.address {
+            table.set("address", at.new_text(address.to_string()));
+        }
+        for index in &self.pods {
+            table.add("hosts", at.new_list([at.new_text(&targets[*index])]));
+        }
+        if self.spec.flag("publishNotReadyAddresses")? == Some(true) {
+            table.set("publish_unready", at.new_plain(true));
+        }
+        for entry in self.tcp_ports() {
+            let port = entry.require("port")?;
+            let target = entry.get("targetPort").unwrap_or(port);
+            // A named port that no pod defines has no endpoints.
+            let Some(target) = self.pods.iter().find_map(|it| pods[*it].port(target)) else {
+                continue;
+            };
+            let mut keys = entry.new_map([
+                ("port", port.new_plain(port.number()?)),
+                ("target", port.new_plain(target)),
+            ]);
+            if let Some(name) = entry.text("name") {
+                keys.set("name", entry.new_text(name));
+            }
+            table.add("ports", entry.new_list([keys]));
+        }
+        Ok(table)
+    }
+}
+
+impl<'a> Services<'a> {
+    pub fn read(objects: &'a Objects, pods: &[Pod], inputs: &Inputs) -> Result<Services<'a>> {
+        let mut services = Vec::new();
+        for (object, number) in objects.of_kind("Service").zip(1..) {
+            let spec = object.node.require("spec")?;
+            if let Some(name) = spec.get("externalName") {
+                inputs.ignore(name, "externalName");
+                continue;
+            }
+            let address = Ipv4Addr::from_bits(BASE_ADDRESS.to_bits() + number);
+            let mut service = Service {
+                object,
+                spec,
+                address: (spec.text("clusterIP") != Some("None")).then_some(address),
+                pods: Vec::new(),
+            };
+            service.pods = Vec::from_iter((0..pods.len()).filter(|it| service.selects(&pods[*it])));
+            if service.pods.is_empty() {
+                let warning = format!("the Service {} selects no pod", object.name);
+                inputs.warn(&object.node, warning);
+            }
+            let annotations = object.node.find("metadata.annotations");
+            if let Some(old) = annotations.and_then(|it| it.get(OLD_ANNOTATION))
+                && spec.get("publishNotReadyAddresses").is_none()
+            {
+                inputs.ignore(old, &format!("{OLD_ANNOTATION}, as Kubernetes 1.24 does"));
+            }
+            if service.address.is_some()
+                && service.tcp_ports().count() < spec.items_of("ports").len()
+            {
+                inputs.ignore(spec, "the UDP and SCTP ports of a virtual address");
+            }
+            if let Some(affinity) = spec
+                .get("sessionAffinity")
+                .filter(|it| it.as_str() == Some("ClientIP"))
+            {
+                inputs.ignore(affinity, "sessionAffinity");
+            }
+            services.push(service);
+        }
+        Ok(Services(services))
+    }
+
+    /// Returns the ports of `pod` to which a virtual address leads.
+    pub fn ports_of(&self, pod: &Pod) -> Vec<u32> {
+        let services = self
+            .0
+            .iter()
+            .filter(|it| it.address.is_some() && it.selects(pod));
+        let entries = services.flat_map(Service::tcp_ports);
+        let mut ports = Vec::from_iter(
+            entries.filter_map(|it| pod.port(it.get("targetPort").or(it.get("port"))?)),
+        );
+        ports.sort_unstable();
+        ports.dedup();
+        ports
+    }
+
+    /// Returns the variables that the kubelet sets for the Services of a namespace (`envvars.go`).
+    pub fn links(&self, namespace: &str) -> Vec<(String, String)> {
+        let mut links = Vec::new();
+        let constant = |name: &str| name.to_uppercase().replace('-', "_");
+        for service in self.0.iter().filter(|it| it.object.namespace == namespace) {
+            let Some(address) = service.address else {
+                continue;
+            };
+            let mut add = |suffix: &str, value| {
+                links.push((
+                    format!("{}_{suffix}", constant(&service.object.name)),
+                    value,
+                ))
+            };
+            add("SERVICE_HOST", address.to_string());
+            for (index, entry) in service.tcp_ports().enumerate() {
+                let port = entry.text("port").unwrap_or_default();
+                let url = format!("tcp://{address}:{port}");
+                if index == 0 {
+                    add("SERVICE_PORT", port.into());
+                    add("PORT", url.clone());
+                }
+                if let Some(name) = entry.text("name") {
+                    add(&format!("SERVICE_PORT_{}", constant(name)), port.into());
+                }
+                let parts = [
+                    ("", url),
+                    ("_PROTO", "tcp".into()),
+                    ("_PORT", port.into()),
+                    ("_ADDR", address.to_string()),
+                ];
+                for (suffix, value) in parts {
+                    add(&format!("PORT_{port}_TCP{suffix}"), value);
+                }
+            }
+        }
+        links
+    }
+}

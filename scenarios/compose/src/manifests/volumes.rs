@@ -1,0 +1,195 @@
+//! Translates a container's mounts into `files`, `volumes` and read-only paths.
+
+use super::containers::Translator;
+use super::environment::{Environment, downward, expand};
+use super::pods::Pod;
+use crate::Result;
+use crate::node::Node;
+use crate::scenario::values::literal;
+
+/// The files of a volume, by their relative paths. Their texts are escaped for a scenario.
+type Files = Vec<(String, Node)>;
+
+impl Translator<'_> {
+    /// Adds one of the container's `volumeMounts` to its `table`.
+    pub fn mount(
+        &self,
+        (pod, container): (&Pod, &Node),
+        mount: &Node,
+        environment: &Environment,
+        table: &mut Node,
+    ) -> Result<()> {
+        let name = mount.require("name")?;
+        let target = format!("/{}", mount.require("mountPath")?.str()?.trim_matches('/'));
+        let part = match mount.get("subPathExpr") {
+            Some(expression) => expand(expression, environment)?.str()?.into(),
+            None => mount.text("subPath").unwrap_or_default().to_string(),
+        };
+        let part = part.trim_start_matches("./").trim_matches('/');
+        let is_named = |it: &&Node, path| it.text(path) == name.as_str();
+        let mut templates = pod.owner.node.items_of("spec.volumeClaimTemplates").iter();
+        let template = templates.find(|it| is_named(it, "metadata.name"));
+        let volume = template.or(pod
+            .spec
+            .items_of("volumes")
+            .iter()
+            .find(|it| is_named(it, "name")));
+        let volume = volume.ok_or_else(|| name.expected("the name of one of the pod's volumes"))?;
+        let mut add = |key, value| table.add(key, value);
+        let directory = mount.new_map([(&format!("{target}/"), mount.new_text(""))]);
+        let files = self.files(volume, pod, container)?;
+        if files.is_some() || mount.flag("readOnly")? == Some(true) {
+            add(
+                "container",
+                mount.new_map([("read_only", mount.new_list([mount.new_text(&target)]))]),
+            );
+        }
+        let Some(files) = files else {
+            let source = self.storage(volume, template.is_some(), (pod, name.str()?), part)?;
+            // Kubernetes never fills a volume from the image.
+            add("files", directory);
+            add(
+                "volumes",
+                mount.new_list([mount.new_text(format!("{source}:{target}"))]),
+            );
+            return Ok(());
+        };
+        if let Some((_, text)) = files.iter().find(|it| it.0 == part) {
+            add("files", mount.new_map([(&target, text.clone())]));
+            return Ok(());
+        }
+        add("files", directory);
+        let prefix = if part.is_empty() {
+            String::new()
+        } else {
+            format!("{part}/")
+        };
+        for (path, text) in files {
+            if let Some(path) = path.strip_prefix(&prefix) {
+                add(
+                    "files",
+                    mount.new_map([(&format!("{target}/{path}"), text)]),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the scenario's name for the subdirectory `part` of a writable volume.
+    fn storage(
+        &self,
+        volume: &Node,
+        is_template: bool,
+        (pod, name): (&Pod, &str),
+        part: &str,
+    ) -> Result<String> {
+        let claim = volume.text("persistentVolumeClaim.claimName");
+        let source = volume
+            .entries()
+            .find(|it| it.0 != "name" && !it.1.is_null());
+        let is_persistent = is_template || claim.is_some();
+        if let Some((key, value)) =
+            source.filter(|it| !is_persistent && !["emptyDir", "ephemeral"].contains(&it.0))
+        {
+            self.inputs
+                .ignore(value, &format!("the contents of a {key} volume"));
+        }
+        let mounts = |it: &&Node| {
+            it.items_of("volumeMounts")
+                .iter()
+                .any(|it| it.text("name") == Some(name))
+        };
+        let owner = match claim {
+            Some(claim) if self.claim_users(claim) > 1 => Some(claim.to_string()),
+            _ if pod.containers().into_iter().filter(mounts).count() > 1
+                && !self.is_server(pod) =>
+            {
+                Some(format!("{}-{name}", pod.name))
+            }
+            _ => None,
+        };
+        let separator = if part.is_empty() { "" } else { "/" };
+        Ok(match owner {
+            Some(owner) => {
+                if is_persistent {
+                    let warning = format!(
+                        "crashes never lose unsynced writes to {name}, which several containers mount"
+                    );
+                    self.inputs.warn(volume, warning);
+                }
+                if !part.is_empty() {
+                    self.inputs
+                        .ignore(volume, "that a subPath of a shared volume is inside it");
+                }
+                format!("{owner}{separator}{part}").replace('/', "%")
+            }
+            None if is_persistent => format!("claim/{name}{separator}{part}"),
+            None => format!("pod/{name}{separator}{part}"),
+        })
+    }
+
+    /// Returns the number of pods that mount the claim `name`.
+    fn claim_users(&self, name: &str) -> usize {
+        let uses = |it: &Node| it.text("persistentVolumeClaim.claimName") == Some(name);
+        self.pods
+            .iter()
+            .filter(|it| it.spec.items_of("volumes").iter().any(uses))
+            .count()
+    }
+
+    /// Returns the files of a volume that Kubernetes generates, or `None` for any other.
+    fn files(&self, volume: &Node, pod: &Pod, container: &Node) -> Result<Option<Files>> {
+        if let Some(projected) = volume.get("projected") {
+            let mut all = Vec::new();
+            for source in projected.items_of("sources") {
+                match self.files(source, pod, container)? {
+                    Some(files) => all.extend(files),
+                    None => self
+                        .inputs
+                        .ignore(source, "a projected token or certificate"),
+                }
+            }
+            return Ok(Some(all));
+        }
+        if let Some(api) = volume.get("downwardAPI") {
+            let file = |item: &Node| {
+                let text =
+                    downward(item, pod, container)?.ok_or_else(|| item.expected("`fieldRef`"))?;
+                Ok((item.require("path")?.str()?.into(), text))
+            };
+            return api
+                .items_of("items")
+                .iter()
+                .map(file)
+                .collect::<Result<_>>()
+                .map(Some);
+        }
+        let (kind, source) = match (volume.get("configMap"), volume.get("secret")) {
+            (Some(source), _) => ("ConfigMap", source),
+            (_, Some(source)) => ("Secret", source),
+            _ => return Ok(None),
+        };
+        let name_key = if source.get("secretName").is_some() {
+            "secretName"
+        } else {
+            "name"
+        };
+        let data = self.objects.data(
+            (kind, &pod.owner.namespace),
+            (source, name_key),
+            self.inputs,
+        )?;
+        let mut files = Vec::new();
+        for (key, text) in &data {
+            let items = source.items_of("items");
+            let selected = items
+                .iter()
+                .filter(|it| it.text("key") == Some(key))
+                .filter_map(|it| it.text("path"));
+            for path in selected.chain(items.is_empty().then_some(&**key)) {
+                files.push((path.trim_start_matches("./").into(), literal(text)?));
+            }
+        }
+        Ok(Some(files))
+    }
+}

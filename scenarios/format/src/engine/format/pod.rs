@@ -1,0 +1,211 @@
+//! Reads and writes `pod` and `[[service]]`, which the translation of Kubernetes manifests produces.
+
+use super::layers::{read_settings, string, strings, write_list, write_settings};
+use super::reader::{FormatError, Table, Value};
+use super::{duration_text, optional_list, quoted, target};
+use zabsim_simulator::internal::spec::{
+    DEFAULT_NAMESPACE, KubernetesService, PodProbe, PodSettings, ServicePort, Target,
+};
+
+const SECOND_US: u64 = 1_000_000;
+
+/// The longest time in a pod's settings.
+const TIME_US_MAX: u64 = 86_400 * SECOND_US;
+
+/// Reads a duration, or returns Kubernetes' default, which is given in seconds.
+fn time_us(table: &Table<'_>, key: &'static str, default_s: u64) -> Result<u64, FormatError> {
+    match table.get(key) {
+        Some(value) if value.duration_us()? > TIME_US_MAX => {
+            Err(value.error(format!("`{key}` must be at most 24h")))
+        }
+        value => value.map_or(Ok(default_s * SECOND_US), |it| it.duration_us()),
+    }
+}
+
+fn text(table: &Table<'_>, key: &'static str) -> Result<Option<String>, FormatError> {
+    table.get(key).as_ref().map(string).transpose()
+}
+
+fn port(value: &Value<'_>) -> Result<u16, FormatError> {
+    value.int(1, u16::MAX.into())
+}
+
+pub(super) fn read(value: &Value<'_>) -> Result<PodSettings, FormatError> {
+    let table = value.table("`pod`")?;
+    let probe = |key| table.get(key).as_ref().map(read_probe).transpose();
+    let read_init = |value: &Value<'_>| {
+        let table = value.table("an init container")?;
+        let settings = read_settings(&table, false)?;
+        table.finish().and(Ok(settings))
+    };
+    let init = optional_list(&table, "init")?;
+    let pod = PodSettings {
+        namespace: text(&table, "namespace")?,
+        subdomain: text(&table, "subdomain")?,
+        after: text(&table, "after")?,
+        init: init.iter().map(read_init).collect::<Result<_, _>>()?,
+        startup: probe("startup")?,
+        readiness: probe("readiness")?,
+        liveness: probe("liveness")?,
+        pre_stop: strings(&table, "pre_stop")?,
+        pre_stop_us: time_us(&table, "pre_stop_delay", 0)?,
+        grace_us: time_us(&table, "grace", 30)?,
+        max_unavailable: table
+            .get("max_unavailable")
+            .map(|it| it.int(0, 1_000))
+            .transpose()?,
+    };
+    table.finish().and(Ok(pod))
+}
+
+fn read_probe(value: &Value<'_>) -> Result<PodProbe, FormatError> {
+    let table = value.table("a probe")?;
+    let count = |key, default| {
+        table
+            .get(key)
+            .map_or(Ok(default), |it| it.int(1, 1_000_000))
+    };
+    let probe = PodProbe {
+        run: strings(&table, "run")?,
+        port: table.get("port").as_ref().map_or(Ok(0), port)?,
+        path: text(&table, "path")?,
+        headers: strings(&table, "headers")?,
+        delay_us: time_us(&table, "delay", 0)?,
+        every_us: time_us(&table, "every", 10)?,
+        timeout_us: time_us(&table, "timeout", 1)?,
+        failures: count("failures", 3)?,
+        successes: count("successes", 1)?,
+    };
+    table.finish()?;
+    if probe.run.is_empty() == (probe.port == 0) {
+        return Err(value.error("a probe needs either `run` or `port`"));
+    }
+    match probe.every_us.min(probe.timeout_us) < SECOND_US {
+        true => Err(value.error("a probe's `every` and `timeout` must be at least 1s")),
+        false => Ok(probe),
+    }
+}
+
+/// Formats the keys that have a value as an inline table.
+fn inline<const N: usize>(keys: [(&str, Option<String>); N]) -> String {
+    let pairs = keys
+        .into_iter()
+        .filter_map(|(key, it)| Some(format!("{key} = {}", it?)));
+    format!("{{ {} }}", Vec::from_iter(pairs).join(", "))
+}
+
+fn list(words: &[String]) -> Option<String> {
+    words.first().map(|_| write_list(words))
+}
+
+fn time(us: u64) -> Option<String> {
+    Some(quoted(&duration_text(us)))
+}
+
+pub(super) fn write(pod: &PodSettings) -> String {
+    let probe = |probe: &Option<PodProbe>| {
+        let probe = probe.as_ref()?;
+        Some(inline([
+            ("run", list(&probe.run)),
+            ("port", (probe.port > 0).then(|| probe.port.to_string())),
+            ("path", probe.path.as_deref().map(quoted)),
+            ("headers", list(&probe.headers)),
+            ("delay", time(probe.delay_us)),
+            ("every", time(probe.every_us)),
+            ("timeout", time(probe.timeout_us)),
+            ("failures", Some(probe.failures.to_string())),
+            ("successes", Some(probe.successes.to_string())),
+        ]))
+    };
+    let init = pod.init.iter().map(|settings| {
+        format!(
+            "{{ {} }}",
+            Vec::from_iter(write_settings(settings).lines()).join(", ")
+        )
+    });
+    let init = Vec::from_iter(init);
+    inline([
+        ("namespace", pod.namespace.as_deref().map(quoted)),
+        ("subdomain", pod.subdomain.as_deref().map(quoted)),
+        ("after", pod.after.as_deref().map(quoted)),
+        ("startup", probe(&pod.startup)),
+        ("readiness", probe(&pod.readiness)),
+        ("liveness", probe(&pod.liveness)),
+        ("pre_stop", list(&pod.pre_stop)),
+        (
+            "pre_stop_delay",
+            time(pod.pre_stop_us).filter(|_| pod.pre_stop_us > 0),
+        ),
+        ("grace", time(pod.grace_us)),
+        (
+            "max_unavailable",
+            pod.max_unavailable.map(|it| it.to_string()),
+        ),
+        (
+            "init",
+            init.first().map(|_| format!("[{}]", init.join(", "))),
+        ),
+    ])
+}
+
+/// Reads a `[[service]]`. `read_hosts` reads a selection of fixed hosts.
+pub(super) fn read_service(
+    value: &Value<'_>,
+    read_hosts: impl Fn(&Value<'_>) -> Result<Target, FormatError>,
+) -> Result<KubernetesService, FormatError> {
+    let table = value.table("[[service]]")?;
+    let read_port = |value: &Value<'_>| {
+        let table = value.table("a port")?;
+        let own = port(&table.require("port")?)?;
+        let port = ServicePort {
+            name: text(&table, "name")?,
+            port: own,
+            target: table.get("target").as_ref().map_or(Ok(own), port)?,
+        };
+        table.finish().and(Ok(port))
+    };
+    let address = table.get("address").map(|it| {
+        let invalid = |_| it.error("invalid address\nhint: use one such as \"10.96.0.1\"");
+        it.str()?.parse().map_err(invalid)
+    });
+    let ports = optional_list(&table, "ports")?;
+    let service = KubernetesService {
+        name: string(&table.require("name")?)?,
+        namespace: text(&table, "namespace")?.unwrap_or(DEFAULT_NAMESPACE.into()),
+        address: address.transpose()?,
+        hosts: table.get("hosts").as_ref().map(read_hosts).transpose()?,
+        publishes_unready: table
+            .get("publish_unready")
+            .map_or(Ok(false), |it| it.bool())?,
+        ports: ports.iter().map(read_port).collect::<Result<_, _>>()?,
+    };
+    table.finish().and(Ok(service))
+}
+
+pub(super) fn write_service(service: &KubernetesService) -> String {
+    let ports = service.ports.iter().map(|it| {
+        inline([
+            ("name", it.name.as_deref().map(quoted)),
+            ("port", Some(it.port.to_string())),
+            ("target", Some(it.target.to_string())),
+        ])
+    });
+    let keys = [
+        ("name", Some(quoted(&service.name))),
+        ("namespace", Some(quoted(&service.namespace))),
+        ("address", service.address.map(|it| format!("\"{it}\""))),
+        ("hosts", service.hosts.as_ref().map(target::write)),
+        (
+            "publish_unready",
+            service.publishes_unready.then(|| "true".into()),
+        ),
+        (
+            "ports",
+            Some(format!("[{}]", Vec::from_iter(ports).join(", "))),
+        ),
+    ];
+    let lines = keys
+        .into_iter()
+        .filter_map(|(key, it)| Some(format!("{key} = {}\n", it?)));
+    format!("\n[[service]]\n{}", String::from_iter(lines))
+}

@@ -1,0 +1,172 @@
+//! Runs a pod's probes and its `preStop` hook, each in a fork of the first process, as `probes.rs`
+//! does. The simulator decides what follows from their results.
+
+use super::probes::{call, detach, execute, exit, sleep};
+use crate::preload::kernel::signal::StopHook;
+use crate::preload::prelude::*;
+use crate::protocol::Probe;
+use crate::protocol::internal::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
+use std::mem::ManuallyDrop;
+
+/// Forks a process that does `work` and exits. Returns its ID.
+fn spawn(task: &mut Task, work: impl FnOnce(&mut Task)) -> Pid {
+    match call(task, nr::fork, [0; 3]) {
+        Ok(0) => {
+            work(task);
+            exit(task, 0)
+        }
+        Ok(pid) => {
+            detach(task, pid as Pid);
+            pid as Pid
+        }
+        Err(_) => task.fail("the shim cannot start a probe"),
+    }
+}
+
+/// Starts the kubelet's processes, unless an earlier executable has started them.
+pub fn start(task: &mut Task) {
+    // The heap is shared with the forks.
+    let kubelet = ManuallyDrop::new(task.setup.kubelet.take());
+    let Some(kubelet) = &*kubelet else { return };
+    if !kubelet.pre_stop.is_empty() || kubelet.pre_stop_ns > 0 {
+        let pid = spawn(task, |task| run_hook(task, kubelet));
+        task.stop_hook = Some(StopHook { pid, signal: None });
+    }
+    let started_at = task.now;
+    spawn(task, |task| {
+        if let Some(probe) = &kubelet.startup
+            && !watch(task, STARTUP, probe, started_at)
+        {
+            return;
+        }
+        if let Some(probe) = &kubelet.liveness {
+            spawn(task, |task| _ = watch(task, LIVENESS, probe, started_at));
+        }
+        match &kubelet.readiness {
+            Some(probe) => _ = watch(task, READINESS, probe, started_at),
+            None => report(task, READINESS, None),
+        }
+    });
+}
+
+fn run_hook(task: &mut Task, kubelet: &Kubelet) {
+    let signal = loop {
+        match task.stop_hook.and_then(|it| it.signal) {
+            Some(signal) => break signal,
+            None => {
+                let own = task.pid as usize;
+                _ = call(task, nr::kill, [own, SIGSTOP as usize, 0]);
+            }
+        }
+    };
+    sleep(task, kubelet.pre_stop_ns);
+    if !kubelet.pre_stop.is_empty() {
+        _ = run_command(task, &kubelet.pre_stop, None);
+    }
+    _ = call(task, nr::kill, [INIT as usize, signal as usize, 0]);
+}
+
+fn report(task: &mut Task, probe: u32, failure: Option<String>) {
+    task.queue_event(Event::Probed { probe, failure });
+}
+
+/// Repeats a probe of this `kind` and reports its thresholds. Returns `true` when a startup probe
+/// succeeds, and `false` when the container must be restarted.
+fn watch(task: &mut Task, kind: u32, probe: &PodProbe, started_at: u64) -> bool {
+    let (mut due, mut failures, mut successes) = (started_at + probe.delay_ns, 0, 0);
+    loop {
+        sleep(task, due.saturating_sub(task.now));
+        due = task.now + probe.every_ns;
+        let result = match probe.command.is_empty() {
+            true => connect(task, probe),
+            false => run_command(task, &probe.command, Some(probe.timeout_ns)),
+        };
+        (failures, successes) = match result {
+            Ok(()) => (0, successes + 1),
+            Err(_) => (failures + 1, 0),
+        };
+        match result {
+            Ok(()) if kind == STARTUP => return true,
+            Ok(()) if kind == READINESS && successes == probe.successes => report(task, kind, None),
+            Err(output) if failures == probe.failures => {
+                report(task, kind, Some(output));
+                if kind != READINESS {
+                    return false;
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Runs a command, and returns its output if it fails.
+fn run_command(
+    task: &mut Task,
+    command: &[Vec<u8>],
+    timeout_ns: Option<u64>,
+) -> Result<(), String> {
+    let probe = Probe {
+        command: command.to_vec(),
+        stream: 0,
+        every_ns: 0,
+        timeout_ns,
+    };
+    let mut output = Vec::new();
+    match execute(task, &probe, &mut output) {
+        Ok(0) => Ok(()),
+        _ => Err(String::from_utf8_lossy(&output).into()),
+    }
+}
+
+/// Connects to the pod's own address, as the kubelet does, and checks the response to a request.
+fn connect(task: &mut Task, probe: &PodProbe) -> Result<(), String> {
+    let refused = |_| format!("connection refused on port {}", probe.port);
+    let fd = call(task, nr::socket, [AF_INET, SOCK_STREAM | O_NONBLOCK, 0]).map_err(refused)?;
+    let family = (AF_INET as u16).to_ne_bytes();
+    let (port, ip) = (probe.port.to_be_bytes(), task.setup.address.octets());
+    let address = [&family[..], &port, &ip, &[0; 8]].concat();
+    let arguments = [fd, address.as_ptr() as usize, address.len()];
+    let deadline = task.now + probe.timeout_ns;
+    _ = call(task, nr::connect, arguments);
+    let result = await_event(task, fd, WRITABLE, deadline)
+        .and_then(|()| call(task, nr::connect, arguments).map_err(refused))
+        .and_then(|_| check_response(task, fd, &probe.request, deadline));
+    _ = call(task, nr::close, [fd, 0, 0]);
+    result
+}
+
+fn await_event(task: &mut Task, fd: usize, event: u32, deadline: u64) -> Result<(), String> {
+    let mut entry = [fd as u32, event];
+    let timeout_ms = (deadline.saturating_sub(task.now) / MILLISECOND) as usize;
+    match call(task, nr::poll, [&raw mut entry as usize, 1, timeout_ms]) {
+        Ok(1) => Ok(()),
+        _ => Err("timed out".into()),
+    }
+}
+
+/// Sends an HTTP `request` unless it is empty, and requires a status from 200 to 399.
+fn check_response(task: &mut Task, fd: usize, request: &[u8], deadline: u64) -> Result<(), String> {
+    if request.is_empty() {
+        return Ok(());
+    }
+    let (mut response, mut buffer) = (Vec::new(), [0u8; 4096]);
+    _ = call(
+        task,
+        nr::write,
+        [fd, request.as_ptr() as usize, request.len()],
+    );
+    // Reading to the end spares the server a reset.
+    while await_event(task, fd, READABLE, deadline).is_ok() && response.len() < 10 * buffer.len() {
+        match call(task, nr::read, [fd, &raw mut buffer as usize, buffer.len()]) {
+            Ok(length @ 1..) => response.extend(&buffer[..length]),
+            _ => break,
+        }
+    }
+    let line = response.split(|it| *it == b'\r').next().unwrap_or_default();
+    let line = String::from_utf8_lossy(line);
+    match line.split(' ').nth(1).map(str::parse::<u16>) {
+        Some(Ok(200..400)) if line.starts_with("HTTP/") => Ok(()),
+        _ if line.is_empty() => Err("no HTTP response".into()),
+        _ => Err(line.into()),
+    }
+}

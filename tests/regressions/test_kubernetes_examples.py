@@ -1,0 +1,52 @@
+"""The manifests in examples/kubernetes pass, and fail with each publicly reported mistake."""
+
+import pytest
+from test_compose_examples import ROOT, build, campaign
+
+READINESS = """\
+          readinessProbe:
+            exec:
+              command: [zkServer.sh, status]
+            periodSeconds: 5
+            timeoutSeconds: 5
+"""
+RUOK = '[sh, -c, "printf ruok | nc -w 2 localhost 2181 | grep imok"]'
+
+# The correct text, the mistake, and a part of the finding. The comments name the GitHub reports.
+MISTAKES = {
+    # GoogleCloudPlatform/click-to-deploy#2812
+    "claim": ("mountPath: /data", "mountPath: /opt/data", "volume"),
+    # confluentinc/cp-helm-charts#242
+    "readiness": (READINESS, "", "use a readiness probe"),
+    # helm/charts#23862
+    "liveness": (RUOK, "[zkServer.sh, status]", "liveness probe"),
+    # helm/charts#21865
+    "addresses": ("Addresses: true", "Addresses: false", "the Service zk-peers"),
+    # Yolean/kubernetes-kafka#226
+    "order": ("Policy: Parallel", "Policy: OrderedReady", "podManagementPolicy"),
+}
+
+
+def with_mistake(name):
+    correct, mistaken, _ = MISTAKES[name]
+    text = (ROOT / "examples/kubernetes/zookeeper.yaml").read_text()
+    assert correct in text
+    return text.replace(correct, mistaken).replace("./target", f"{ROOT}/target")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", ["examples/kubernetes/zookeeper.yaml", "examples/kubernetes"])
+def test_the_examples_pass(path, tmp_path):
+    build("zookeeper-3.9", "kafka")
+    result = campaign(path, 20, tmp_path / "out")
+    assert result.returncode == 0, result.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", MISTAKES)
+def test_a_campaign_names_the_mistake(name, tmp_path):
+    build("zookeeper-3.9")
+    (tmp_path / "app.yaml").write_text(with_mistake(name))
+    result = campaign(tmp_path / "app.yaml", 20, tmp_path / "out")
+    assert result.returncode != 0
+    assert MISTAKES[name][2] in result.stdout
