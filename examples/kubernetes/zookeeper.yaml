@@ -52,11 +52,12 @@ spec:
             - -c
             - ZOO_MY_ID=$((${HOSTNAME##*-} + 1)) exec entrypoint.sh zkServer.sh start-foreground
           env:
+            # Only the full name is in a pod's /etc/hosts, so a server can bind to it at once.
             - name: ZOO_SERVERS
               value: >-
-                server.1=zk-0.zk-peers:2888:3888;2181
-                server.2=zk-1.zk-peers:2888:3888;2181
-                server.3=zk-2.zk-peers:2888:3888;2181
+                server.1=zk-0.zk-peers.default.svc.cluster.local:2888:3888;2181
+                server.2=zk-1.zk-peers.default.svc.cluster.local:2888:3888;2181
+                server.3=zk-2.zk-peers.default.svc.cluster.local:2888:3888;2181
             - {name: ZOO_DATA_LOG_DIR, value: /data}
             - {name: ZOO_4LW_COMMANDS_WHITELIST, value: "ruok,srvr"}
           ports:
@@ -65,7 +66,7 @@ spec:
             - {name: election, containerPort: 3888}
           readinessProbe:
             exec:
-              command: [zkServer.sh, status]
+              command: [sh, -c, "printf srvr | nc -w 2 localhost 2181 | grep Mode"]
             periodSeconds: 5
             timeoutSeconds: 5
           livenessProbe:

@@ -27,8 +27,15 @@ def run(project, *arguments, code=0):
     """Return stdout and stderr."""
     command = [*project.command, *(arguments or ["run", "compose.yaml", "--out=saved", "--force"])]
     variables = {"PATH": "/nonexistent", "XDG_CACHE_HOME": str(project.directory / "cache")}
-    done = subprocess.run(command, cwd=project.directory, env=variables, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300)
+    done = subprocess.run(
+        command,
+        cwd=project.directory,
+        env=variables,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        timeout=300,
+    )
     assert done.returncode == code, done.stdout
     return done.stdout
 
@@ -65,11 +72,18 @@ def test_a_port_that_stops_responding_fails(project):
         ("exit 1", {}, 0, "zabsim restarted api"),
         ("exit 1", {"strict": True}, 5, "api failed with exit code 1"),
         ("touch /broken; exit 1", {}, 5, "api failed with exit code 1"),
-        ("echo 'panic: runtime error: index out of range' >&2; exit 2", {}, 5, "index out of range"),
+        (
+            "echo 'panic: runtime error: index out of range' >&2; exit 2",
+            {},
+            5,
+            "index out of range",
+        ),
     ],
 )
 def test_a_service_without_a_policy_restarts_after_a_fault(project, failure, extension, code, text):
-    script = f"sleep 1; test ! -e /broken; busybox wget -qO- http://store/ || {{ {failure}; }}; {STORE}"
+    script = (
+        f"sleep 1; test ! -e /broken; busybox wget -qO- http://store/ || {{ {failure}; }}; {STORE}"
+    )
     write(project, {"store": container(STORE), "api": container(script)}, fault=KILLS, **extension)
     assert text in run(project, code=code)
 
@@ -101,8 +115,12 @@ def test_zookeeper_keeps_its_workload_beside_other_services(project):
 def redis(project):
     """Give the default image the machine's Redis."""
     programs = {f"bin/{it}": Path(f"/usr/bin/{it}") for it in ["redis-server", "redis-cli"]}
-    tools = {f"bin/{it}": Path("/bin/busybox") for it in ["md5sum", "sed", "seq", "sort", "timeout"]}
-    project.image(programs | tools | libraries("/usr/bin/redis-server") | libraries("/usr/bin/redis-cli"))
+    tools = {
+        f"bin/{it}": Path("/bin/busybox") for it in ["md5sum", "sed", "seq", "sort", "timeout"]
+    }
+    project.image(
+        programs | tools | libraries("/usr/bin/redis-server") | libraries("/usr/bin/redis-cli")
+    )
 
     def write_file(options, restart=(), **extension):
         command = f"redis-server --protected-mode no --dir /data {options}"
@@ -130,7 +148,10 @@ def test_a_durable_redis_keeps_every_write(project, redis):
 
 @pytest.mark.parametrize(
     ("options", "unsynced", "setting"),
-    [("", "kept", "appendonly yes"), ("--appendonly yes --appendfsync no", "lost", "appendfsync always")],
+    [
+        ("", "kept", "appendonly yes"),
+        ("--appendonly yes --appendfsync no", "lost", "appendfsync always"),
+    ],
 )
 def test_a_documented_loss_is_reported_with_its_setting(project, redis, options, unsynced, setting):
     redis(options, fault=crash(unsynced))

@@ -104,8 +104,15 @@ def test_process_one_ignores_a_signal_without_a_handler(project, init, delay):
     assert [round(at) for at, _ in project.timed()] == [0, 2 + delay]
 
 
+def test_a_container_cannot_kill_its_first_process(project):
+    run(project, "kill -9 1; kill -STOP 1; echo survived; sleep 9999; :")
+    assert project.printed() == ["survived"]
+
+
 def test_the_restart_delay_doubles_and_a_long_run_resets_it(project):
-    script = 'echo . >>/count; echo up; case $(grep -c . /count) in 5) sleep 11;; 7) sleep 99;; esac'
+    script = (
+        "echo . >>/count; echo up; case $(grep -c . /count) in 5) sleep 11;; 7) sleep 99;; esac"
+    )
     run(project, f"{script}; exit 1", restart="always")
     times = [at for at, _ in project.timed()]
     gaps = [round(later - earlier, 1) for earlier, later in itertools.pairwise(times)]
@@ -131,7 +138,9 @@ def test_a_restart_leaves_no_socket_in_time_wait(project):
 
 
 def test_runtimes_can_read_the_limits(project):
-    script = "cd /sys/fs/cgroup; cat memory.max cpu.max; grep -c cgroup2 /proc/self/mountinfo || true"
+    script = (
+        "cd /sys/fs/cgroup; cat memory.max cpu.max; grep -c cgroup2 /proc/self/mountinfo || true"
+    )
     assert run(project, script) == ["max", "max 100000", "0"]
     assert run(project, script, mem_limit="1.5g", cpus=0.5) == ["1610612736", "50000 100000", "1"]
     deploy = {"resources": {"limits": {"memory": "64M", "cpus": "2"}}}
@@ -152,7 +161,9 @@ def test_a_program_without_an_image_reaches_published_ports(project):
 
 def test_images_share_the_files_of_a_common_layer(project):
     project.image(name="other.tar", Env=["OTHER=1"])
-    assert run(project, "stat -c %h /bin/busybox", others={"db": idle(image="./other.tar")}) == ["1"]
+    assert run(project, "stat -c %h /bin/busybox", others={"db": idle(image="./other.tar")}) == [
+        "1"
+    ]
     copies = list(project.directory.glob("cache/zabsim/images/*/root/bin/busybox"))
     assert len(copies) == 2
     assert copies[0].samefile(copies[1])

@@ -20,7 +20,10 @@ def resource(kind, name, **keys):
 
 
 def workload(name, *containers, kind="StatefulSet", pod=None, **spec):
-    template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": containers} | (pod or {})}
+    template = {
+        "metadata": {"labels": {"app": name}},
+        "spec": {"containers": containers} | (pod or {}),
+    }
     return resource(kind, name, spec={"template": template} | spec)
 
 
@@ -32,7 +35,9 @@ def service(name, app, **spec):
 def write(project, *objects, faults=(), duration=60):
     project.write("app.yaml", "\n---\n".join(map(json.dumps, objects)))
     # The check command keeps the default workloads away.
-    check = '[[program]]\nname = "done"\nkind = "check"\nimage = "./app.tar"\nrun = ["sh", "-c", ":"]'
+    check = (
+        '[[program]]\nname = "done"\nkind = "check"\nimage = "./app.tar"\nrun = ["sh", "-c", ":"]'
+    )
     text = f'extends = "app.yaml"\nduration = "{duration}s"\nfault = {toml(list(faults))}\n'
     project.write("app.toml", f'{text}random = {{ profile = "none" }}\n{check}\n')
 
@@ -73,8 +78,12 @@ def test_a_headless_service_publishes_ready_pods(project, publishes, early):
     """DNS for Services and Pods, "Pod's hostname and subdomain fields"."""
     probe = exec_probe("test -e /ready")
     web = container(f"{SERVE}; sleep 10; touch /ready; {IDLE}", readinessProbe=probe)
-    script = f"sleep 5; {fetch('web-0.peers')}; sleep 10; {fetch('web-0.peers')}; {fetch('web-0')}\n"
-    script += "busybox nslookup -type=srv _web._tcp.peers.default.svc.cluster.local | grep service\n"
+    script = (
+        f"sleep 5; {fetch('web-0.peers')}; sleep 10; {fetch('web-0.peers')}; {fetch('web-0')}\n"
+    )
+    script += (
+        "busybox nslookup -type=srv _web._tcp.peers.default.svc.cluster.local | grep service\n"
+    )
     peers = service("peers", "web", clusterIP="None", publishNotReadyAddresses=publishes)
     objects = workload("web", web, serviceName="peers"), workload("app", container(script + IDLE))
     *found, record = lines(run(project, peers, *objects))
@@ -87,15 +96,25 @@ def test_a_virtual_address_follows_readiness_after_a_delay(project):
     script = f"{SERVE}; sleep 20; test $(hostname) = web-0 || rm /www/index.html; {IDLE}"
     web = container(script, readinessProbe={"httpGet": {"port": 80}, "periodSeconds": 1})
     twice = f"{fetch('web:8080')}; {fetch('$WEB_SERVICE_HOST:$WEB_SERVICE_PORT')}"
-    client = container(f"{twice}; sleep 10; for i in 1 2 3; do {twice}; done; sleep 20; {twice}; {IDLE}")
+    client = container(
+        f"{twice}; sleep 10; for i in 1 2 3; do {twice}; done; sleep 20; {twice}; {IDLE}"
+    )
     objects = workload("web", web, replicas=2), workload("app", client), service("web", "web")
     write(project, *objects)
-    assert "web-1 is a service, but is not running" in project.zabsim("run", "app.toml", "--out=saved", code=5)
+    assert "web-1 is a service, but is not running" in project.zabsim(
+        "run", "app.toml", "--out=saved", code=5
+    )
     found = project.printed("app-0")
-    assert (found[:2], set(found[2:8]), found[8:]) == (["failed"] * 2, {"web-0", "web-1"}, ["web-0"] * 2)
+    assert (found[:2], set(found[2:8]), found[8:]) == (
+        ["failed"] * 2,
+        {"web-0", "web-1"},
+        ["web-0"] * 2,
+    )
 
 
-@pytest.mark.parametrize(("policy", "times"), [("OrderedReady", [0, 5, 10]), ("Parallel", [0, 0, 0])])
+@pytest.mark.parametrize(
+    ("policy", "times"), [("OrderedReady", [0, 5, 10]), ("Parallel", [0, 0, 0])]
+)
 def test_a_stateful_set_starts_its_pods_in_order(project, policy, times):
     """StatefulSets, "Deployment and Scaling Guarantees"."""
     app = container(f"echo up; {IDLE}", readinessProbe=exec_probe(":", initialDelaySeconds=5))
@@ -126,18 +145,28 @@ def test_pre_stop_precedes_the_signal_within_the_grace_period(project, handler, 
 
 @pytest.mark.parametrize(
     ("action", "second"),
-    [({"crash": "app-0", "unsynced": "kept"}, ["claim 1 pod 1"]), ({"restart": "app-0"}, ["init", "claim 1 pod 0"])],
+    [
+        ({"crash": "app-0", "unsynced": "kept"}, ["claim 1 pod 1"]),
+        ({"restart": "app-0"}, ["init", "claim 1 pod 0"]),
+    ],
 )
 def test_files_last_as_long_as_their_container_pod_or_claim(project, action, second):
     """Volumes, "emptyDir" and "Using subPath"; Init Containers, "Pod restart reasons"."""
-    mounts = [{"name": "claim", "mountPath": "/claim", "subPath": "sub"}, {"name": "pod", "mountPath": "/pod"}]
+    mounts = [
+        {"name": "claim", "mountPath": "/claim", "subPath": "sub"},
+        {"name": "pod", "mountPath": "/pod"},
+    ]
     script = "test ! -e /layer; echo claim $(grep -c . /claim/log) pod $(grep -c . /pod/log)\n"
     script += f"for file in /layer /claim/log /pod/log; do echo . >>$file; done; {IDLE}"
     whole = [{"name": "claim", "mountPath": "/all"}, {"name": "pod", "mountPath": "/work"}]
-    init = container("echo init; mkdir -p /all/sub; touch /all/sub/log /work/log", "init", volumeMounts=whole)
+    init = container(
+        "echo init; mkdir -p /all/sub; touch /all/sub/log /work/log", "init", volumeMounts=whole
+    )
     pod = {"initContainers": [init], "volumes": [{"name": "pod", "emptyDir": {}}]}
     claims = [{"metadata": {"name": "claim"}}]
-    app = workload("app", container(script, volumeMounts=mounts), pod=pod, volumeClaimTemplates=claims)
+    app = workload(
+        "app", container(script, volumeMounts=mounts), pod=pod, volumeClaimTemplates=claims
+    )
     assert lines(run(project, app, faults=[fault(action)])) == ["init", "claim 0 pod 0", *second]
 
 
@@ -152,12 +181,17 @@ def test_a_sidecar_shares_the_address_and_follows_the_init_containers(project):
 def test_configuration_reaches_the_container_but_secrets_no_result(project):
     """Configure a Pod to Use a ConfigMap; Downward API; Define Dependent Environment Variables."""
     password = "example-password"
-    secret = resource("Secret", "keys", data={"password": base64.b64encode(password.encode()).decode()})
+    secret = resource(
+        "Secret", "keys", data={"password": base64.b64encode(password.encode()).decode()}
+    )
     settings = resource("ConfigMap", "settings", data={"mode": "{fast}", "other": "x"})
     variables = [
         {"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}},
         {"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
-        {"name": "MIB", "valueFrom": {"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}}},
+        {
+            "name": "MIB",
+            "valueFrom": {"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}},
+        },
         {"name": "KEY", "valueFrom": {"secretKeyRef": {"name": "keys", "key": "password"}}},
         {"name": "TEXT", "value": "$(POD) $(IP) $(MIB) $$(POD) $(MISSING)"},
     ]
@@ -172,9 +206,21 @@ def test_configuration_reaches_the_container_but_secrets_no_result(project):
         ],
     }
     script = 'echo "$TEXT"; echo $MY_mode `cat /etc/mode` `ls /data` ${#KEY} `id -u` `id -g`\n'
-    script += f'test "$KEY" = "`cat /data/password`"; echo $KEY; touch /data/a 2>&1 || {{ {IDLE}; }}'
-    volumes = [{"name": "keys", "secret": {"secretName": "keys"}}, {"name": "settings", "configMap": {"name": "settings"}}]
-    found = lines(run(project, secret, settings, workload("app", container(script, **keys), pod={"volumes": volumes})))
+    script += (
+        f'test "$KEY" = "`cat /data/password`"; echo $KEY; touch /data/a 2>&1 || {{ {IDLE}; }}'
+    )
+    volumes = [
+        {"name": "keys", "secret": {"secretName": "keys"}},
+        {"name": "settings", "configMap": {"name": "settings"}},
+    ]
+    found = lines(
+        run(
+            project,
+            secret,
+            settings,
+            workload("app", container(script, **keys), pod={"volumes": volumes}),
+        )
+    )
     assert found[:2] == ["app-0 10.0.1.1 1024 $(POD) $(MISSING)", "{fast} {fast} password 16 70 5"]
     assert "Read-only file system" in found[3]
     saved = [it.read_bytes() for it in (project.directory / "saved").rglob("*") if it.is_file()]
@@ -194,24 +240,36 @@ def test_rollouts_and_evictions_wait_for_readiness(project, action, budget, orde
     """StatefulSets, "Rolling Updates"; Disruptions, "Pod disruption budgets"."""
     app = container(f"hostname; {IDLE}", readinessProbe=exec_probe(":", initialDelaySeconds=5))
     spec = {"minAvailable": 3 - budget, "selector": {"matchLabels": {"app": "app"}}}
-    objects = workload("app", app, replicas=3, podManagementPolicy="Parallel"), resource("PodDisruptionBudget", "app", spec=spec)
+    objects = (
+        workload("app", app, replicas=3, podManagementPolicy="Parallel"),
+        resource("PodDisruptionBudget", "app", spec=spec),
+    )
     found = run(project, *objects, faults=[fault({action: ["app-0", "app-1", "app-2"]})], host="")
     assert sorted((at - 5, line) for at, line in found[3:]) == order
 
 
 def test_pods_that_wait_for_each_other_name_the_service(project):
     """DNS for Services and Pods: a pod has a record only if it is ready."""
-    probe = exec_probe("busybox nslookup -type=a app-0.peers.default.svc.cluster.local", periodSeconds=10)
+    probe = exec_probe(
+        "busybox nslookup -type=a app-0.peers.default.svc.cluster.local", periodSeconds=10
+    )
     app = workload("app", container(IDLE, readinessProbe=probe), serviceName="peers")
     write(project, app, service("peers", "app", clusterIP="None"))
-    assert "the Service peers lacks `publishNotReadyAddresses`" in project.zabsim("run", "app.toml", code=3)
+    assert "the Service peers lacks `publishNotReadyAddresses`" in project.zabsim(
+        "run", "app.toml", code=3
+    )
 
 
 def test_a_directory_of_manifests_passes_a_default_campaign(project):
     web = container(f"{SERVE}; {IDLE}", readinessProbe={"tcpSocket": {"port": 80}})
     setup = workload("setup", container("sleep 15; busybox wget -qO- web:8080"), kind="Job")
-    project.write("deploy/web.yaml", json.dumps(workload("web", web, kind="Deployment", replicas=2)))
-    project.write("deploy/other.json", json.dumps(resource("List", None, items=[service("web", "web"), setup])))
+    project.write(
+        "deploy/web.yaml", json.dumps(workload("web", web, kind="Deployment", replicas=2))
+    )
+    project.write(
+        "deploy/other.json",
+        json.dumps(resource("List", None, items=[service("web", "web"), setup])),
+    )
     output = project.zabsim("campaign", "deploy", "--seeds=1..11", "--jobs=1", "--recheck=20%")
     assert "no failure in 11 runs" in output
     assert "check:http-reader" in output
@@ -220,10 +278,19 @@ def test_a_directory_of_manifests_passes_a_default_campaign(project):
 @pytest.mark.parametrize(
     ("objects", "text"),
     [
-        ([workload("app", container(IDLE), pod={"hostNetwork": True})], "`hostNetwork: true` is not supported"),
-        ([workload("app", container(IDLE, envFrom=[{"secretRef": {"name": "a"}}]))], "the Secret `a` is not in"),
+        (
+            [workload("app", container(IDLE), pod={"hostNetwork": True})],
+            "`hostNetwork: true` is not supported",
+        ),
+        (
+            [workload("app", container(IDLE, envFrom=[{"secretRef": {"name": "a"}}]))],
+            "the Secret `a` is not in",
+        ),
         ([workload("app", container(IDLE), replicas=51)], "at most 50"),
-        ([resource("Kafka", "app") | {"apiVersion": "kafka.strimzi.io/v1"}], "ignores the kind Kafka"),
+        (
+            [resource("Kafka", "app") | {"apiVersion": "kafka.strimzi.io/v1"}],
+            "ignores the kind Kafka",
+        ),
         ([workload("app", container(IDLE)), {"replicas": 1}], "is not a Kubernetes object"),
     ],
 )
@@ -233,12 +300,15 @@ def test_errors_name_the_field(project, objects, text):
 
 
 def test_a_released_scenario_gets_a_search_list_and_a_new_layer(project):
-    script = f"ls /srv 2>&1 || true; mkdir /srv; cat /data/a; echo new >/data/a; sleep 1; {fetch('web.peers')}; {IDLE}"
+    script = "ls /srv 2>&1 || true; mkdir /srv; cat /data/a; echo new >/data/a; sleep 1\n"
+    script += f"{fetch('web.peers')}; {IDLE}"
     programs = [
         {"name": "app", "image": "./app.tar", "run": ["sh", "-ec", script], "volumes": ["/data"]},
         {"name": "web", "image": "./app.tar", "run": ["sh", "-ec", f"{SERVE}; {IDLE}"]},
     ]
     names = {"web.peers.default.svc.cluster.local": "web"}
-    found = project.run(*programs, platform="kubernetes", names=names, fault=[fault({"restart": "app"})])
+    found = project.run(
+        *programs, platform="kubernetes", names=names, fault=[fault({"restart": "app"})]
+    )
     missing = "ls: /srv: No such file or directory"
     assert found == [missing, "old", "web", missing, "new", "web"]

@@ -6,11 +6,11 @@ from test_compose_examples import ROOT, build, campaign
 READINESS = """\
           readinessProbe:
             exec:
-              command: [zkServer.sh, status]
+              command: [sh, -c, "printf srvr | nc -w 2 localhost 2181 | grep Mode"]
             periodSeconds: 5
             timeoutSeconds: 5
 """
-RUOK = '[sh, -c, "printf ruok | nc -w 2 localhost 2181 | grep imok"]'
+RUOK = "ruok | nc -w 2 localhost 2181 | grep imok"
 
 # The correct text, the mistake, and a part of the finding. The comments name the GitHub reports.
 MISTAKES = {
@@ -19,7 +19,7 @@ MISTAKES = {
     # confluentinc/cp-helm-charts#242
     "readiness": (READINESS, "", "use a readiness probe"),
     # helm/charts#23862
-    "liveness": (RUOK, "[zkServer.sh, status]", "liveness probe"),
+    "liveness": (RUOK, "srvr | nc -w 2 localhost 2181 | grep Mode", "liveness probe"),
     # helm/charts#21865
     "addresses": ("Addresses: true", "Addresses: false", "the Service zk-peers"),
     # Yolean/kubernetes-kafka#226

@@ -2,7 +2,7 @@
 
 use super::system::System;
 use regex::Regex;
-use zabsim_simulator::internal::spec::ProgramKind;
+use zabsim_simulator::internal::spec::{FileSource, ProgramKind};
 use zabsim_simulator::internal::{ProgramSpec, image_configuration};
 
 /// The words in a name that suggest a helper, which may share a server's image or variables.
@@ -24,19 +24,29 @@ fn matches(pattern: &Option<String>, text: &str) -> bool {
     pattern.as_ref().is_some_and(|it| regex(it).is_match(text))
 }
 
-/// Returns the program's own entrypoint and command as one line.
+/// Returns the program's own entrypoint and command as one line, and then the text of any inline
+/// script that it names.
 fn command_line(program: &ProgramSpec) -> String {
     let common = &program.host.layers.common;
     let run = common.run.as_ref().unwrap_or(&program.run);
-    Vec::from_iter(
+    let words = Vec::from_iter(
         common
             .entrypoint
             .iter()
             .flatten()
             .chain(run)
             .map(|it| &**it),
-    )
-    .join(" ")
+    );
+    let scripts = common
+        .files
+        .iter()
+        .filter_map(|(path, source)| match source {
+            FileSource::Text(text) if text.starts_with("#!") && words.contains(&&**path) => {
+                Some(text)
+            }
+            _ => None,
+        });
+    scripts.fold(words.join(" "), |line, script| format!("{line}\n{script}"))
 }
 
 /// Returns the program's variables as `NAME=value` lines, followed by its command.
@@ -212,6 +222,18 @@ mod tests {
                 "{image} {command}"
             );
         }
+    }
+
+    #[test]
+    fn a_mounted_script_counts_as_the_command() {
+        let is_server = |script: &str| {
+            let mut broker = program("broker", "./i:kafka", "/setup.sh", "");
+            let file = FileSource::Text(format!("#!/bin/sh\nexport A=1\nexec {script}\n"));
+            (broker.host.layers.common.files).push(("/setup.sh".into(), file));
+            System::recognized().any(|it| it.is_server(&broker))
+        };
+        assert!(is_server("/entrypoint.sh /run.sh"));
+        assert!(!is_server("kafka-topics.sh --create"));
     }
 
     #[test]

@@ -144,8 +144,12 @@ impl Candidate {
                 0,
                 &format!("image = {}\n", quoted(image.unwrap_or_default())),
             );
-            for (name, value) in self.system.variables_of(first) {
-                keys += &format!("environment.{name} = {}\n", quoted(&value));
+            let found = self.system.variables_of(first);
+            for name in self.system.variables.keys() {
+                keys += &match found.iter().find(|it| it.0 == *name) {
+                    Some((_, value)) => format!("environment.{name} = {}\n", quoted(value)),
+                    None => format!("# environment.{name} = \"\"\n"),
+                };
             }
         }
         // Scripted faults keep their times, so they cannot wait for the writer.

@@ -8,13 +8,18 @@ use std::sync::LazyLock;
 const LEFT_BRACE: &str = "{lbrace}";
 
 /// Replaces the placeholders in `text` by their values. `placeholders` lists (placeholder, value)
-/// pairs.
+/// pairs. A shell variable such as `${name}` is not a placeholder.
 pub(crate) fn expand(text: &str, placeholders: &[(&str, String)]) -> String {
     let fill =
         |text: String, (placeholder, value): &(&str, String)| text.replace(placeholder, value);
+    let protect = |text: String, (placeholder, _): &(&str, String)| {
+        let escaped = placeholder.replacen('{', LEFT_BRACE, 1);
+        text.replace(&format!("${placeholder}"), &format!("${escaped}"))
+    };
+    let protected = placeholders.iter().fold(text.to_string(), protect);
     placeholders
         .iter()
-        .fold(text.to_string(), fill)
+        .fold(protected, fill)
         .replace(LEFT_BRACE, "{")
 }
 
@@ -103,5 +108,6 @@ mod tests {
             assert_eq!(find_unknown(text, &placeholders), expected, "{text}");
         }
         assert_eq!(expand("{lbrace}name} {name}", &placeholders), "{name} a");
+        assert_eq!(expand("${name} {name}", &placeholders), "${name} a");
     }
 }

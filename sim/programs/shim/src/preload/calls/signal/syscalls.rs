@@ -143,8 +143,12 @@ impl Task {
             _ => -process.attributes.group == target,
         });
         self.check_signal(*targets.first().ok_or(ESRCH)?, info.signal)?;
+        // Only a sender outside a container can kill or stop its first process.
+        let is_forced = info.signal != 0 && UNBLOCKABLE & bit(info.signal) != 0;
         for pid in targets {
-            self.send_signal(pid, None, info);
+            if !(is_forced && pid == INIT && self.setup.container.is_some()) {
+                self.send_signal(pid, None, info);
+            }
         }
         Ok(0)
     }
