@@ -248,6 +248,14 @@ def test_rollouts_and_evictions_wait_for_readiness(project, action, budget, orde
     assert sorted((at - 5, line) for at, line in found[3:]) == order
 
 
+def test_random_evictions_occur_and_replay(project):
+    write(project, workload("app", container(IDLE), replicas=3))
+    text = 'extends = "app.yaml"\nrandom = { profile = "standard", kinds = ["eviction"] }'
+    project.write("app.toml", text)
+    assert "evicts app-" in project.zabsim("run", "app.toml", "-v", "--out=saved")
+    project.zabsim("replay", "saved")
+
+
 def test_pods_that_wait_for_each_other_name_the_service(project):
     """DNS for Services and Pods: a pod has a record only if it is ready."""
     probe = exec_probe(

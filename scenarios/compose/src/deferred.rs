@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Like [`translate`](crate::translate), but also accepts Kubernetes manifests, and refers to the
-/// values of variables instead of storing them. `key_suffix` ends each key of `[variables]`. `is_credential` returns whether a variable's
-/// name suggests a secret.
+/// values of variables instead of storing them. `key_suffix` ends each key of `[variables]`.
+/// `is_credential` returns whether a variable's name suggests a secret.
 pub fn translate_with_references(
     files: &[PathBuf],
     context: &dyn Context,

@@ -44,7 +44,7 @@ use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
 use crate::record::circumstances::RunCircumstances;
 use crate::record::redaction::Redaction;
 use crate::record::trace::TraceLine;
-use crate::simulator::{Branches, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
+use crate::simulator::{Branches, Ending, NOTIFY_TICKS_MAX, Simulator, violation_of};
 use crate::spec::limits::Captured;
 use crate::spec::settings::LIMIT_TICKS_MAX;
 use crate::spec::{Ensemble, Plan};
@@ -55,9 +55,8 @@ use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use zabsim_model::{CommittedLog, InitialTree, Options};
-use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
-use zabsim_types::internal::run::{RunReport, Violation};
+use zabsim_types::internal::run::RunReport;
 use zabsim_types::recording::Recording;
 use zabsim_types::{HistoryEvent, Time};
 
@@ -448,14 +447,4 @@ fn run_while(
         simulator.run_until(simulator.now.plus(step_us));
     }
     true
-}
-
-/// Converts a diagnosis into a violation of the check named `check`.
-pub(crate) fn violation_of(check: &str, at_ms: u64, found: Diagnosis) -> Finding {
-    let violation = Violation {
-        check: check.to_string(),
-        at_ms,
-        message: found.message,
-    };
-    (violation, found.cause)
 }

@@ -1,7 +1,7 @@
 //! Translates Kubernetes manifests, such as the output of `helm template`, into a scenario.
 //!
-//! Each container of each pod becomes a program, except that a ZooKeeper ensemble's pods become real
-//! servers. There is no API server, so only the objects in the manifests exist.
+//! Each container of each pod becomes a program, except that a ZooKeeper ensemble's pods become
+//! real servers. There is no API server, so only the objects in the manifests exist.
 
 mod containers;
 mod ensemble;

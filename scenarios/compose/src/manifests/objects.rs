@@ -178,8 +178,8 @@ impl Objects {
         self.iter().filter(move |it| it.kind == kind)
     }
 
-    /// Returns the data of the ConfigMap or Secret that the field `name_key` of `reference` names. It
-    /// is empty if the object is missing and optional. A Secret's values keep their source.
+    /// Returns the data of the ConfigMap or Secret that the field `name_key` of `reference` names.
+    /// It is empty if the object is missing and optional. A Secret's values keep their source.
     pub fn data(
         &self,
         (kind, namespace): (&str, &str),

@@ -17,7 +17,7 @@ services:
         "program = [
         { ready.run = ['/bin/sh', '-c', 'ok'], ready.every = '5s', start_timeout = '270500ms',
           ready.retries = 3, ready.interval = '90s' },
-        { after = ['db'], kind = 'job', restart = '1s', restart_on = 'absent' },
+        { after = ['db'], kind = 'job', restart = '100ms', restart_on = 'absent' },
         { after = ['init'], kind = 'service', ready = { run = ['probe'], every = '2s' } },
         { after = ['init'], host = 'built' },
         { after = 'absent', restart = 'absent' }]",
@@ -71,7 +71,7 @@ services:
     assert!(shared.contains("shared volumes: both\n"));
     assert!(nested.contains("a bind of `one` contains one of `two`"));
     assert!(missing.contains("no.conf does not exist"));
-    assert!(ignored.contains("cpus (line 7), the mount of"));
+    assert!(ignored.contains("the mount of") && !ignored.contains("cpus"));
 }
 
 #[test]

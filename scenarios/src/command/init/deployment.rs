@@ -1,4 +1,5 @@
-//! Writes a scenario that extends a Compose file or manifests with its default workloads, for editing.
+//! Writes a scenario that extends a Compose file or manifests with its default workloads, for
+//! editing.
 
 use super::{Arguments, write};
 use crate::command::scenario_setup::warn_of_credentials;

@@ -34,7 +34,8 @@ pub(super) fn load(name: &OsStr, output: &mut Output<'_>) -> Result<Scenario, St
     Ok(survey(scenario, &mut |it| output.note(it))?.scenario)
 }
 
-/// Completes `scenario` if it is a deployment. Passes progress to `note`, and adds warnings to the scenario.
+/// Completes `scenario` if it is a deployment. Passes progress to `note`, and adds warnings to the
+/// scenario.
 pub(super) fn survey(mut scenario: Scenario, note: &mut dyn FnMut(&str)) -> Result<Survey, String> {
     let (mut text, mut idle_workloads) = (String::new(), String::new());
     if scenario.is_translated.0 && !scenario.programs.is_empty() {
@@ -49,7 +50,8 @@ pub(super) fn survey(mut scenario: Scenario, note: &mut dyn FnMut(&str)) -> Resu
             note("running once without faults, to see how the services start");
             if let Some(trial) = Trial::run(&scenario, &mut candidates)? {
                 defaults::apply(&mut scenario, &trial, note);
-                text = workloads::select(&scenario, &mut candidates, &trial, &mut warnings.0);
+                let output_of = |name: &str| trial.lines(name);
+                text = workloads::select(&scenario, &mut candidates, output_of, &mut warnings.0);
             }
         }
         if !has_property {

@@ -98,7 +98,8 @@ impl System {
         }
     }
 
-    /// Returns the client port of a server, whose variables are resolved and which has these `names`.
+    /// Returns the client port of a server, whose variables are resolved and which has these
+    /// `names`.
     pub(super) fn port_of(&self, program: &ProgramSpec, names: &[String]) -> u16 {
         let names = Vec::from_iter(names.iter().map(|it| regex::escape(it))).join("|");
         let pattern = self.port_setting.as_ref();

@@ -2,8 +2,8 @@
 //!
 //! Each file in `systems` starts with a `[system]` table, which this module reads. The rest is a
 //! scenario fragment with two programs, a writer and then a reader. They get the image of the first
-//! server, and the variable `SERVERS` with each server's `HOST:PORT`. The writer's `ready` line must
-//! show that a write was acknowledged.
+//! server, and the variable `SERVERS` with each server's `HOST:PORT`. The writer's `ready` line
+//! must show that a write was acknowledged.
 
 use serde::Deserialize;
 use std::collections::BTreeMap;

@@ -14,7 +14,8 @@ use zabsim_types::internal::run::Verdict;
 /// The seed of the trial. It is fixed, so that every command completes a scenario in the same way.
 const SEED: u64 = 1;
 
-/// The shortest duration of a trial with workloads, in microseconds. The recovery period follows it.
+/// The shortest duration of a trial with workloads, in microseconds. The recovery period follows
+/// it.
 const WORKLOAD_START_US: u64 = 60_000_000;
 
 /// What one copy of a program did.

@@ -1,7 +1,7 @@
-//! Chooses the workloads for a deployment that declares no property, and writes their scenario text.
+//! Chooses the workloads for a deployment that declares no property, and writes their scenario
+//! text.
 
 use super::system::System;
-use super::trial::Trial;
 use regex::Regex;
 use std::collections::BTreeSet;
 use zabsim_format::internal::format::{Expect, Scenario, zookeeper_workload};
@@ -197,8 +197,8 @@ impl Candidate {
         move |line| pattern.is_match(line)
     }
 
-    /// Returns an `[[accept]]` entry for each documented loss that the trial has found.
-    fn documented_losses(&self, trial: &Trial) -> String {
+    /// Returns an `[[accept]]` entry for each documented loss in the reader's trial output.
+    fn documented_losses(&self, output: &[String]) -> String {
         let entry = |line: &String| {
             let (fault, _) = line.strip_prefix("after ")?.split_once(": ")?;
             let (_, predicates) = EXPLANATIONS.iter().find(|it| it.0 == fault)?;
@@ -215,22 +215,22 @@ impl Candidate {
             };
             Some(format!("\n{}", entry.to_toml()))
         };
-        let lines = BTreeSet::from_iter(trial.lines(&self.reader()));
+        let lines = BTreeSet::from_iter(output);
         lines.into_iter().filter_map(entry).collect()
     }
 }
 
 /// Returns the text of the candidates that got a response in the trial, and warns about the
-/// services that remain idle.
-pub(super) fn select(
+/// services that remain idle. `output_of` returns a program's lines in the trial.
+pub(super) fn select<'a>(
     scenario: &Scenario,
     candidates: &mut [Candidate],
-    trial: &Trial,
+    output_of: impl Fn(&str) -> &'a [String],
     warnings: &mut Vec<String>,
 ) -> String {
     let mut text = String::new();
     for candidate in candidates {
-        let lines = trial.lines(&candidate.writer());
+        let lines = output_of(&candidate.writer());
         let responses = Vec::from_iter(lines.iter().filter({
             let test = candidate.is_acknowledgment();
             move |it| test(it)
@@ -266,7 +266,8 @@ pub(super) fn select(
         }
         candidate.has_started = !responses.is_empty();
         if candidate.has_started {
-            text += &(candidate.text(scenario) + &candidate.documented_losses(trial));
+            text += &candidate.text(scenario);
+            text += &candidate.documented_losses(output_of(&candidate.reader()));
         }
     }
     text

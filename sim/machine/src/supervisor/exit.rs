@@ -8,8 +8,8 @@ use super::unit::{Phase, Unit};
 use crate::exit::ProgramEnd;
 use zabsim_types::Time;
 
-/// With a backoff, a failure counts toward a crash loop only if the uptime or the next delay reaches
-/// this many microseconds. The first restarts are too quick for a dependency to recover.
+/// With a backoff, a failure counts toward a crash loop only if the uptime or the next delay
+/// reaches this many microseconds. The first restarts are too quick for a dependency to recover.
 const COUNTED_ATTEMPT_US: u64 = 10_000_000;
 
 impl Unit {

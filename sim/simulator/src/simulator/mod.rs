@@ -54,7 +54,7 @@ use faults::Faults;
 use recorder::Recorder;
 use servers::Servers;
 use zabsim_types::Time;
-use zabsim_types::cause::Cause;
+use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::internal::run::Violation;
 
 /// A simulated ensemble with its clients.
@@ -135,6 +135,16 @@ impl Simulator {
 
 /// A violation with its cause.
 pub(crate) type Finding = (Violation, Cause);
+
+/// Converts a diagnosis into a violation of the check named `check`.
+pub(crate) fn violation_of(check: &str, at_ms: u64, found: Diagnosis) -> Finding {
+    let violation = Violation {
+        check: check.to_string(),
+        at_ms,
+        message: found.message,
+    };
+    (violation, found.cause)
+}
 
 #[cfg(test)]
 pub(crate) mod tests;

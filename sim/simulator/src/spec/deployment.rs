@@ -150,8 +150,8 @@ impl Deployment {
     }
 }
 
-/// Returns the indexes of the hosts that `target` selects in every run. `hosts` has the names of the
-/// servers, followed by those of the copies of `programs`.
+/// Returns the indexes of the hosts that `target` selects in every run. `hosts` has the names of
+/// the servers, followed by those of the copies of `programs`.
 pub fn fixed_hosts(target: &Target, hosts: &[String], programs: &[ProgramSpec]) -> Vec<usize> {
     let copies = programs.iter();
     let owners = copies.flat_map(|it| std::iter::repeat_n(&it.name, it.copies as usize));

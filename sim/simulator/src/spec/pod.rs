@@ -16,8 +16,8 @@ pub struct PodSettings {
     pub namespace: Option<String>,
     /// The name of the headless Service under which the pod's hostname resolves.
     pub subdomain: Option<String>,
-    /// The hostname of the previous pod of a StatefulSet. This pod is created only when that one and
-    /// its own predecessors are ready.
+    /// The hostname of the previous pod of a StatefulSet. This pod is created only when that one
+    /// and its own predecessors are ready.
     pub after: Option<String>,
     /// The containers that must succeed in order, each time that the pod is created.
     pub init: Vec<ProcessSettings>,

@@ -135,7 +135,10 @@ fn a_scripted_crash_falls_on_either_side_of_a_request() {
 #[test]
 fn every_kind_occurs_and_reproduces_from_the_record_and_from_its_listed_faults() {
     let programs = client("leader", 2_000, LEADERS) + &replicas();
-    for group in AIMED_KINDS.chunks(4) {
+    // The kinds that need manifests are tested in tests/regressions/test_kubernetes*.py.
+    let is_tested = |name: &str| !name.ends_with("eviction") && !name.ends_with("rollout");
+    let tested = Vec::from_iter(AIMED_KINDS.iter().filter(|kind| is_tested(kind.name)));
+    for group in tested.chunks(4) {
         let mut missing = BTreeSet::from_iter(group.iter().map(|kind| kind.name));
         for seed in 1.. {
             assert!(seed <= 8, "{missing:?} never occur");

@@ -1,4 +1,5 @@
-//! Reads and writes `pod` and `[[service]]`, which the translation of Kubernetes manifests produces.
+//! Reads and writes `pod` and `[[service]]`, which the translation of Kubernetes manifests
+//! produces.
 
 use super::layers::{read_settings, string, strings, write_list, write_settings};
 use super::reader::{FormatError, Table, Value};

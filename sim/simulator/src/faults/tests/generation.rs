@@ -53,6 +53,8 @@ fn every_kind_occurs_in_a_hundred_seeds() {
         "dns-stale",
         "dns-missing",
         "drop-idle",
+        "rollout",
+        "eviction",
     ];
     for (kind, _) in FAULT_KINDS {
         let times = seen.get(kind).copied().unwrap_or(0);

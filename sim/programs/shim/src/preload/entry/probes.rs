@@ -37,7 +37,6 @@ pub fn start(task: &mut Task) {
             Err(_) => task.fail("the shim cannot start a probe"),
         }
     }
-    super::kubelet::start(task);
 }
 
 /// Keeps the program and its tools from mistaking the process `pid` for one of the program's.

@@ -5,7 +5,7 @@
     allow(dead_code, reason = "only the shared library has entry points")
 )]
 
-use super::{bootstrap, loader, probes, traps, vdso};
+use super::{bootstrap, kubelet, loader, probes, traps, vdso};
 use crate::preload::prelude::*;
 use crate::preload::sys::plain::plain;
 use crate::preload::sys::{abort_with_flag, arch, cpuid, fs, heap, imports};
@@ -65,6 +65,7 @@ unsafe extern "C" fn start_as_executable(stack: usize) -> ! {
     match loader::load(task, stack, argument_count) {
         Ok((entry, stack)) => {
             probes::start(task);
+            kubelet::start(task);
             arch::start_program(entry, stack)
         }
         // Linux also kills a process whose executable turns out to be malformed this late.
@@ -86,6 +87,7 @@ unsafe extern "C" fn start_preloaded(_count: i32, arguments: usize, environment:
         task.fail("the shim does not support this version of glibc");
     }
     probes::start(task);
+    kubelet::start(task);
     arch::clear_wide_registers();
 }
 

@@ -6,11 +6,10 @@ use crate::environment::host_event::HostEvent;
 use crate::environment::network::{Arrival, LinkKind, Node, Termination};
 use crate::environment::server_process::ServerProcess;
 use crate::record::trace::describe_program_event;
-use crate::run::violation_of;
 use crate::simulator::clients::put_in_order;
 use crate::simulator::hosts::zookeeper::{Shutdown, final_reads, wipe_data};
 use crate::simulator::servers::backend::{Crash, ServerBackend};
-use crate::simulator::{Finding, Simulator};
+use crate::simulator::{Finding, Simulator, violation_of};
 use crate::spec::{Action, FIRST_REAL_VERSION, STOP_TIMEOUT_US, Target, Unsynced};
 use zab::PeerState;
 use zabsim_machine::internal::Loss;
@@ -194,6 +193,13 @@ impl ServerBackend for HostBackend {
         true
     }
 
+    fn check_final_state(&self, simulator: &mut Simulator) {
+        if let Some(found) = simulator.unready_server_pod() {
+            let found = (simulator.now, found);
+            (simulator.hosts().ensemble.pod_violation).get_or_insert(found);
+        }
+    }
+
     fn report_checks(
         &self,
         simulator: &Simulator,
@@ -206,8 +212,7 @@ impl ServerBackend for HostBackend {
         let (report, lost) = hosts.ensemble.durability(elections.into());
         checks.retain(|check| check.examined > 0);
         checks.push(report);
-        let unready = || Some((simulator.now, simulator.unready_server_pod()?));
-        let in_pods = hosts.ensemble.pod_violation.clone().or_else(unready);
+        let in_pods = hosts.ensemble.pod_violation.clone();
         if hosts.pod(0).is_some() {
             checks.push(CheckReport {
                 name: PODS_CHECK.into(),

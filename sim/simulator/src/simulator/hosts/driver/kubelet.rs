@@ -167,8 +167,8 @@ impl Simulator {
         }
     }
 
-    /// Returns the problem if a server's pod has never been ready, or if the ensemble lacks a leader
-    /// long after the faults because one is not.
+    /// Returns the problem if a server's pod has never been ready, or if the ensemble lacks a
+    /// leader long after the faults because one is not.
     pub(super) fn unready_server_pod(&self) -> Option<Diagnosis> {
         let hosts = self.hosts.as_ref()?;
         let is_down = !self.has_leader_if_observable() && self.faults.are_healed();

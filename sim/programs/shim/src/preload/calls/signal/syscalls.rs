@@ -143,8 +143,9 @@ impl Task {
             _ => -process.attributes.group == target,
         });
         self.check_signal(*targets.first().ok_or(ESRCH)?, info.signal)?;
-        // Only a sender outside a container can kill or stop its first process.
-        let is_forced = info.signal != 0 && UNBLOCKABLE & bit(info.signal) != 0;
+        // Only a sender outside a container, such as the kubelet, can kill or stop process 1.
+        let is_outside = self.stop_hook.is_some_and(|it| it.pid == self.pid);
+        let is_forced = !is_outside && matches!(info.signal, SIGKILL | SIGSTOP);
         for pid in targets {
             if !(is_forced && pid == INIT && self.setup.container.is_some()) {
                 self.send_signal(pid, None, info);
