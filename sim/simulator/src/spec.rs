@@ -20,7 +20,6 @@ mod host_options;
 mod host_target;
 mod inference;
 pub mod limits;
-pub(crate) mod pod;
 pub(crate) mod process;
 pub(crate) mod programs;
 mod properties;
@@ -28,6 +27,7 @@ mod relocation;
 pub mod renaming;
 pub mod secrets;
 pub(crate) mod seed;
+pub(crate) mod service;
 pub mod settings;
 pub(crate) mod streams;
 
@@ -45,9 +45,12 @@ pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, hint_warnings};
 pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
 pub use inference::{AcceptedLoss, Continuation, Inference, InferredProperty, Loss, Signal};
-pub use pod::{DEFAULT_NAMESPACE, KubernetesService, PodProbe, PodSettings, ServicePort};
-pub use process::{ContainerSettings, FileSource, Layers, ProcessSettings};
+pub use process::{
+    ContainerSettings, DEFAULT_NAMESPACE, FileSource, Layers, PodProbe, PodSettings,
+    ProcessSettings,
+};
 pub use relocation::Relocation;
+pub use service::{KubernetesService, ServicePort};
 pub use settings::{Ensemble, Environment};
 pub use zabsim_machine::internal::{FileSystem, Unsynced};
 pub use zabsim_properties::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, ViewedPart};

@@ -1,52 +1,16 @@
 //! Translates each long-running container of a pod into a `[[program]]`.
 
-use super::environment::{Environment, expand};
-use super::objects::Objects;
+use super::environment::{Environment, expand, quantity};
 use super::pods::Pod;
-use super::services::Services;
+use super::translator::Translator;
 use super::{ensemble, probes};
 use crate::Result;
 use crate::node::Node;
-use crate::project::Inputs;
 
 /// The kubelet's first restart delay.
 const RESTART: &str = "10s";
 /// The time that a pod may take to become ready. It may have to wait for several others.
 const START_TIMEOUT: &str = "10m";
-
-pub struct Translator<'a> {
-    pub objects: &'a Objects,
-    pub pods: &'a [Pod<'a>],
-    pub services: &'a Services<'a>,
-    pub inputs: &'a Inputs<'a>,
-}
-
-/// Parses a quantity such as `500m`, `1.5` or `2Gi`.
-pub fn quantity(node: &Node) -> Result<f64> {
-    let text = node.str()?;
-    let number = text.trim_end_matches(char::is_alphabetic);
-    let power = |suffix: &str| {
-        ["", "k", "M", "G", "T", "P", "E"]
-            .iter()
-            .position(|it| *it == suffix)
-    };
-    let scale = match (
-        &text[number.len()..],
-        text[number.len()..].strip_suffix('i'),
-    ) {
-        ("m", _) => Some(1e-3),
-        (_, Some(prefix)) => power(&prefix.replace('K', "k")).map(|it| 1_024_f64.powi(it as i32)),
-        (suffix, None) => power(suffix).map(|it| 1e3_f64.powi(it as i32)),
-    };
-    let value = number
-        .parse::<f64>()
-        .ok()
-        .zip(scale)
-        .map(|(number, scale)| number * scale);
-    value
-        .filter(|it| *it >= 0.0)
-        .ok_or_else(|| node.expected("a quantity such as 500m or 2Gi"))
-}
 
 impl Translator<'_> {
     pub fn is_server(&self, pod: &Pod) -> bool {

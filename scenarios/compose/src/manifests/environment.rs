@@ -1,7 +1,7 @@
 //! Builds a container's variables, expands `$(NAME)`, and implements the downward API.
 
-use super::containers::{Translator, quantity};
 use super::pods::Pod;
+use super::translator::Translator;
 use crate::Result;
 use crate::node::Node;
 use crate::scenario::values::literal;
@@ -12,6 +12,33 @@ pub type Environment = IndexMap<String, Node>;
 
 /// The CPUs and the memory in bytes that a container without limits sees.
 const NODE_SIZE: (f64, f64) = (2.0, 4.0 * (1 << 30) as f64);
+
+/// Parses a quantity such as `500m`, `1.5` or `2Gi`.
+pub fn quantity(node: &Node) -> Result<f64> {
+    let text = node.str()?;
+    let number = text.trim_end_matches(char::is_alphabetic);
+    let power = |suffix: &str| {
+        ["", "k", "M", "G", "T", "P", "E"]
+            .iter()
+            .position(|it| *it == suffix)
+    };
+    let scale = match (
+        &text[number.len()..],
+        text[number.len()..].strip_suffix('i'),
+    ) {
+        ("m", _) => Some(1e-3),
+        (_, Some(prefix)) => power(&prefix.replace('K', "k")).map(|it| 1_024_f64.powi(it as i32)),
+        (suffix, None) => power(suffix).map(|it| 1e3_f64.powi(it as i32)),
+    };
+    let value = number
+        .parse::<f64>()
+        .ok()
+        .zip(scale)
+        .map(|(number, scale)| number * scale);
+    value
+        .filter(|it| *it >= 0.0)
+        .ok_or_else(|| node.expected("a quantity such as 500m or 2Gi"))
+}
 
 /// Replaces each `$(NAME)` of a defined variable, and `$$` with `$`. The result is escaped.
 pub fn expand(value: &Node, environment: &Environment) -> Result<Node> {

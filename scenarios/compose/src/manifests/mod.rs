@@ -12,6 +12,7 @@ mod pods;
 mod probes;
 mod selectors;
 mod services;
+mod translator;
 mod volumes;
 
 pub use objects::{are_manifests, read_secrets};
@@ -21,16 +22,17 @@ use crate::node::Node;
 use crate::project::{Inputs, Project};
 use crate::scenario::default_workload;
 use crate::zookeeper;
-use containers::Translator;
 use objects::Objects;
 use pods::Pod;
 use services::Services;
 use std::path::PathBuf;
+use translator::Translator;
 
 /// Returns the scenario, and the project that has its warnings and variables.
 pub fn translate<'a>(files: &[PathBuf], inputs: Inputs<'a>) -> Result<(Node, Project<'a>)> {
     let objects = Objects::load(files, &inputs)?;
-    let pods = pods::all(&objects, &inputs)?;
+    let mut pods = pods::all(&objects, &inputs)?;
+    selectors::apply_budgets(&objects, &mut pods)?;
     let mut project = Project {
         inputs,
         name: objects.name.clone(),

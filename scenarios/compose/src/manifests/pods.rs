@@ -1,7 +1,7 @@
 //! Lists the pods that the controllers in the manifests would create.
 
+use super::fields;
 use super::objects::{Object, Objects, is_in};
-use super::{fields, selectors};
 use crate::Result;
 use crate::node::Node;
 use crate::project::Inputs;
@@ -160,5 +160,5 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
             if ignored.is_empty() { "" } else { "; " }
         )));
     }
-    selectors::apply_budgets(objects, &mut pods).and(Ok(pods))
+    Ok(pods)
 }

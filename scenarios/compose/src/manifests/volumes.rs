@@ -1,8 +1,8 @@
 //! Translates a container's mounts into `files`, `volumes` and read-only paths.
 
-use super::containers::Translator;
 use super::environment::{Environment, downward, expand};
 use super::pods::Pod;
+use super::translator::Translator;
 use crate::Result;
 use crate::node::Node;
 use crate::scenario::values::literal;

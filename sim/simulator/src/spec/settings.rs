@@ -204,6 +204,13 @@ pub struct Ensemble {
 }
 
 impl Ensemble {
+    /// Whether the servers are real, and run in pods.
+    pub(crate) fn has_pods(&self) -> bool {
+        self.real_servers
+            .as_ref()
+            .is_some_and(|it| it.layers.has_pod())
+    }
+
     /// Returns the number of servers, including observers and joiners.
     pub fn servers(&self) -> u32 {
         u32::from(self.voters) + u32::from(self.observers) + u32::from(self.joiners)

@@ -25,7 +25,7 @@ fn read_entry(value: &Value<'_>) -> Result<Acceptance, FormatError> {
         property: table.require("property")?.str()?.into(),
         violation: fields.collect::<Result<_, FormatError>>()?,
         when: when.map(String::from),
-        explained_by: super::layers::strings(&table, "explained_by")?,
+        explained_by: super::texts::strings(&table, "explained_by")?,
         reason: table.require("reason")?.str()?.into(),
     };
     table.finish()?;

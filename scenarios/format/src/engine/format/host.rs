@@ -2,8 +2,9 @@
 //! readiness, supervision, limits and security. A *host* is the simulated machine on which one copy
 //! of the program runs.
 
-use super::layers::{read_run, string, write_files, write_list};
+use super::layers::{read_run, write_files};
 use super::reader::{FormatError, Table, Value};
+use super::texts::{string, write_list};
 use super::{duration_text, hints, properties, quoted};
 use zabsim_simulator::internal::spec::limits::PatternBudget;
 use zabsim_simulator::internal::spec::{
@@ -33,7 +34,7 @@ pub(super) fn read(
     table: &Table<'_>,
     budget: &mut PatternBudget,
 ) -> Result<HostOptions, FormatError> {
-    let strings = |key| super::layers::strings(table, key);
+    let strings = |key| super::texts::strings(table, key);
     let flag = |key| table.get(key).map_or(Ok(false), |value| value.bool());
     let timeout = |key| {
         table

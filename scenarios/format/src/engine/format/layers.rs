@@ -3,6 +3,7 @@
 
 use super::quoted;
 use super::reader::{FormatError, Table, Value};
+use super::texts::{string, strings, write_list};
 use zabsim_simulator::internal::spec::{ContainerSettings, FileSource, Layers, ProcessSettings};
 
 /// Reads the settings of `copies` copies. Only servers can have `zookeeper`.
@@ -89,7 +90,7 @@ pub(super) fn read_settings(
         pod: table
             .get("pod")
             .as_ref()
-            .map(super::pod::read)
+            .map(|it| super::pod::read(it, |init| read_settings(init, false)))
             .transpose()?,
     };
     match table.get("run").filter(|_| settings.zookeeper.is_some()) {
@@ -126,14 +127,6 @@ fn write_container(container: &ContainerSettings) -> String {
     format!("{{ {} }}", Vec::from_iter(pairs).join(", "))
 }
 
-/// Reads a list of strings, which is empty if `key` is absent.
-pub(super) fn strings(table: &Table<'_>, key: &'static str) -> Result<Vec<String>, FormatError> {
-    super::optional_list(table, key)?
-        .iter()
-        .map(string)
-        .collect()
-}
-
 pub(super) fn write(layers: &Layers) -> String {
     let copies = layers
         .copies
@@ -147,13 +140,6 @@ pub(super) fn write(layers: &Layers) -> String {
         }
     }
     out
-}
-
-pub(super) fn write_list(words: &[String]) -> String {
-    format!(
-        "[{}]",
-        Vec::from_iter(words.iter().map(|it| quoted(it))).join(", ")
-    )
 }
 
 pub(super) fn write_settings(settings: &ProcessSettings) -> String {
@@ -178,7 +164,13 @@ pub(super) fn write_settings(settings: &ProcessSettings) -> String {
             "container",
             settings.container.as_ref().map(write_container),
         ),
-        ("pod", settings.pod.as_ref().map(super::pod::write)),
+        (
+            "pod",
+            settings
+                .pod
+                .as_ref()
+                .map(|it| super::pod::write(it, write_settings)),
+        ),
     ];
     let lines = keys
         .into_iter()
@@ -192,10 +184,6 @@ pub(super) fn write_files(files: &[(String, FileSource)]) -> String {
     let line =
         |(path, source): &(String, _)| format!("files.{} = {}\n", quoted(path), write_file(source));
     files.iter().map(line).collect()
-}
-
-pub(super) fn string(value: &Value<'_>) -> Result<String, FormatError> {
-    value.str().map(String::from)
 }
 
 /// Reads an entry of `files`: the file's text, or a table with the path of a `template` or a

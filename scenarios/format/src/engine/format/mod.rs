@@ -42,6 +42,7 @@ mod server;
 mod source_locations;
 pub mod spelling;
 mod target;
+mod texts;
 mod tree;
 mod tree_conflicts;
 pub mod tree_file;

@@ -1,11 +1,12 @@
 //! Reads and writes `pod` and `[[service]]`, which the translation of Kubernetes manifests
 //! produces.
 
-use super::layers::{read_settings, string, strings, write_list, write_settings};
 use super::reader::{FormatError, Table, Value};
+use super::texts::{string, strings, write_list};
 use super::{duration_text, optional_list, quoted, target};
 use zabsim_simulator::internal::spec::{
-    DEFAULT_NAMESPACE, KubernetesService, PodProbe, PodSettings, ServicePort, Target,
+    DEFAULT_NAMESPACE, KubernetesService, PodProbe, PodSettings, ProcessSettings, ServicePort,
+    Target,
 };
 
 const SECOND_US: u64 = 1_000_000;
@@ -31,12 +32,16 @@ fn port(value: &Value<'_>) -> Result<u16, FormatError> {
     value.int(1, u16::MAX.into())
 }
 
-pub(super) fn read(value: &Value<'_>) -> Result<PodSettings, FormatError> {
+/// Reads a `pod` table. `read_settings` reads the keys of an init container.
+pub(super) fn read(
+    value: &Value<'_>,
+    read_settings: fn(&Table<'_>) -> Result<ProcessSettings, FormatError>,
+) -> Result<PodSettings, FormatError> {
     let table = value.table("`pod`")?;
     let probe = |key| table.get(key).as_ref().map(read_probe).transpose();
     let read_init = |value: &Value<'_>| {
         let table = value.table("an init container")?;
-        let settings = read_settings(&table, false)?;
+        let settings = read_settings(&table)?;
         table.finish().and(Ok(settings))
     };
     let init = optional_list(&table, "init")?;
@@ -103,7 +108,7 @@ fn time(us: u64) -> Option<String> {
     Some(quoted(&duration_text(us)))
 }
 
-pub(super) fn write(pod: &PodSettings) -> String {
+pub(super) fn write(pod: &PodSettings, write_settings: fn(&ProcessSettings) -> String) -> String {
     let probe = |probe: &Option<PodProbe>| {
         let probe = probe.as_ref()?;
         Some(inline([

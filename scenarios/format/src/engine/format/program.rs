@@ -313,7 +313,7 @@ fn pattern_groups(
 pub(super) fn write(program: &ProgramSpec) -> String {
     let mut out = format!("\n[[program]]\nname = {}\n", quoted(&program.name));
     if !program.run.is_empty() {
-        out += &format!("run = {}\n", layers::write_list(&program.run));
+        out += &format!("run = {}\n", super::texts::write_list(&program.run));
     }
     out += &layers::write(&program.host.layers);
     if program.copies != 1 {

@@ -119,7 +119,7 @@ pub(super) fn write(server: &RealServerSettings) -> String {
     match &server.program {
         ServerProgram::ZooKeeper(home) => out.push_str(&format!("zookeeper = {}\n", quoted(home))),
         ServerProgram::Command(run) if run.is_empty() => {}
-        ServerProgram::Command(run) => out += &format!("run = {}\n", layers::write_list(run)),
+        ServerProgram::Command(run) => out += &format!("run = {}\n", super::texts::write_list(run)),
     }
     out += &layers::write(&server.layers);
     if !server.quorum_ports.is_empty() {

@@ -17,7 +17,6 @@ use super::activity::{Classes, record_step};
 use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
 use super::identity::Identity;
-use super::launch::pod::PodProgress;
 use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};
@@ -157,6 +156,19 @@ struct ProcessTree {
     text_rate: TextRate,
     /// Whether the text of the last step exceeded `BACKLOG_BYTES`.
     has_backlog: bool,
+}
+
+/// The progress of a host through the containers of its pod.
+#[derive(Default)]
+pub(crate) struct PodProgress {
+    /// The number of init containers that have succeeded since the pod was created.
+    pub(crate) initialized: usize,
+    /// Whether the latest start was that of an init container.
+    pub(crate) is_initializing: bool,
+    /// Whether the pod has been replaced since the latest start.
+    pub(crate) is_replaced: bool,
+    /// Whether the next start gets a new writable layer. It does not after a setup command.
+    pub(crate) needs_new_layer: bool,
 }
 
 impl Host {

@@ -3,7 +3,7 @@
 
 use super::Hosts;
 use super::name_server::Published;
-use crate::spec::pod::service_name;
+use crate::spec::service::service_name;
 use crate::spec::{KubernetesService, fixed_hosts};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use zabsim_machine::internal::HostId;

@@ -3,23 +3,10 @@
 
 use super::image::{discard_layer, discard_pod_volumes};
 use crate::simulator::hosts::host::Host;
-use crate::spec::pod::service_name;
+use crate::spec::service::service_name;
 use crate::spec::{PodProbe, ProcessSettings};
 use std::io;
 use zabsim_programs::internal::{self as shim, Kubelet};
-
-/// The progress of a host through the containers of its pod.
-#[derive(Default)]
-pub(crate) struct PodProgress {
-    /// The number of init containers that have succeeded since the pod was created.
-    pub(crate) initialized: usize,
-    /// Whether the latest start was that of an init container.
-    pub(crate) is_initializing: bool,
-    /// Whether the pod has been replaced since the latest start.
-    pub(crate) is_replaced: bool,
-    /// Whether the next start gets a new writable layer. It does not after a setup command.
-    pub(crate) needs_new_layer: bool,
-}
 
 /// Discards the files that the previous container leaves behind, and returns the settings of the
 /// container that starts next.
