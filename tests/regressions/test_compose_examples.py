@@ -47,8 +47,9 @@ def test_the_lock_needs_no_privileges():
         assert "one-holder" in project.zabsim(*flawed, code=1, **account)
 
 
-def campaign(scenario, seeds, out):
-    command = ["campaign", scenario, f"--seeds=1..{seeds}", "--no-shrink", "--fail-fast"]
+def campaign(scenario, seeds, out, fail_fast=True):
+    command = ["campaign", scenario, f"--seeds=1..{seeds}", "--no-shrink"]
+    command += ["--fail-fast"] if fail_fast else []
     return subprocess.run(
         [os.environ["ZABSIM"], *command, "--out", out], cwd=ROOT, text=True, stdout=subprocess.PIPE
     )

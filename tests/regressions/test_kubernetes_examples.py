@@ -1,5 +1,7 @@
 """The manifests in examples/kubernetes pass, and fail with each publicly reported mistake."""
 
+import re
+
 import pytest
 from test_compose_examples import ROOT, build, campaign
 
@@ -36,10 +38,14 @@ def with_mistake(name):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", ["examples/kubernetes/zookeeper.yaml", "examples/kubernetes"])
-def test_the_examples_pass(path, tmp_path):
+def test_the_examples_fail_only_by_zookeepers_own_bug(path, tmp_path):
     build("zookeeper-3.9", "kafka")
-    result = campaign(path, 20, tmp_path / "out")
-    assert result.returncode == 0, result.stdout
+    result = campaign(path, 20, tmp_path / "out", fail_fast=False)
+    assert "20 runs in" in result.stdout
+    # With ZOOKEEPER-1549, a server keeps an uncommitted write that it has put into a snapshot.
+    failed = set(re.findall(r"^\d+\. (\S+) \(", result.stdout, re.MULTILINE))
+    assert failed <= {"snapshot-reads"}, result.stdout
+    assert result.returncode == len(failed), result.stdout
 
 
 @pytest.mark.slow
