@@ -158,9 +158,9 @@ def test_files_last_as_long_as_their_container_pod_or_claim(project, action, sec
     ]
     script = "test ! -e /layer; echo claim $(grep -c . /claim/log) pod $(grep -c . /pod/log)\n"
     script += f"for file in /layer /claim/log /pod/log; do echo . >>$file; done; {IDLE}"
-    whole = [{"name": "claim", "mountPath": "/all"}, {"name": "pod", "mountPath": "/work"}]
+    whole = [{"name": "claim", "mountPath": "/all"}, {"name": "pod", "mountPath": "/init"}]
     init = container(
-        "echo init; mkdir -p /all/sub; touch /all/sub/log /work/log", "init", volumeMounts=whole
+        "echo init; mkdir -p /all/sub; touch /all/sub/log /init/log", "init", volumeMounts=whole
     )
     pod = {"initContainers": [init], "volumes": [{"name": "pod", "emptyDir": {}}]}
     claims = [{"metadata": {"name": "claim"}}]

@@ -18,7 +18,7 @@ const SEED: u64 = 1;
 /// it.
 const WORKLOAD_START_US: u64 = 60_000_000;
 
-/// What one copy of a program did.
+/// The observations of one copy of a program.
 #[derive(Default)]
 struct Observed {
     /// The ports on which it listened, in the order of their first use.

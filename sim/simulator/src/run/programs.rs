@@ -43,7 +43,7 @@ const IDLE_STEP_US: u64 = 1_000_000;
 /// A run ends early when its programs' saved traffic and output reach this many bytes.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
-/// Returns whether the run should go on.
+/// Returns whether the run should continue.
 type MayContinue<'a> = &'a mut dyn FnMut(&Live<'_>) -> bool;
 
 /// The unmodified programs of a run.
