@@ -278,6 +278,21 @@ def test_explain_follows_a_lost_item_to_a_host_that_crashed(project):
     assert "The shrunk scenario fails without faults" in project.zabsim("explain", "saved")
 
 
+def test_the_faults_after_a_lost_item_come_before_earlier_ones(project):
+    items = {"submitted": r"put (?<item>\d)", "processed": r"got (?<item>\d)"}
+    writer = service("sleep 9; echo put 1", name="writer", expect=[items]) | {"kind": "workload"}
+    faults = [
+        fault(KILL | {"crash": "early"}, at=1, lasts=1),
+        fault({"pause": "store"}, at=8, lasts=3),
+    ]
+    others = [service("true", name=it) for it in ("early", "store")]
+    project.scenario(writer, *others, job("true", name="reader", kind="check"), fault=faults)
+    project.zabsim("run", "app.toml", "--out", "saved", code=1)
+    explanation = project.zabsim("explain", "saved")
+    assert 'when = "store was paused"' in explanation
+    assert "was shut down" not in explanation
+
+
 def test_explain_follows_a_lost_item_through_the_tree(project):
     text = """
         def step(zk, second):

@@ -63,3 +63,20 @@ def test_only_the_flawed_variant_loses_data(system, seeds, tmp_path):
     assert correct.returncode == 0, correct.stdout
     flawed = campaign(f"examples/compose/{system}/flawed.toml", seeds, tmp_path / "b")
     assert "check failed with exit code 1" in flawed.stdout
+
+
+def unchanged(system, *suffixes, directory):
+    """Return a scenario for a file in `unchanged` and its override files."""
+    build(system, *["zookeeper-3.9"] * (system != "redis"))
+    files = [str(ROOT / f"examples/compose/unchanged/{system}{it}.yaml") for it in suffixes]
+    (directory / "app.toml").write_text(f"extends = {json.dumps(files)}")
+    return directory / "app.toml"
+
+
+# ClickHouse and Solr have failures of their own, which examples/compose/README.md lists.
+@pytest.mark.slow
+@pytest.mark.parametrize("system", ["redis", "patroni", "kafka", "cp-kafka"])
+def test_an_unchanged_file_passes_with_its_workload(system, tmp_path):
+    result = campaign(unchanged(system, "", directory=tmp_path), 11, tmp_path / "out")
+    assert result.returncode == 0, result.stdout
+    assert "-writer " in result.stdout

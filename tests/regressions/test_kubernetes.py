@@ -178,6 +178,26 @@ def test_a_sidecar_shares_the_address_and_follows_the_init_containers(project):
     assert run(project, app, host="app-proxy-0") == [(4, "app-0")]
 
 
+def test_a_replaced_pod_stops_all_containers_and_loses_their_empty_dir(project):
+    """Pod Lifecycle, "Termination of Pods"; Volumes, "emptyDir"."""
+    mounts = {"volumeMounts": [{"name": "pod", "mountPath": "/pod"}]}
+    script = "sleep 1; echo $(ls /pod); touch /pod/old; trap 'sleep 4; exit' TERM; sleep 999 & wait"
+    pod = {
+        "initContainers": [container("touch /pod/init", "init", **mounts)],
+        "volumes": [{"name": "pod", "emptyDir": {}}],
+    }
+    app = workload("app", container(IDLE), container(script, "proxy", **mounts), pod=pod)
+    found = run(project, app, faults=[fault({"evict": "app-0"})], host="app-proxy-0")
+    assert found == [(1, "init"), (7, "init")]
+
+
+def test_pods_in_two_namespaces_can_have_the_same_name(project):
+    """Namespaces."""
+    first, second = (workload("app", container(f"hostname; {IDLE}")) for _ in range(2))
+    second["metadata"]["namespace"] = "test"
+    assert lines(run(project, first, second, host="app-test-0")) == ["app-0"]
+
+
 def test_configuration_reaches_the_container_but_secrets_no_result(project):
     """Configure a Pod to Use a ConfigMap; Downward API; Define Dependent Environment Variables."""
     password = "example-password"

@@ -56,3 +56,35 @@ def test_a_campaign_names_the_mistake(name, tmp_path):
     result = campaign(tmp_path / "app.yaml", 20, tmp_path / "out")
     assert result.returncode != 0
     assert MISTAKES[name][2] in result.stdout
+
+
+def with_replicas(count):
+    text = (ROOT / "examples/kubernetes/zookeeper.yaml").read_text()
+    [last] = re.findall(r" *server.3=.*\n", text)
+    more = (
+        last.replace("3=zk-2", f"{number}=zk-{number - 1}") for number in range(3, count + 1)
+    )
+    text = text.replace(last, "".join(more)).replace("replicas: 3", f"replicas: {count}")
+    return text.replace("./target", f"{ROOT}/target")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("before", "after", "finding"),
+    [
+        (with_replicas(3), with_replicas(4), None),
+        (with_replicas(3), with_replicas(5), "both lead epoch"),
+        (with_replicas(5), with_replicas(3), "before you lower `replicas`"),
+        (with_replicas(3), with_replicas(3).replace("grep Mode", "grep mode"), "readiness probe"),
+    ],
+    ids=["grows", "splits", "shrinks", "stalls"],
+)
+def test_an_upgrade_of_the_ensemble(before, after, finding, tmp_path):
+    build("zookeeper-3.9")
+    (tmp_path / "app.yaml").write_text(before)
+    (tmp_path / "next.yaml").write_text(after)
+    text = 'extends = "app.yaml"\nupgrade = "next.yaml"\nduration = "20s"\nrandom.profile = "none"'
+    (tmp_path / "app.toml").write_text(text)
+    result = campaign(tmp_path / "app.toml", 1, tmp_path / "out")
+    assert result.returncode == bool(finding), result.stdout
+    assert (finding or "no failure") in result.stdout

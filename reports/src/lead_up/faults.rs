@@ -11,7 +11,7 @@ use zabsim_types::recording::{FaultSpan, Lane, Liveness};
 const FAILOVER_US: u64 = 1_000_000;
 
 /// Returns the faults before the violation that reached any of `subjects`. Omits those that began
-/// long after a lost item's last change.
+/// long after a lost item's last change, or ended long before its submission.
 pub(super) fn relevant(run: &Run<'_>, subjects: &[Subject<'_>]) -> Vec<FaultSpan> {
     let end = last_change(run).map_or(run.at, |it| it.plus(AFTERMATH_US).min(run.at));
     let earlier = run.recording.faults.iter().filter(|it| it.since <= end);
@@ -20,6 +20,7 @@ pub(super) fn relevant(run: &Run<'_>, subjects: &[Subject<'_>]) -> Vec<FaultSpan
         ..fault.clone()
     });
     spans
+        .filter(|fault| run.cause.submission() <= Some(fault.until.plus(AFTERMATH_US)))
         .filter(|fault| subjects.iter().any(|it| reached(run, fault, it)))
         .collect()
 }

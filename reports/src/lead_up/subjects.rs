@@ -3,13 +3,14 @@
 //! adds others, such as the hosts of a failed application property.
 
 use super::item::last_change;
-use super::run::Run;
+use super::run::{Run, distance, program_lane};
 use super::tree::creators_of_surplus;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
 use crate::hosts::lanes::Claim;
 use zabsim_types::Time;
 use zabsim_types::cause::without_copy_number;
 use zabsim_types::internal::run::TimelineEntry;
+use zabsim_types::recording::FaultSpan;
 use zabsim_types::timeline::TimelineEvent;
 
 /// The maximum number of programs whose events are listed.
@@ -114,14 +115,22 @@ fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
         hosts.splice(hosts.len().min(1)..hosts.len().min(1), failed);
     }
     if let Some(first) = hosts.first() {
-        // A server's crash can show only in its client.
+        // A server's crash can show only in its client, as can any fault while it took a lost item.
+        let has_met_item = |host: usize| {
+            let is_then = |fault: &&FaultSpan| {
+                let near = |at| distance(at, fault.since, fault.until) <= AFTERMATH_US;
+                run.cause.submission().is_some_and(near)
+            };
+            let mut faults = run.recording.faults.iter().filter(is_then);
+            faults.any(|it| run.targets(it, program_lane(host)))
+        };
         let links = &run.hosts[*first].links;
         hosts.extend(all().filter(|host| {
             let peer = &run.hosts[*host];
             links
                 .iter()
                 .any(|it| it.peer == peer.name && it.since <= run.at)
-                && peer.down.iter().any(|it| it.since <= run.at)
+                && (peer.down.iter().any(|it| it.since <= run.at) || has_met_item(*host))
         }));
         // Also add the programs whose session expired recently, because the program that notices a
         // failure may not be the one that lost its session.

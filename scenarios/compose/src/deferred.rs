@@ -8,17 +8,23 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Like [`translate`](crate::translate), but also accepts Kubernetes manifests, and refers to the
-/// values of variables instead of storing them. `key_suffix` ends each key of `[variables]`.
-/// `is_credential` returns whether a variable's name suggests a secret.
+/// values of variables instead of storing them. `next` has the manifests of an upgrade, if any.
+/// `key_suffix` ends each key of `[variables]`. `is_credential` returns whether a variable's name
+/// suggests a secret.
 pub fn translate_with_references(
-    files: &[PathBuf],
+    [files, next]: [&[PathBuf]; 2],
     context: &dyn Context,
     key_suffix: &str,
     is_credential: fn(&str) -> bool,
 ) -> Result<Translation> {
     let inputs = Inputs::new(context, key_suffix);
     let (mut scenario, project) = if manifests::are_manifests(files, context) {
-        manifests::translate(files, inputs)?
+        manifests::translate(files, next, inputs)?
+    } else if !next.is_empty() {
+        return Err(Node::at(&files[0], 0).error(
+            "`upgrade` needs Kubernetes manifests, but this is a Compose file\n\
+             hint: give each service `upgrade` under `x-zabsim`",
+        ));
     } else {
         let project = Project::load(files, inputs)?;
         (scenario::build(&project)?, project)

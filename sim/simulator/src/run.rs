@@ -44,7 +44,7 @@ use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
 use crate::record::circumstances::RunCircumstances;
 use crate::record::redaction::Redaction;
 use crate::record::trace::TraceLine;
-use crate::simulator::{Branches, Ending, NOTIFY_TICKS_MAX, Simulator, violation_of};
+use crate::simulator::{Branches, Ending, NOTIFY_TICKS_MAX, Simulator, TURN_US_MAX, violation_of};
 use crate::spec::limits::Captured;
 use crate::spec::settings::LIMIT_TICKS_MAX;
 use crate::spec::{Ensemble, Plan};
@@ -336,6 +336,14 @@ fn catch_panic(simulator: &mut Simulator, driver: impl FnOnce(&mut Simulator) ->
 /// Runs the safety phase for its planned duration, and then the remaining phases.
 fn run_phases(simulator: &mut Simulator) -> Ending {
     simulator.run_until(simulator.clients_start().plus(simulator.plan.safety_us));
+    while let turns @ 1.. = simulator.pending_turns() {
+        let deadline = simulator.now.plus(TURN_US_MAX);
+        if !run_while(simulator, deadline, 1_000_000, |it| {
+            it.pending_turns() == turns
+        }) {
+            break;
+        }
+    }
     finish(simulator)
 }
 
@@ -365,9 +373,9 @@ pub(crate) fn finish(simulator: &mut Simulator) -> Ending {
 /// have been healed.
 fn settle(simulator: &mut Simulator) -> Ending {
     let tick_us = u64::from(simulator.plan.ensemble.tick_ms) * 1_000;
-    let deadline = simulator
-        .now
-        .plus((LIVENESS_TICKS + NOTIFY_TICKS_MAX) * tick_us + long_timeouts_us(&simulator.plan));
+    let limit_us =
+        (LIVENESS_TICKS + NOTIFY_TICKS_MAX) * tick_us + long_timeouts_us(&simulator.plan);
+    let deadline = (simulator.now).plus(limit_us.max(simulator.pod_recovery_us()));
     if !run_while(simulator, deadline, tick_us / 2, |simulator| {
         !simulator.all_finished()
     }) && let Some(problem) = simulator.diagnose_stuck()

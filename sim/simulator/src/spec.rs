@@ -46,7 +46,7 @@ pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
 pub use inference::{AcceptedLoss, Continuation, Inference, InferredProperty, Loss, Signal};
 pub use process::{
-    ContainerSettings, DEFAULT_NAMESPACE, FileSource, Layers, PodProbe, PodSettings,
+    ContainerSettings, DEFAULT_NAMESPACE, FileSource, Layers, PodChange, PodProbe, PodSettings,
     ProcessSettings,
 };
 pub use relocation::Relocation;
@@ -159,6 +159,11 @@ impl RealServerSettings {
             ServerProgram::Command(run) => base.run = Some(run),
         }
         self.layers.versions(base, id)
+    }
+
+    /// Returns what a rollout does to the pod of the server with this ID, apart from replacing it.
+    pub(crate) fn pod_change(&self, id: ServerId) -> Option<&PodChange> {
+        self.layers.copies.get(&id.0.into())?.pod_change()
     }
 
     /// Whether servers of different releases may run, at the same time or one after the other.

@@ -51,6 +51,13 @@ impl Cause {
         self.add_facts(&subject);
         self
     }
+
+    /// Returns the time at which the lost item was submitted, or `None` for any other violation.
+    #[doc(hidden)]
+    pub fn submission(&self) -> Option<crate::Time> {
+        let text = (self.context.get("progress-us")).filter(|_| self.code == "never-processed");
+        text?.parse().ok().map(crate::Time)
+    }
 }
 
 impl Diagnosis {

@@ -20,7 +20,8 @@ impl Translator<'_> {
     /// Returns the programs of a pod. The first one owns the host and runs the init containers.
     pub fn pod(&self, pod: &Pod) -> Result<Vec<Node>> {
         let mut containers = pod.containers();
-        if let Some(index) = ensemble::server_container(pod) {
+        let main = containers.iter().position(|it| it.text("name") == pod.main);
+        if let Some(index) = ensemble::server_container(pod).or(main) {
             containers.swap(0, index);
         }
         let programs = containers
@@ -77,7 +78,7 @@ impl Translator<'_> {
             .spec
             .text("restartPolicy")
             .filter(|_| pod.owner.kind == "Pod");
-        let finishes = pod.owner.kind == "Job" || matches!(policy, Some("Never" | "OnFailure"));
+        let finishes = pod.is_job() || matches!(policy, Some("Never" | "OnFailure"));
         if policy != Some("Never") {
             program.set("restart", at.new_text(RESTART));
         }

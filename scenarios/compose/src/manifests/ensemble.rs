@@ -1,16 +1,12 @@
 //! Describes ZooKeeper's pods as Compose services, so that one module reads the configuration of
 //! both.
 
-use super::objects::Objects;
+use super::objects::{Objects, is_in};
 use super::pods::Pod;
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
 use crate::zookeeper::recognize::{has_server_image, starts_server};
-
-/// The keys of a program that a real server has too.
-const SERVER_KEYS: &str = "container entrypoint environment files hostname image pod run user \
-    volumes working_directory";
 
 fn describe_container(name: &str, container: &Node) -> Result<Service> {
     let mut keys = container.new_map([("image", container.require("image")?.clone())]);
@@ -68,7 +64,7 @@ pub fn describe(
             |key, name: &str, value| service.keys.add(key, container.new_map([(name, value)]));
         // Only the first controller's pods are members unless their configuration lists others.
         let is_own = first.is_some_and(|it| {
-            std::ptr::eq(it.owner, pod.owner) || it.ordinal.is_none() || !it.is_stateful()
+            it.owner.is_same(pod.owner) || it.ordinal.is_none() || !it.is_stateful()
         });
         add("x-zabsim", "zookeeper", container.new_plain(true));
         // The variables for Services, such as ZOOKEEPER_PORT, have no line. A field, such as the
@@ -110,13 +106,19 @@ pub fn describe(
 }
 
 /// Returns the table of a real server, given the programs of its pod.
-pub fn server_settings(pod: &Pod, mut programs: Vec<Node>, inputs: &Inputs) -> Node {
-    for sidecar in programs.drain(1..) {
-        inputs.ignore(&sidecar, "the other containers of ZooKeeper's pods");
+pub fn server_settings(programs: Vec<Node>, inputs: &Inputs) -> Node {
+    for sidecar in &programs[1..] {
+        inputs.ignore(sidecar, "the other containers of ZooKeeper's pods");
     }
-    let mut table = pod.spec.new_map([]);
-    let entries = programs[0].entries();
-    for (key, value) in entries.filter(|it| super::objects::is_in(SERVER_KEYS, it.0)) {
+    process_settings(&programs[0])
+}
+
+/// Returns the keys of a program that a real server and a later version have too.
+pub fn process_settings(program: &Node) -> Node {
+    const KEYS: &str = "container entrypoint environment files hostname image pod run user \
+        volumes working_directory";
+    let mut table = program.new_map([]);
+    for (key, value) in program.entries().filter(|it| is_in(KEYS, it.0)) {
         table.set(key, value.clone());
     }
     table

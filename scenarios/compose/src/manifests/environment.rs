@@ -127,10 +127,10 @@ impl Translator<'_> {
         let (namespace, mut all) = (&*pod.owner.namespace, Environment::new());
         if pod.spec.flag("enableServiceLinks")? != Some(false) {
             let links = self.services.links(namespace).into_iter();
-            all.extend(links.map(|(name, value)| (name, self.objects.root.new_text(value))));
+            all.extend(links.map(|(name, value)| (name, pod.objects.root.new_text(value))));
         }
         let data = |kind, reference| {
-            self.objects
+            pod.objects
                 .data((kind, namespace), (reference, "name"), self.inputs)
         };
         for source in container.items_of("envFrom") {

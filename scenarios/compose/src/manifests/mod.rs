@@ -13,6 +13,7 @@ mod probes;
 mod selectors;
 mod services;
 mod translator;
+mod upgrade;
 mod volumes;
 
 pub use objects::{are_manifests, read_secrets};
@@ -28,29 +29,43 @@ use services::Services;
 use std::path::PathBuf;
 use translator::Translator;
 
-/// Returns the scenario, and the project that has its warnings and variables.
-pub fn translate<'a>(files: &[PathBuf], inputs: Inputs<'a>) -> Result<(Node, Project<'a>)> {
-    let objects = Objects::load(files, &inputs)?;
-    let mut pods = pods::all(&objects, &inputs)?;
-    selectors::apply_budgets(&objects, &mut pods)?;
-    let mut project = Project {
-        inputs,
-        name: objects.name.clone(),
-        root: objects.root.new_map([]),
-        services: Vec::new(),
-    };
-    let services = Services::read(&objects, &pods, &project.inputs)?;
+/// Returns the scenario, and the project that has its warnings and variables. `next` has the
+/// manifests of an upgrade, or is empty.
+pub fn translate<'a>(
+    files: &[PathBuf],
+    next: &[PathBuf],
+    inputs: Inputs<'a>,
+) -> Result<(Node, Project<'a>)> {
+    let mut sets = vec![Objects::load(files, false, &inputs)?];
+    if !next.is_empty() {
+        sets.push(Objects::load(next, true, &inputs)?);
+    }
+    let services = Services::read(&sets, &inputs)?;
+    let mut pods = Vec::new();
+    for objects in &sets {
+        let mut own = pods::all(objects, &inputs)?;
+        selectors::apply_budgets(objects, &mut own)?;
+        pods.extend(own);
+    }
+    upgrade::align(&mut pods);
     let translator = Translator {
-        objects: &objects,
         pods: &pods,
         services: &services,
-        inputs: &project.inputs,
+        inputs: &inputs,
     };
-    let translated = pods.iter().map(|pod| translator.pod(pod));
-    let translated = translated.collect::<Result<Vec<_>>>()?;
-    (project.root, project.services) = ensemble::describe(&objects, &pods, &translated)?;
-    let scenario = build(&project, &pods, translated, &services)?;
-    Ok((scenario, project))
+    let programs = pods.iter().map(|pod| translator.pod(pod));
+    let mut programs = programs.collect::<Result<Vec<_>>>()?;
+    if !next.is_empty() {
+        (pods, programs) = upgrade::merge(pods, programs, &services, &inputs)?;
+    }
+    let (root, servers) = ensemble::describe(&sets[0], &pods, &programs)?;
+    let project = Project {
+        inputs,
+        name: sets[0].name.clone(),
+        root,
+        services: servers,
+    };
+    Ok((build(&project, &pods, programs, &services)?, project))
 }
 
 /// Builds the scenario. `translated` has the program tables of each of the `pods`.
@@ -88,19 +103,22 @@ fn build(
             continue;
         };
         targets.push(format!("s{}", index + 1));
-        let copy = ensemble::server_settings(pod, tables, inputs);
+        let copy = ensemble::server_settings(tables, inputs);
         let copies = root.new_map([(&(index + 1).to_string(), copy)]);
         scenario.add("server", root.new_map([("copy", copies)]));
     }
     // Without programs, the faults do not wait for the servers, which may start one after another.
     let duration = if programs.is_empty() { "180s" } else { "60s" };
     scenario.set("duration", root.new_text(duration));
+    for fault in upgrade::rollouts(pods, &targets) {
+        scenario.add("fault", root.new_list([fault]));
+    }
     match programs.is_empty() {
         true => scenario.set("workload", root.new_list([default_workload(root)])),
         false => scenario.set("program", root.new_list(programs)),
     }
     if !services.0.is_empty() {
-        let tables = services.0.iter().map(|it| it.table(pods, &targets));
+        let tables = services.0.iter().map(|it| it.table(pods, &targets, inputs));
         scenario.set(
             "service",
             root.new_list(tables.collect::<Result<Vec<_>>>()?),

@@ -33,6 +33,8 @@ pub struct Objects {
     pub name: String,
     /// The position of the first file.
     pub root: Node,
+    /// Whether this is the second set of manifests.
+    pub is_upgrade: bool,
     paths: Vec<String>,
     all: Vec<Object>,
 }
@@ -78,7 +80,7 @@ pub fn are_manifests(paths: &[PathBuf], context: &dyn Context) -> bool {
 /// If the manifests cannot be read.
 pub fn read_secrets(paths: &[PathBuf], context: &dyn Context) -> Result<BTreeMap<String, String>> {
     let (inputs, mut values) = (Inputs::new(context, ""), BTreeMap::new());
-    for secret in Objects::load(paths, &inputs)?.of_kind("Secret") {
+    for secret in Objects::load(paths, true, &inputs)?.of_kind("Secret") {
         for (key, value) in secret.data(&inputs)? {
             values.insert(secret.value_name(&key), value.str()?.into());
         }
@@ -86,17 +88,14 @@ pub fn read_secrets(paths: &[PathBuf], context: &dyn Context) -> Result<BTreeMap
     Ok(values)
 }
 
-/// Whether Helm installs the object. It applies other hooks only in tests, upgrades and removals.
-fn is_installed(node: &Node) -> bool {
-    let hook = node
-        .find("metadata.annotations")
-        .and_then(|it| it.get("helm.sh/hook"));
-    hook.and_then(Node::as_str)
-        .is_none_or(|it| it.contains("install"))
+/// Returns the occasions on which Helm applies the object, or `None` if it is not a hook.
+pub fn helm_hook(node: &Node) -> Option<&str> {
+    let annotations = node.find("metadata.annotations")?;
+    annotations.get("helm.sh/hook")?.as_str()
 }
 
 impl Objects {
-    pub fn load(paths: &[PathBuf], inputs: &Inputs) -> Result<Objects> {
+    pub fn load(paths: &[PathBuf], is_upgrade: bool, inputs: &Inputs) -> Result<Objects> {
         let stem = paths[0]
             .file_stem()
             .map(|it| it.to_string_lossy().into_owned());
@@ -104,6 +103,7 @@ impl Objects {
             name: stem.unwrap_or("manifests".into()),
             root: Node::at(&paths[0], 0),
             paths: Vec::from_iter(paths.iter().map(|it| it.display().to_string())),
+            is_upgrade,
             all: Vec::new(),
         };
         for file in paths.iter().flat_map(|it| files_of(it)) {
@@ -132,7 +132,9 @@ impl Objects {
         {
             return (node.items_of("items").iter()).try_for_each(|it| self.add(it, inputs));
         }
-        if is_in(IRRELEVANT, kind) || !is_installed(node) {
+        let is_applied = helm_hook(node)
+            .is_none_or(|it| it.contains("install") || self.is_upgrade && it.contains("upgrade"));
+        if is_in(IRRELEVANT, kind) || !is_applied {
             return Ok(());
         }
         // The groups of custom resources are domain names.
@@ -158,9 +160,7 @@ impl Objects {
             node: node.clone(),
         };
         // A later definition replaces an earlier one, as it would when applied.
-        (self.all).retain(|it| {
-            (&it.kind, &it.name, &it.namespace) != (&object.kind, &object.name, &object.namespace)
-        });
+        self.all.retain(|it| !it.is_same(&object));
         self.all.push(object);
         match self.all.len() > OBJECTS_MAX {
             true => Err(node.error(format!(
@@ -221,6 +221,11 @@ impl Objects {
 }
 
 impl Object {
+    /// Whether `other` is this object, or another version of it.
+    pub fn is_same(&self, other: &Object) -> bool {
+        (&self.kind, &self.name, &self.namespace) == (&other.kind, &other.name, &other.namespace)
+    }
+
     fn value_name(&self, key: &str) -> String {
         format!("{}/{}/{key}", self.namespace, self.name)
     }

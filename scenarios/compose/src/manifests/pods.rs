@@ -15,6 +15,8 @@ const PODS_MAX: usize = 200;
 const STEM_MAX: usize = 46;
 
 pub struct Pod<'a> {
+    /// The set of manifests that has the pod.
+    pub objects: &'a Objects,
     /// The controller, or the pod's own object.
     pub owner: &'a Object,
     pub name: String,
@@ -26,17 +28,36 @@ pub struct Pod<'a> {
     /// The name of the pod that must be ready before this one is created.
     pub after: Option<String>,
     pub max_unavailable: Option<u32>,
+    /// A word that tells the pod's programs from those of another pod with the same name.
+    pub qualifier: Option<String>,
+    /// The name of the container that owns the host, if that is not simply the first.
+    pub main: Option<&'a str>,
+    /// Whether an upgrade adds, removes or replaces the pod.
+    pub is_changed: bool,
 }
 
 impl<'a> Pod<'a> {
+    /// Whether `other` is this pod, or its version in another set of manifests.
+    pub fn is_same(&self, other: &Pod) -> bool {
+        self.owner.is_same(other.owner) && self.program() == other.program()
+    }
+
+    pub fn is_job(&self) -> bool {
+        self.owner.kind == "Job"
+    }
+
     pub fn is_stateful(&self) -> bool {
         self.owner.kind == "StatefulSet"
     }
 
     /// Returns the name of the program of the first container, or of another `container`.
     pub fn program_of(&self, container: Option<&str>) -> String {
-        let whole = [Some(&*self.owner.name), container].into_iter().flatten();
-        let whole = Vec::from_iter(whole).join("-");
+        let whole = [
+            Some(&*self.owner.name),
+            self.qualifier.as_deref(),
+            container,
+        ];
+        let whole = Vec::from_iter(whole.into_iter().flatten()).join("-");
         // The end tells the workloads of one release apart.
         let stem = whole
             .get(whole.len().saturating_sub(STEM_MAX)..)
@@ -119,6 +140,10 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
         };
         let spec = template.require("spec")?;
         fields::check_pod(owner, spec, inputs)?;
+        let mut later = (spec.items_of("initContainers").iter()).skip_while(|it| !is_sidecar(it));
+        if let Some(init) = later.find(|it| !is_sidecar(it)) {
+            inputs.ignore(init, "that a sidecar runs before the later init containers");
+        }
         let count = match own.get("replicas").or(own.get("parallelism")) {
             Some(count) if count.number()? > REPLICAS_MAX => {
                 return Err(count.expected(&format!("at most {REPLICAS_MAX}")));
@@ -135,6 +160,7 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
         for ordinal in first..first + count {
             let has_controller = owner.kind != "Pod";
             pods.push(Pod {
+                objects,
                 owner,
                 name: if has_controller {
                     name(ordinal)
@@ -146,6 +172,9 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
                 spec,
                 after: (is_ordered && ordinal > first).then(|| name(ordinal - 1)),
                 max_unavailable: None,
+                qualifier: None,
+                main: None,
+                is_changed: false,
             });
         }
         if pods.len() > PODS_MAX {

@@ -6,6 +6,7 @@ use super::selectors::has_labels;
 use crate::Result;
 use crate::node::Node;
 use crate::project::Inputs;
+use crate::scenario::toml::inline;
 use std::net::Ipv4Addr;
 
 /// The address before that of the first Service. It is in kubeadm's default range.
@@ -17,20 +18,28 @@ const OLD_ANNOTATION: &str = "service.alpha.kubernetes.io/tolerate-unready-endpo
 pub struct Service<'a> {
     object: &'a Object,
     spec: &'a Node,
+    /// The `spec` in the second set of manifests, if both have the Service.
+    next_spec: Option<&'a Node>,
     /// `None` if the Service is headless.
     address: Option<Ipv4Addr>,
-    /// The indexes of the pods that it selects.
-    pods: Vec<usize>,
 }
 
 pub struct Services<'a>(pub Vec<Service<'a>>);
 
+/// Returns the port of `pod` to which one of a Service's ports leads.
+fn target_port(entry: &Node, pod: &Pod) -> Option<u32> {
+    pod.port(entry.get("targetPort").or(entry.get("port"))?)
+}
+
 impl Service<'_> {
+    fn spec_for(&self, pod: &Pod) -> &Node {
+        let next = self.next_spec.filter(|_| pod.objects.is_upgrade);
+        next.unwrap_or(self.spec)
+    }
+
     fn selects(&self, pod: &Pod) -> bool {
-        let selector = self
-            .spec
-            .get("selector")
-            .filter(|it| it.entries().next().is_some());
+        let selector = self.spec_for(pod).get("selector");
+        let selector = selector.filter(|it| it.entries().next().is_some());
         pod.owner.namespace == self.object.namespace
             && selector.is_some_and(|it| has_labels(pod, it))
     }
@@ -40,9 +49,26 @@ impl Service<'_> {
         ports.filter(|it| it.text("protocol").is_none_or(|it| it == "TCP"))
     }
 
+    /// Whether the Service leads to the same ports in both versions of a pod, or to neither.
+    fn keeps_routes(&self, old: &Pod, new: &Pod) -> bool {
+        let routes = |pod| {
+            let ports = self.spec_for(pod).items_of("ports").iter();
+            ports.map(move |it| (it.text("port"), target_port(it, pod)))
+        };
+        match (self.selects(old), self.selects(new)) {
+            (true, true) => routes(old).all(|route| routes(new).any(|it| it == route)),
+            (before, after) => before == after,
+        }
+    }
+
     /// Returns the `[[service]]` table. `targets` has the host of each of the `pods`.
-    pub fn table(&self, pods: &[Pod], targets: &[String]) -> Result<Node> {
+    pub fn table(&self, pods: &[Pod], targets: &[String], inputs: &Inputs) -> Result<Node> {
         let at = &self.object.node;
+        let selected = Vec::from_iter(pods.iter().zip(targets).filter(|it| self.selects(it.0)));
+        if selected.is_empty() {
+            let name = &self.object.name;
+            inputs.warn(at, format!("the Service {name} selects no pod"));
+        }
         let mut table = at.new_map([
             ("name", at.new_text(&self.object.name)),
             ("namespace", at.new_text(&self.object.namespace)),
@@ -50,17 +76,16 @@ impl Service<'_> {
         if let Some(address) = self.address {
             table.set("address", at.new_text(address.to_string()));
         }
-        for index in &self.pods {
-            table.add("hosts", at.new_list([at.new_text(&targets[*index])]));
+        for (_, host) in &selected {
+            table.add("hosts", at.new_list([at.new_text(*host)]));
         }
         if self.spec.flag("publishNotReadyAddresses")? == Some(true) {
             table.set("publish_unready", at.new_plain(true));
         }
         for entry in self.tcp_ports() {
             let port = entry.require("port")?;
-            let target = entry.get("targetPort").unwrap_or(port);
             // A named port that no pod defines has no endpoints.
-            let Some(target) = self.pods.iter().find_map(|it| pods[*it].port(target)) else {
+            let Some(target) = selected.iter().find_map(|it| target_port(entry, it.0)) else {
                 continue;
             };
             let mut keys = entry.new_map([
@@ -77,26 +102,30 @@ impl Service<'_> {
 }
 
 impl<'a> Services<'a> {
-    pub fn read(objects: &'a Objects, pods: &[Pod], inputs: &Inputs) -> Result<Services<'a>> {
-        let mut services = Vec::new();
-        for (object, number) in objects.of_kind("Service").zip(1..) {
+    /// Reads the Services of all `sets` of manifests. Each has its first definition for the whole
+    /// run.
+    pub fn read(sets: &'a [Objects], inputs: &Inputs) -> Result<Services<'a>> {
+        let mut services: Vec<Service> = Vec::new();
+        for (object, number) in sets.iter().flat_map(|it| it.of_kind("Service")).zip(1..) {
             let spec = object.node.require("spec")?;
+            if let Some(first) = services.iter_mut().find(|it| it.object.is_same(object)) {
+                first.next_spec = Some(spec);
+                if inline(first.spec) != inline(spec) {
+                    inputs.ignore(spec, &format!("the change of the Service {}", object.name));
+                }
+                continue;
+            }
             if let Some(name) = spec.get("externalName") {
                 inputs.ignore(name, "externalName");
                 continue;
             }
             let address = Ipv4Addr::from_bits(BASE_ADDRESS.to_bits() + number);
-            let mut service = Service {
+            let service = Service {
                 object,
                 spec,
+                next_spec: None,
                 address: (spec.text("clusterIP") != Some("None")).then_some(address),
-                pods: Vec::new(),
             };
-            service.pods = Vec::from_iter((0..pods.len()).filter(|it| service.selects(&pods[*it])));
-            if service.pods.is_empty() {
-                let warning = format!("the Service {} selects no pod", object.name);
-                inputs.warn(&object.node, warning);
-            }
             let annotations = object.node.find("metadata.annotations");
             if let Some(old) = annotations.and_then(|it| it.get(OLD_ANNOTATION))
                 && spec.get("publishNotReadyAddresses").is_none()
@@ -119,6 +148,20 @@ impl<'a> Services<'a> {
         Ok(Services(services))
     }
 
+    /// Refuses an upgrade from `old` to `new` that changes how a Service reaches the pod.
+    pub fn check_upgrade(&self, old: &Pod, new: &Pod) -> Result<()> {
+        let mut lasting = self.0.iter().filter(|it| it.next_spec.is_some());
+        match lasting.find(|it| !it.keeps_routes(old, new)) {
+            None => Ok(()),
+            Some(service) => Err(new.template.error(format!(
+                "the upgrade changes whether or on which ports the Service {} reaches {}, which \
+                 is not supported\nhint: check the pod's labels and ports, or test each set of \
+                 manifests alone",
+                service.object.name, new.name
+            ))),
+        }
+    }
+
     /// Returns the ports of `pod` to which a virtual address leads.
     pub fn ports_of(&self, pod: &Pod) -> Vec<u32> {
         let services = self
@@ -126,9 +169,7 @@ impl<'a> Services<'a> {
             .iter()
             .filter(|it| it.address.is_some() && it.selects(pod));
         let entries = services.flat_map(Service::tcp_ports);
-        let mut ports = Vec::from_iter(
-            entries.filter_map(|it| pod.port(it.get("targetPort").or(it.get("port"))?)),
-        );
+        let mut ports = Vec::from_iter(entries.filter_map(|it| target_port(it, pod)));
         ports.sort_unstable();
         ports.dedup();
         ports

@@ -6,6 +6,7 @@ use super::translator::Translator;
 use crate::Result;
 use crate::node::Node;
 use crate::scenario::values::literal;
+use std::collections::BTreeSet;
 
 /// The files of a volume, by their relative paths. Their texts are escaped for a scenario.
 type Files = Vec<(String, Node)>;
@@ -94,19 +95,23 @@ impl Translator<'_> {
             self.inputs
                 .ignore(value, &format!("the contents of a {key} volume"));
         }
-        let mounts = |it: &&Node| {
-            it.items_of("volumeMounts")
+        let is_defined = |it: &str| {
+            let mut claims = self
+                .pods
                 .iter()
-                .any(|it| it.text("name") == Some(name))
+                .flat_map(|it| it.objects.of_kind("PersistentVolumeClaim"));
+            claims.any(|claim| claim.name == it)
         };
+        if let Some(claim) = claim.filter(|it| !is_defined(it)) {
+            let warning = format!("the claim {claim} is not in the manifests, so it starts empty");
+            self.inputs.warn(volume, warning);
+        }
         let owner = match claim {
-            Some(claim) if self.claim_users(claim) > 1 => Some(claim.to_string()),
-            _ if pod.containers().into_iter().filter(mounts).count() > 1
-                && !self.is_server(pod) =>
-            {
-                Some(format!("{}-{name}", pod.name))
-            }
-            _ => None,
+            Some(claim) if self.has_several_users(claim) => Some(claim.to_string()),
+            _ if self.is_server(pod) || !self.is_shared_in_pod(pod, name) => None,
+            Some(claim) => Some(claim.to_string()),
+            None if is_persistent => Some(format!("{}-{name}", pod.program())),
+            None => Some(format!("pod%{}%{name}", pod.program())),
         };
         let separator = if part.is_empty() { "" } else { "/" };
         Ok(match owner {
@@ -123,18 +128,40 @@ impl Translator<'_> {
                 }
                 format!("{owner}{separator}{part}").replace('/', "%")
             }
-            None if is_persistent => format!("claim/{name}{separator}{part}"),
+            None if is_persistent => format!("claim/{}{separator}{part}", claim.unwrap_or(name)),
             None => format!("pod/{name}{separator}{part}"),
         })
     }
 
-    /// Returns the number of pods that mount the claim `name`.
-    fn claim_users(&self, name: &str) -> usize {
+    /// Whether several pods mount the claim `name`, before or after an upgrade.
+    fn has_several_users(&self, name: &str) -> bool {
         let uses = |it: &Node| it.text("persistentVolumeClaim.claimName") == Some(name);
-        self.pods
-            .iter()
-            .filter(|it| it.spec.items_of("volumes").iter().any(uses))
-            .count()
+        let mut users =
+            (self.pods.iter()).filter(|it| it.spec.items_of("volumes").iter().any(uses));
+        let first = users.next();
+        users.any(|it| first.is_some_and(|first| !first.is_same(it)))
+    }
+
+    /// Whether several of the pod's hosts mount the volume `name`, before or after an upgrade. The
+    /// init containers run on the host of the main container.
+    fn is_shared_in_pod(&self, pod: &Pod, name: &str) -> bool {
+        let mounts = |container: &&Node| {
+            let mut mounts = container.items_of("volumeMounts").iter();
+            mounts.any(|it| it.text("name") == Some(name))
+        };
+        let mut hosts = BTreeSet::new();
+        for version in self.pods.iter().filter(|it| it.is_same(pod)) {
+            let containers = version.containers();
+            let main = (containers.iter()).find(|it| it.text("name") == version.main);
+            let main = main.unwrap_or(&containers[0]).text("name");
+            let names = containers
+                .into_iter()
+                .filter(mounts)
+                .map(|it| it.text("name"));
+            hosts.extend(names.map(|it| it.filter(|_| it != main)));
+            hosts.extend(version.init_containers().filter(mounts).map(|_| None));
+        }
+        hosts.len() > 1
     }
 
     /// Returns the files of a volume that Kubernetes generates, or `None` for any other.
@@ -174,14 +201,21 @@ impl Translator<'_> {
         } else {
             "name"
         };
-        let data = self.objects.data(
+        let data = pod.objects.data(
             (kind, &pod.owner.namespace),
             (source, name_key),
             self.inputs,
         )?;
+        let items = source.items_of("items");
+        let mut keys = items.iter().filter_map(|it| it.get("key"));
+        if let Some(key) = keys.find(|it| it.as_str().is_none_or(|it| !data.contains_key(it)))
+            && source.flag("optional")? != Some(true)
+        {
+            let warning = format!("the {kind} has no text for the key {}", key.str()?);
+            self.inputs.warn(key, warning + ", so that file is missing");
+        }
         let mut files = Vec::new();
         for (key, text) in &data {
-            let items = source.items_of("items");
             let selected = items
                 .iter()
                 .filter(|it| it.text("key") == Some(key))

@@ -8,7 +8,7 @@ mod order;
 mod ports;
 pub mod references;
 mod supervision;
-mod toml;
+pub mod toml;
 pub mod values;
 
 pub use values::escape_braces;

@@ -61,7 +61,8 @@ fn assign(out: &mut Translation, path: &str, node: &Node) {
     }
 }
 
-fn inline(node: &Node) -> String {
+/// Formats a value on one line. Equal values have equal texts.
+pub fn inline(node: &Node) -> String {
     match &node.value {
         Value::Null => quoted(""),
         Value::Plain(text) if text == "true" || text == "false" => text.clone(),

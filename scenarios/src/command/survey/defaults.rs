@@ -1,20 +1,18 @@
 //! Fills in the settings that a deployment leaves open, from what its trial run did.
 
+use super::recognize::may_be_service;
 use super::trial::Trial;
+use super::workloads::may_delay_faults;
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{ProgramKind, Readiness, RestartPolicy};
+use zabsim_simulator::internal::spec::{Readiness, RestartPolicy};
 
 /// The first delay before a service without a restart policy is started again, in microseconds.
 const RESTART_US: u64 = 1_000_000;
 
-fn may_be_service(program: &ProgramSpec) -> bool {
-    matches!(program.host.kind, None | Some(ProgramKind::Service))
-}
-
-/// Whether the faults could wait for the program. Scripted faults must keep their times.
+/// Whether the faults could wait for the program.
 fn lacks_readiness(program: &ProgramSpec, scenario: &Scenario) -> bool {
-    scenario.plan.faults.is_empty() && program.host.ready.is_none() && may_be_service(program)
+    may_delay_faults(scenario) && program.host.ready.is_none() && may_be_service(program)
 }
 
 fn lacks_restart(program: &ProgramSpec, scenario: &Scenario) -> bool {

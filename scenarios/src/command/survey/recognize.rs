@@ -71,6 +71,10 @@ fn base_name(image: &str) -> String {
     name.unwrap_or_default().to_lowercase()
 }
 
+pub(super) fn may_be_service(program: &ProgramSpec) -> bool {
+    matches!(program.host.kind, None | Some(ProgramKind::Service))
+}
+
 impl System {
     /// Whether `program`, whose variables are resolved, runs a server of this system.
     pub(super) fn is_server(&self, program: &ProgramSpec) -> bool {
@@ -86,8 +90,7 @@ impl System {
         };
         let is_helper = regex(HELPER).is_match(&format!("{name} {}", program.name));
         let is_likely = matches(&self.image, &name) || matches(&self.settings, &settings);
-        let is_service = matches!(program.host.kind, None | Some(ProgramKind::Service));
-        if !is_service || matches(&self.unless, &settings) {
+        if !may_be_service(program) || matches(&self.unless, &settings) {
             false
         } else if !command.is_empty() && !regex(DEFAULT_COMMAND).is_match(&command) {
             starts_server(&command)

@@ -6,7 +6,7 @@ use regex::Regex;
 use std::collections::BTreeSet;
 use zabsim_format::internal::format::{Expect, Scenario, zookeeper_workload};
 use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{Plan, ProgramKind, Readiness};
+use zabsim_simulator::internal::spec::{Action, Plan, ProgramKind, Readiness};
 use zabsim_types::internal::circumstances::{ANY_FAULT, Acceptance};
 use zabsim_types::text::{quoted, short};
 
@@ -54,15 +54,25 @@ pub(super) fn declares_property(scenario: &Scenario) -> bool {
         Some(ProgramKind::Job) => has_property(program) || !awaited.contains(&program.name),
         Some(_) => true,
     };
-    scenario.programs.iter().any(is_test)
+    let is_lasting = |it: &&ProgramSpec| !it.host.layers.common.is_scaled();
+    scenario.programs.iter().filter(is_lasting).any(is_test)
         || scenario.plan.clients > 0
         || scenario.expect != Expect::default()
+}
+
+/// Whether the faults may wait for more programs. Scripted faults keep their times, except for the
+/// rollouts of an upgrade.
+pub(super) fn may_delay_faults(scenario: &Scenario) -> bool {
+    let mut faults = scenario.plan.faults.iter();
+    faults.all(|it| matches!(it.action, Action::Rollout { .. }))
 }
 
 impl Candidate {
     /// Returns a candidate for each recognized system, and one for the remaining published ports.
     pub(super) fn find(scenario: &Scenario) -> Result<Vec<Candidate>, String> {
         let mut remaining = scenario.resolve()?.0.programs;
+        // A workload expects each of its servers both at the start and at the end.
+        remaining.retain(|it| !it.host.layers.common.is_scaled());
         let servers = (1..=scenario.plan.ensemble.servers()).map(|id| format!("s{id}"));
         let hosts = Vec::from_iter(servers.chain(ProgramSpec::all_names(&scenario.programs)));
         let aliases = scenario.plan.deployment.aliases(&hosts, &scenario.programs);
@@ -152,8 +162,7 @@ impl Candidate {
                 };
             }
         }
-        // Scripted faults keep their times, so they cannot wait for the writer.
-        let (waits, mut text) = (scenario.plan.faults.is_empty(), String::from("\n"));
+        let (waits, mut text) = (may_delay_faults(scenario), String::from("\n"));
         for line in self.system.fragment.lines() {
             if line.starts_with("ready = ") {
                 let after = Vec::from_iter(self.programs().into_iter().map(quoted)).join(", ");

@@ -72,13 +72,18 @@ impl Supervisor {
             if !has_succeeded && !was_stopping {
                 unit.begin_probation(at.now, delay_us);
             }
-            unit.phase = Phase::Backoff(at.now.plus(delay_us));
+            unit.phase = match was_stopping && unit.policy.pod.is_some() {
+                true => Phase::Drained,
+                false => Phase::Backoff(at.now.plus(delay_us)),
+            };
             self.effects.push((id, Effect::Stopped(end)));
-            return;
+            return self.start_pod_if_drained(at.now, id);
         }
         (unit.phase, unit.ready_by, unit.has_succeeded) = (Phase::Exited, None, has_succeeded);
         self.exited += 1;
         self.effects.push((id, Effect::Ended(end)));
+        self.start_pod_if_drained(at.now, id);
+        let unit = &self.units[id];
         if has_succeeded && unit.policy.ready_when == ReadyWhen::Succeeded {
             self.then(at, id, Next::BecomeReady);
         } else if !unit.has_been_ready {

@@ -20,7 +20,7 @@ mod tests;
 mod unit;
 
 pub use messages::{Continuation, Effect, Input, Progress, UnitId};
-pub use policy::{Backoff, Goal, Policy, ReadyWhen, Restart};
+pub use policy::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
 pub use unit::Unit;
 
 use crate::exit::ProgramEnd;
@@ -55,7 +55,7 @@ impl Supervisor {
     /// Creates a unit for each policy. Nothing starts yet.
     pub fn new(policies: Vec<Policy>) -> Supervisor {
         let mut unready = BTreeMap::new();
-        for policy in policies.iter().filter(|it| it.goal != Some(Goal::Check)) {
+        for policy in policies.iter().filter(|it| it.starts_with_the_run()) {
             *unready.entry(policy.program.clone()).or_default() += 1;
         }
         let units = policies.into_iter().map(Unit::new).collect();
@@ -107,6 +107,9 @@ impl Supervisor {
             Input::CheckFailed(id) => self.fail_check(id),
             Input::Unready(id) => self.units[id].is_ready = false,
             Input::Exited(id, end) => self.exit(at, id, end),
+            Input::Crash(id, _) if self.units[id].is_retired && self.units[id].is_stopping() => {
+                self.exit(at, id, KILLED)
+            }
             Input::Crash(id, unsynced) => self.crash(at, id, unsynced),
             Input::Recover(id) if self.units[id].phase == Phase::Crashed => self.start(at.now, id),
             Input::Recover(_) => {}
@@ -116,7 +119,7 @@ impl Supervisor {
                 id,
                 upgrades,
                 at_once,
-            } => self.queue_restart(id, unit, upgrades, at_once),
+            } => self.queue_restart(at.now, id, unit, upgrades, at_once),
             Input::Condemn(id) => {
                 if self.stop_gracefully(at.now, id) {
                     self.units[id].is_condemned = true;
@@ -163,7 +166,7 @@ impl Supervisor {
         for (id, unit) in self.units.iter_mut().enumerate() {
             let is_unready = |name| self.unready.contains_key(name);
             if unit.phase == Phase::Waiting
-                && unit.policy.goal != Some(Goal::Check)
+                && unit.policy.starts_with_the_run()
                 && !unit.policy.after.iter().any(is_unready)
             {
                 unit.phase = Phase::Backoff(now);
@@ -246,5 +249,6 @@ impl Supervisor {
         if had_process {
             self.effects.push((id, Effect::Stopped(KILLED)));
         }
+        self.start_pod_if_drained(at.now, id);
     }
 }

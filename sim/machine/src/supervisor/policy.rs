@@ -1,6 +1,7 @@
 //! The rules by which one copy of a program is supervised. A platform's rules belong here, so that
 //! the state machine need not know the platform.
 
+use super::messages::UnitId;
 use crate::exit::ProgramEnd;
 
 /// When a unit starts, becomes ready, restarts and is killed.
@@ -27,6 +28,21 @@ pub struct Policy {
     pub stop_timeout_us: u64,
     /// Whether other units run on the same machine. A graceful stop then keeps the machine.
     pub shares_machine: bool,
+    /// The first unit of its pod, or `None` outside one. A pod's units restart together.
+    pub pod: Option<UnitId>,
+    /// The part of the run in which the unit exists.
+    pub lifetime: Lifetime,
+}
+
+/// The part of a run in which a unit exists. It has no goal outside that part.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Lifetime {
+    /// The whole run.
+    Whole,
+    /// Until its turn in an upgrade.
+    UntilUpgrade,
+    /// From the turn of its pod in an upgrade, or from the beginning of that for a new pod.
+    FromUpgrade,
 }
 
 /// The required state of a unit at the end of a run.
@@ -77,6 +93,12 @@ pub struct Backoff {
     pub delay_us_max: u64,
     /// The uptime after which the delay is the initial one again, in microseconds.
     pub reset_after_us: u64,
+}
+
+impl Policy {
+    pub(super) fn starts_with_the_run(&self) -> bool {
+        self.goal != Some(Goal::Check) && self.lifetime != Lifetime::FromUpgrade
+    }
 }
 
 impl Restart {

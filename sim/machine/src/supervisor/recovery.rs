@@ -9,9 +9,7 @@ use zabsim_types::Time;
 
 impl Supervisor {
     fn with_goal(&self, goal: Goal) -> impl Iterator<Item = &Unit> {
-        self.units
-            .iter()
-            .filter(move |it| it.policy.goal == Some(goal))
+        self.units.iter().filter(move |it| it.goal() == Some(goal))
     }
 
     /// Returns the time until which the run must continue to detect a crash loop, or `None` if
@@ -19,8 +17,7 @@ impl Supervisor {
     pub fn probation_end(&self, now: Time) -> Option<Time> {
         let must_run = |unit: &&Unit| {
             let restart = unit.policy.restart;
-            unit.policy.goal == Some(Goal::Service)
-                || restart.is_some_and(|it| it.only_after_faults)
+            unit.goal() == Some(Goal::Service) || restart.is_some_and(|it| it.only_after_faults)
         };
         let services = self.units.iter().filter(must_run);
         let undecided = services.filter(|it| !it.is_permanently_down());
@@ -37,7 +34,7 @@ impl Supervisor {
         for unit in &mut self.units {
             unit.is_overdue = match unit.is_ready {
                 true => unit.failed_checks > 0,
-                false => unit.policy.goal == Some(Goal::Service),
+                false => unit.goal() == Some(Goal::Service),
             };
         }
     }
@@ -59,18 +56,10 @@ impl Supervisor {
         if !self.has_running_checks() {
             return;
         }
-        for (id, unit) in self.units.iter_mut().enumerate() {
-            if unit.policy.goal != Some(Goal::Workload) || unit.phase == Phase::Exited {
-                continue;
+        for id in 0..self.units.len() {
+            if self.units[id].policy.goal == Some(Goal::Workload) {
+                self.retire(at.now, id);
             }
-            unit.is_retired = true;
-            // The timer ends a unit that has no process.
-            let (timeout_us, effect) = match unit.has_process() {
-                true => (unit.policy.stop_timeout_us, Effect::Terminate),
-                false => (0, Effect::SetTimer),
-            };
-            unit.phase = Phase::Stopping(at.now.plus(timeout_us));
-            self.effects.push((id, effect));
         }
     }
 
@@ -111,7 +100,7 @@ impl Supervisor {
     /// the unit need not have finished or recovered. No goal applies after a failed startup.
     pub fn unmet_goal(&self, id: UnitId, is_cut_short: bool) -> Option<Goal> {
         let unit = &self.units[id];
-        let is_unmet = match unit.policy.goal? {
+        let is_unmet = match unit.goal()? {
             Goal::Service => {
                 unit.is_permanently_down() || unit.is_overdue && !unit.is_ready && !is_cut_short
             }

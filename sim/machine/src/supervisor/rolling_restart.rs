@@ -1,8 +1,10 @@
 //! Rolling restarts. Each has its own queue of units. The next unit gets the stop signal when the
-//! previous one is ready again, unless several may be unready at a time.
+//! previous one is ready again, unless several may be unready at a time. The first unit of a pod
+//! stands for all of its units.
 
 use super::Supervisor;
 use super::messages::{Effect, Next, Progress, UnitId};
+use super::policy::Lifetime;
 use super::unit::{Phase, Unit};
 use std::collections::VecDeque;
 use zabsim_types::Time;
@@ -27,21 +29,41 @@ impl RollingRestart {
     }
 
     fn forget_finished(&mut self, units: &[Unit]) {
-        (self.restarted).retain(|id| !units[*id].is_ready && units[*id].phase != Phase::Exited);
+        let is_pending =
+            |it: &Unit| !it.is_ready && it.phase != Phase::Exited && it.phase != Phase::Waiting;
+        (self.restarted).retain(|id| pod_of(units, *id).any(|it| is_pending(&units[it])));
     }
+}
+
+/// Iterates over the units in the pod of `id`, or over `id` alone if it is not in one.
+fn pod_of(units: &[Unit], id: UnitId) -> impl Iterator<Item = UnitId> {
+    let pod = units[id].policy.pod;
+    let candidates = pod.map_or(id..id + 1, |_| 0..units.len());
+    candidates.filter(move |it| units[*it].policy.pod == pod)
 }
 
 impl Supervisor {
     pub(super) fn queue_restart(
         &mut self,
+        now: Time,
         id: u32,
         unit: UnitId,
         upgrades: Option<bool>,
         at_once: u32,
     ) {
         let restart = self.rolling_restarts.entry(id).or_default();
-        restart.queue.push_back(unit);
         (restart.upgrades, restart.at_once) = (upgrades, at_once);
+        let first = self.units[unit].policy.pod.unwrap_or(unit);
+        if restart.queue.contains(&first) || restart.restarted.contains(&first) {
+            return;
+        }
+        if self.units[first].phase != Phase::Waiting {
+            restart.queue.push_back(first);
+        } else if self.units[first].is_absent() && upgrades == Some(true) {
+            // New pods take no turn, because they may wait for each other.
+            restart.restarted.push(first);
+            self.take_turn(now, first, upgrades);
+        }
     }
 
     /// Advances every rolling restart, and removes those that have finished.
@@ -59,12 +81,49 @@ impl Supervisor {
             if self.units[id].phase != Phase::Exited {
                 restart.restarted.push(id);
             }
-            if let Some(upgrades) = restart.upgrades {
-                self.effects.push((id, Effect::SelectVersion(upgrades)));
-            }
-            // A unit that is not running is already restarting or has ended.
-            if self.stop_gracefully(at.now, id) {
+            let upgrades = restart.upgrades;
+            if self.take_turn(at.now, id, upgrades) {
                 return self.then(at, id, Next::ContinueRestarts);
+            }
+        }
+    }
+
+    /// Stops the pod or the single unit `first`, and returns whether any unit has to exit.
+    fn take_turn(&mut self, now: Time, first: UnitId, upgrades: Option<bool>) -> bool {
+        let mut is_stopping = false;
+        for id in Vec::from_iter(pod_of(&self.units, first)) {
+            let unit = &mut self.units[id];
+            self.effects
+                .extend(upgrades.map(|it| (id, Effect::SelectVersion(it))));
+            match (unit.policy.lifetime, unit.phase) {
+                (Lifetime::UntilUpgrade, _) if upgrades == Some(true) => {
+                    self.retire(now, id);
+                    is_stopping = true;
+                }
+                (Lifetime::FromUpgrade, Phase::Waiting) if upgrades == Some(true) => {
+                    unit.phase = Phase::Drained
+                }
+                (_, Phase::Backoff(_)) if unit.policy.pod.is_some() => {
+                    unit.phase = Phase::Drained;
+                    self.effects.push((id, Effect::ReleaseMachine));
+                }
+                // Any other unit that is not running is already restarting or has ended.
+                _ => is_stopping |= self.stop_gracefully(now, id),
+            }
+        }
+        self.start_pod_if_drained(now, first);
+        is_stopping
+    }
+
+    /// Schedules the drained units in the pod of `id`, unless one of its units is still stopping.
+    pub(super) fn start_pod_if_drained(&mut self, now: Time, id: UnitId) {
+        if pod_of(&self.units, id).any(|it| self.units[it].is_stopping()) {
+            return;
+        }
+        for id in Vec::from_iter(pod_of(&self.units, id)) {
+            if self.units[id].phase == Phase::Drained {
+                self.units[id].phase = Phase::Backoff(now);
+                self.effects.push((id, Effect::SetTimer));
             }
         }
     }
@@ -79,6 +138,22 @@ impl Supervisor {
             self.effects.push((id, Effect::Terminate));
         }
         is_running
+    }
+
+    /// Stops a unit for good, unless it has exited.
+    pub(super) fn retire(&mut self, now: Time, id: UnitId) {
+        let unit = &mut self.units[id];
+        if unit.phase == Phase::Exited || unit.is_retired {
+            return;
+        }
+        // The timer ends a unit that has no process.
+        let (timeout_us, effect) = match unit.has_process() {
+            true => (unit.policy.stop_timeout_us, Effect::Terminate),
+            false => (0, Effect::SetTimer),
+        };
+        unit.phase = Phase::Stopping(now.plus(timeout_us));
+        (unit.is_retired, unit.is_ready) = (true, false);
+        self.effects.push((id, effect));
     }
 
     /// Returns the units that still wait for their turn, each after the ID of its rolling restart.

@@ -25,6 +25,8 @@ fn service(program: &str) -> Policy {
         start_timeout_us: 60 * SECOND,
         stop_timeout_us: 10 * SECOND,
         shares_machine: false,
+        pod: None,
+        lifetime: Lifetime::Whole,
     }
 }
 

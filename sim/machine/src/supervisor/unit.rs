@@ -1,6 +1,6 @@
 //! The state of one supervised copy of a program.
 
-use super::policy::Policy;
+use super::policy::{Goal, Lifetime, Policy};
 use zabsim_types::Time;
 
 /// A service that fails this many times after all faults have ended is in a crash loop.
@@ -24,6 +24,8 @@ pub(super) enum Phase {
     Running,
     /// The copy has received SIGTERM, and is killed at this time.
     Stopping(Time),
+    /// The copy starts when the other containers of its pod have stopped.
+    Drained,
     /// The copy has exited, and restarts at this time.
     Backoff(Time),
     /// A fault has crashed the copy. It restarts when all such faults have ended.
@@ -101,6 +103,19 @@ impl Unit {
             _ => None,
         };
         timer.into_iter().chain(self.ready_by).min()
+    }
+
+    /// Whether an upgrade has yet to add the unit, or has removed it.
+    pub fn is_absent(&self) -> bool {
+        match self.policy.lifetime {
+            Lifetime::Whole => false,
+            Lifetime::UntilUpgrade => self.is_retired,
+            Lifetime::FromUpgrade => self.phase == Phase::Waiting,
+        }
+    }
+
+    pub(super) fn goal(&self) -> Option<Goal> {
+        self.policy.goal.filter(|_| !self.is_absent())
     }
 
     /// Whether the setup command or the program is running.

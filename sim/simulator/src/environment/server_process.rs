@@ -222,7 +222,8 @@ pub(crate) struct ServerProcess {
     pub(crate) failed_starts: u32,
     /// Whether durable data was destroyed and no leader has resynchronized the server since.
     pub(crate) damaged: bool,
-    /// Whether the server stays down or paused when all faults are healed.
+    /// Whether the server stays down or paused when all faults are healed. That includes a pod that
+    /// a rollout has yet to add, or has removed.
     pub(crate) stays_broken: bool,
     /// The zxid of the last transaction applied to the data tree.
     pub(crate) applied: zabsim_types::Zxid,

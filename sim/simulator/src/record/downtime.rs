@@ -140,7 +140,8 @@ pub fn add_application_downtime(
     }
     let mut first_id = 1;
     for program in programs {
-        let is_service = program.host.kind == Some(ProgramKind::Service);
+        let is_service = program.host.kind == Some(ProgramKind::Service)
+            && !program.host.layers.common.is_scaled();
         if let Some(inputs) = inputs.filter(|_| is_service || named.contains(&&*program.name)) {
             let changes = readiness_changes(program, first_id, inputs);
             let gaps = Gaps::measure(changes, first_fault, end);

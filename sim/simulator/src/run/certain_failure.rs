@@ -59,7 +59,7 @@ impl FailureWatch {
             .iter()
             .flat_map(|it| (0..it.copies).map(|_| &it.host));
         let copies = copies.map(|host| Requirements {
-            is_service: host.kind == Some(ProgramKind::Service),
+            is_service: host.kind == Some(ProgramKind::Service) && !host.layers.common.is_scaled(),
             forbidden_lines: Vec::from_iter(host.expectations.iter().filter_map(|it| match it {
                 Expectation::NeverPrints(pattern) => Some(regex(pattern)),
                 _ => None,

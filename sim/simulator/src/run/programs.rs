@@ -9,9 +9,9 @@ use crate::run::certain_failure::FailureWatch;
 use crate::run::live::Live;
 use crate::run::recovery::report_progress;
 use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
-use crate::simulator::Simulator;
+use crate::simulator::{Simulator, TURN_US_MAX};
 use crate::spec::programs::{ProgramSpec, RequiredHolder, validate_programs};
-use crate::spec::{Expectation, FaultSelection, Plan, ProgramKind, TIMEOUT_US_MAX};
+use crate::spec::{Expectation, FaultSelection, Plan, TIMEOUT_US_MAX};
 use zabsim_machine::internal::supervisor::{Input, Supervisor};
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
@@ -160,8 +160,7 @@ fn run_phases(
     let examines_tree = live.ensemble().servers() > 0
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
-    let is_check = |program: &ProgramSpec| program.host.kind == Some(ProgramKind::Check);
-    let has_only_checks = programs.iter().all(is_check);
+    let all_start_late = programs.iter().all(ProgramSpec::starts_late);
     if let Err(reason) = live.simulator.add_programs(programs) {
         let failed = HostEvent::Limitation(format!("it {reason}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
@@ -181,9 +180,9 @@ fn run_phases(
         advance_while(live, Time(limit_us), |live| !live.all_serve());
     }
     live.simulator.supervise(Input::Begin);
-    // A warm-up waits until the programs are ready, but programs of the kind `check` start only at
-    // the end of the run. If there are no other programs, report readiness now.
-    if has_only_checks && live.simulator.faults.origin().is_none() {
+    // A warm-up waits until the programs are ready, but checks and added pods start later. If there
+    // are no other programs, report readiness now.
+    if all_start_late && live.simulator.faults.origin().is_none() {
         let ready = HostEvent::AllReady.into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), ready));
     }
@@ -226,8 +225,8 @@ fn run_phases(
     live.advance(live.now());
 }
 
-/// Advances to the end of the faults that began at `begin`. An aimed fault can postpone that end,
-/// but not beyond `limit`.
+/// Advances to the end of the faults that began at `begin`. An aimed fault or a rollout can
+/// postpone that end, but not beyond `limit`.
 fn run_faults(
     live: &mut Live<'_>,
     (begin, limit): (Time, Option<Time>),
@@ -244,6 +243,14 @@ fn run_faults(
             .fold(end(live), Time::min);
         live.advance(live.now());
         advance_while(live, next, |live| may_continue(live));
+    }
+    while let turns @ 1.. = live.simulator.pending_turns() {
+        let is_waiting = |live: &Live<'_>| live.simulator.pending_turns() == turns;
+        let deadline = limit.min(live.now().plus(TURN_US_MAX));
+        advance_while(live, deadline, |it| is_waiting(it) && may_continue(it));
+        if is_waiting(live) {
+            break;
+        }
     }
 }
 

@@ -38,6 +38,7 @@ pub use checkpoints::Checkpoints;
 pub use clients::put_in_order;
 pub(crate) use clients::test_requests;
 pub(crate) use control::Ending;
+pub(crate) use faults::TURN_US_MAX;
 pub use phases::LAST_READS;
 pub(crate) use servers::NOTIFY_TICKS_MAX;
 
@@ -127,7 +128,9 @@ impl Simulator {
     /// Starts the servers, then the programs in client order.
     pub(crate) fn start(&mut self, programs: Vec<Program>) {
         for server in 0..self.servers.len() {
-            self.start_server(server);
+            if !self.servers[server].stays_broken {
+                self.start_server(server);
+            }
         }
         self.start_clients(programs);
     }

@@ -127,9 +127,10 @@ impl Simulator {
             || self.servers.is_empty()
     }
 
-    /// Whether a leader is established and every client has finished.
+    /// Whether a leader is established, the servers' pods are ready, and every client has finished.
     pub(crate) fn all_finished(&self) -> bool {
         self.has_leader_if_observable()
+            && self.first_unready_server().is_none()
             && self.clients.iter().all(|client| match client.program {
                 Some(_) => !client.runs_program(),
                 None => !client.alive || client.open_calls.is_empty(),

@@ -92,7 +92,7 @@ table! {
         "rollback": "Hosts restart with their first version, each once the previous one is ready."
             r#"do = { rollback = "all" }"#;
     ]
-    /// Replaces pods one at a time, starting with the last.
+    /// Replaces pods one at a time, starting with the last, and applies the scenario's `upgrade`.
     40 Rollout "rollout" (ONCE) {
         /// The target pods.
         target: Target = Required "rollout" Servers,

@@ -101,6 +101,20 @@ pub struct PodSettings {
     pub grace_us: u64,
     /// The number of replicas that an eviction may leave unready, or `None` without a budget.
     pub max_unavailable: Option<u32>,
+    /// What a rollout does to the container, or `None` if it only replaces the pod.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollout: Option<PodChange>,
+}
+
+/// The difference that a second set of manifests makes to a container.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum PodChange {
+    /// The container does not exist before a rollout.
+    Adds,
+    /// A rollout stops it for good.
+    Removes,
+    /// A rollout gives it these settings, which replace all earlier ones.
+    Updates(Box<ProcessSettings>),
 }
 
 /// A periodic test of a container. It runs `run`, or else connects to `port`.
@@ -226,7 +240,10 @@ impl Layers {
     pub(super) fn versions(&self, base: ProcessSettings, copy: u32) -> Vec<ProcessSettings> {
         let layers = [&self.common].into_iter().chain(self.copies.get(&copy));
         let first = layers.fold(base, ProcessSettings::with);
-        let upgraded = self.upgrade.as_ref().map(|it| first.clone().with(it));
+        let upgraded = match first.pod_change() {
+            Some(PodChange::Updates(next)) => Some(ProcessSettings::clone(next)),
+            _ => self.upgrade.as_ref().map(|it| first.clone().with(it)),
+        };
         [first].into_iter().chain(upgraded).collect()
     }
 }
@@ -252,6 +269,19 @@ impl ProcessSettings {
             container: layer.container.or(self.container),
             pod: layer.pod.or(self.pod),
         }
+    }
+
+    /// Returns what a rollout does to the container, apart from replacing its pod.
+    pub fn pod_change(&self) -> Option<&PodChange> {
+        self.pod.as_ref()?.rollout.as_ref()
+    }
+
+    /// Whether a rollout adds or removes the container.
+    pub fn is_scaled(&self) -> bool {
+        matches!(
+            self.pod_change(),
+            Some(PodChange::Adds | PodChange::Removes)
+        )
     }
 
     /// Iterates over these settings and those of their pod's init containers.

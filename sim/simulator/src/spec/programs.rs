@@ -87,6 +87,12 @@ impl ProgramSpec {
         self.host.layers.versions(base, copy)
     }
 
+    /// Whether the program starts only when a rollout adds it, or when the final state is checked.
+    pub(crate) fn starts_late(&self) -> bool {
+        self.host.kind == Some(ProgramKind::Check)
+            || self.host.layers.common.pod_change() == Some(&super::PodChange::Adds)
+    }
+
     /// For each copy of each program, returns the index of the copy whose machine it runs on.
     pub(crate) fn machines(programs: &[ProgramSpec]) -> Vec<usize> {
         let machines = programs.iter().flat_map(|program| {

@@ -113,7 +113,7 @@ pub const SETTINGS: &[Setting] = settings! {
     "auth_providers" |plan| Word(&mut plan.ensemble.auth_providers, &AUTH_PROVIDERS),
         "optional ACL schemes: none, sasl, x509 or sasl,x509; auto gives built-in servers both";
     "platform" |plan| Word(&mut plan.deployment.platform, Platform::WORDS),
-        "bare-metal (names in /etc/hosts), cloud (DNS) or kubernetes (DNS, and hosts are pods)";
+        "bare-metal (names in /etc/hosts), cloud (DNS), docker (containers) or kubernetes (pods)";
     "ip_family" |plan| Word(&mut plan.deployment.ip_family, IpVersions::WORDS),
         "IP versions between programs and real servers: ipv4, ipv6 or dual";
     "preemptions" |plan| Flag(&mut plan.has_random_preemptions),

@@ -17,14 +17,18 @@ pub fn is_deployment(path: &Path) -> bool {
     is_yaml(path) || entries.any(|it| is_yaml(&it.path()))
 }
 
-/// Translates the files of one project to a scenario. `position` is the number of files that the
-/// scenario extends before it.
-pub(super) fn translate(files: &[PathBuf], position: usize) -> Result<Base, FormatError> {
+/// Translates the files of one project to a scenario. `next` has the manifests of an upgrade, if
+/// any. `position` is the number of files that the scenario extends before the project.
+pub(super) fn translate(
+    files: &[PathBuf],
+    next: &[PathBuf],
+    position: usize,
+) -> Result<Base, FormatError> {
     let key_suffix = match position {
         0 => String::new(),
         _ => format!("@{}", position + 1),
     };
-    let translated = translate_with_references(files, &Machine, &key_suffix, is_credential);
+    let translated = translate_with_references([files, next], &Machine, &key_suffix, is_credential);
     let translated = translated.map_err(
         |Error {
              file,

@@ -1,7 +1,7 @@
 //! Reads `extends`, which starts a scenario from other scenarios or from Compose files.
 //!
 //! Tables merge key by key, programs merge by name, and `[[accept]]` entries add up. Any other value
-//! replaces the earlier one.
+//! replaces the earlier one. `upgrade` names the manifests that follow those in `extends`.
 
 use super::reader::{Base, FormatError, Source, Table};
 use super::{BYTES_MAX, compose};
@@ -35,15 +35,28 @@ fn add_bases(
     count: &mut usize,
     bases: &mut Vec<Base>,
 ) -> Result<(), FormatError> {
-    let Some(value) = Table::new(source, document, 0..0, "the scenario").get("extends") else {
+    let top = Table::new(source, document, 0..0, "the scenario");
+    let directory = Path::new(source.file).parent().unwrap_or(Path::new(""));
+    let read_paths = |key| match top.get(key) {
+        None => Ok(Vec::new()),
+        Some(value) => value.one_or_more(|it| {
+            let path = it.str()?;
+            // The scenario of a test function is a generated file, so it needs another origin.
+            Ok((path.strip_prefix("{here}/")).map_or_else(|| directory.join(path), PathBuf::from))
+        }),
+    };
+    let (paths, mut next) = (read_paths("extends")?, read_paths("upgrade")?);
+    if let Some(value) = top.get("upgrade")
+        && !paths.iter().any(|it| compose::is_deployment(it))
+    {
+        return Err(value.error(
+            "`upgrade` needs Kubernetes manifests in `extends`\n\
+             hint: for a program, put `upgrade` into its [[program]]",
+        ));
+    }
+    let Some(value) = top.get("extends") else {
         return Ok(());
     };
-    let directory = Path::new(source.file).parent().unwrap_or(Path::new(""));
-    let paths: Vec<PathBuf> = value.one_or_more(|it| {
-        let path = it.str()?;
-        // The scenario of a test function is a generated file, so it needs another origin.
-        Ok((path.strip_prefix("{here}/")).map_or_else(|| directory.join(path), PathBuf::from))
-    })?;
     *count += paths.len();
     if *count > FILES_MAX {
         return Err(value.error(format!(
@@ -53,7 +66,8 @@ fn add_bases(
     // Consecutive Compose files form one project, as with `docker compose -f A -f B`.
     for group in paths.chunk_by(|a, b| compose::is_deployment(a) && compose::is_deployment(b)) {
         if compose::is_deployment(&group[0]) {
-            bases.push(compose::translate(group, bases.len())?);
+            let next = std::mem::take(&mut next);
+            bases.push(compose::translate(group, &next, bases.len())?);
             continue;
         }
         let file = group[0].display().to_string();
@@ -88,6 +102,8 @@ pub(super) fn merge<'a>(source: &Source<'a>, own: DeTable<'a>) -> Result<DeTable
 
 /// Adds `changes` to `table`, which is the value of `parent`.
 fn merge_tables<'a>(table: &mut DeTable<'a>, changes: DeTable<'a>, parent: &str) {
+    // The scenario's own faults must not replace the rollouts of its upgrade.
+    let has_upgrade = parent.is_empty() && changes.contains_key("upgrade");
     for (key, value) in changes {
         let (name, span) = (&**key.get_ref(), value.span());
         let is_whole = parent == "files" || WHOLE_TABLES.contains(&name);
@@ -98,7 +114,9 @@ fn merge_tables<'a>(table: &mut DeTable<'a>, changes: DeTable<'a>, parent: &str)
             (Some(DeValue::Table(old)), DeValue::Table(new)) if !is_whole => {
                 merge_tables(old, new, name)
             }
-            (Some(DeValue::Array(old)), DeValue::Array(new)) if name == "accept" => {
+            (Some(DeValue::Array(old)), DeValue::Array(new))
+                if name == "accept" || name == "fault" && has_upgrade =>
+            {
                 new.into_iter().for_each(|it| old.push(it))
             }
             (Some(DeValue::Array(old)), DeValue::Array(new)) if name == "program" => {

@@ -206,6 +206,7 @@ impl Scenario {
         let document = extends::merge(&source, own)?;
         let top = Table::new(&source, &document, 0..0, "the scenario");
         top.get("extends");
+        top.get("upgrade");
         let mut scenario = read_scenario(&top)?;
         scenario
             .warnings

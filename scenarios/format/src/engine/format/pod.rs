@@ -5,8 +5,8 @@ use super::reader::{FormatError, Table, Value};
 use super::texts::{string, strings, write_list};
 use super::{duration_text, optional_list, quoted, target};
 use zabsim_simulator::internal::spec::{
-    DEFAULT_NAMESPACE, KubernetesService, PodProbe, PodSettings, ProcessSettings, ServicePort,
-    Target,
+    DEFAULT_NAMESPACE, KubernetesService, PodChange, PodProbe, PodSettings, ProcessSettings,
+    ServicePort, Target,
 };
 
 const SECOND_US: u64 = 1_000_000;
@@ -32,24 +32,30 @@ fn port(value: &Value<'_>) -> Result<u16, FormatError> {
     value.int(1, u16::MAX.into())
 }
 
-/// Reads a `pod` table. `read_settings` reads the keys of an init container.
+/// Reads a `pod` table. `read_settings` reads the keys of another container.
 pub(super) fn read(
     value: &Value<'_>,
     read_settings: fn(&Table<'_>) -> Result<ProcessSettings, FormatError>,
 ) -> Result<PodSettings, FormatError> {
     let table = value.table("`pod`")?;
     let probe = |key| table.get(key).as_ref().map(read_probe).transpose();
-    let read_init = |value: &Value<'_>| {
-        let table = value.table("an init container")?;
+    let read_container = |value: &Value<'_>| {
+        let table = value.table("a container")?;
         let settings = read_settings(&table)?;
         table.finish().and(Ok(settings))
+    };
+    let read_change = |value: Value<'_>| match value.is_str().then(|| value.str()).transpose()? {
+        None => Ok(PodChange::Updates(read_container(&value)?.into())),
+        Some("adds") => Ok(PodChange::Adds),
+        Some("removes") => Ok(PodChange::Removes),
+        Some(_) => Err(value.error("`rollout` must be \"adds\", \"removes\" or a table")),
     };
     let init = optional_list(&table, "init")?;
     let pod = PodSettings {
         namespace: text(&table, "namespace")?,
         subdomain: text(&table, "subdomain")?,
         after: text(&table, "after")?,
-        init: init.iter().map(read_init).collect::<Result<_, _>>()?,
+        init: init.iter().map(read_container).collect::<Result<_, _>>()?,
         startup: probe("startup")?,
         readiness: probe("readiness")?,
         liveness: probe("liveness")?,
@@ -60,6 +66,7 @@ pub(super) fn read(
             .get("max_unavailable")
             .map(|it| it.int(0, 1_000))
             .transpose()?,
+        rollout: table.get("rollout").map(read_change).transpose()?,
     };
     table.finish().and(Ok(pod))
 }
@@ -123,13 +130,16 @@ pub(super) fn write(pod: &PodSettings, write_settings: fn(&ProcessSettings) -> S
             ("successes", Some(probe.successes.to_string())),
         ]))
     };
-    let init = pod.init.iter().map(|settings| {
-        format!(
-            "{{ {} }}",
-            Vec::from_iter(write_settings(settings).lines()).join(", ")
-        )
+    let container = |settings: &ProcessSettings| {
+        let keys = write_settings(settings);
+        format!("{{ {} }}", Vec::from_iter(keys.lines()).join(", "))
+    };
+    let init = Vec::from_iter(pod.init.iter().map(container));
+    let rollout = pod.rollout.as_ref().map(|change| match change {
+        PodChange::Adds => quoted("adds"),
+        PodChange::Removes => quoted("removes"),
+        PodChange::Updates(next) => container(next),
     });
-    let init = Vec::from_iter(init);
     inline([
         ("namespace", pod.namespace.as_deref().map(quoted)),
         ("subdomain", pod.subdomain.as_deref().map(quoted)),
@@ -151,6 +161,7 @@ pub(super) fn write(pod: &PodSettings, write_settings: fn(&ProcessSettings) -> S
             "init",
             init.first().map(|_| format!("[{}]", init.join(", "))),
         ),
+        ("rollout", rollout),
     ])
 }
 

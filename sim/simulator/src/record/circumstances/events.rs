@@ -20,6 +20,7 @@ const LINE_CHARS_MAX: usize = 100;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Kind {
     DiskDamage,
+    PowerLoss,
     Crash,
     Shutdown,
     Pause,
@@ -129,7 +130,9 @@ impl Events {
     }
 
     fn add_inputs(&mut self, inputs: &RecordedInputs) {
+        let mut have_faults_ended = false;
         for (at, input) in &inputs.inputs {
+            have_faults_ended |= matches!(input, ExternalInput::Heal);
             let ExternalInput::Program(id, event) = input else {
                 continue;
             };
@@ -145,7 +148,10 @@ impl Events {
                 ProgramEvent::Starts(_) if !host.stops.is_empty() => {
                     self.add(index, Kind::Restart, "restarted", now);
                 }
-                ProgramEvent::Host(HostEvent::Terminating | HostEvent::Stopping(_)) => {
+                // Later stops are the teardown, or follow a failed probe.
+                ProgramEvent::Host(HostEvent::Terminating | HostEvent::Stopping(_))
+                    if !have_faults_ended =>
+                {
                     self.add(index, Kind::Shutdown, "was shut down", now);
                 }
                 ProgramEvent::Host(HostEvent::ProbeFailed { probe, .. }) => {
@@ -181,7 +187,7 @@ impl Events {
                     (Kind::DiskDamage, "had corrupted data")
                 }
                 HostOrder::Crash(Unsynced::Kept) => (Kind::Crash, "was killed"),
-                HostOrder::Crash(_) => (Kind::Crash, "lost power"),
+                HostOrder::Crash(_) => (Kind::PowerLoss, "lost power"),
                 HostOrder::Pause => (Kind::Pause, "was paused"),
                 HostOrder::MoveClock(_) => (Kind::ClockJump, "had a clock jump"),
                 HostOrder::SlowDisk { .. } => (Kind::OtherHostFault, "had a slow disk"),

@@ -109,13 +109,7 @@ impl RunCircumstances {
     /// Whether one of `texts` occurred after the submission of the item that `cause` reports as
     /// lost. Without `texts`, any violation is explained.
     fn explains_loss(&self, texts: &[String], cause: &Cause) -> bool {
-        let submitted_us = cause
-            .context
-            .get("progress-us")
-            .and_then(|it| it.parse().ok());
-        let follows = |period: &(Time, Time)| {
-            submitted_us.is_some_and(|us| Time(us) <= period.1.plus(ACKNOWLEDGMENT_US))
-        };
+        let follows = |period: &(Time, Time)| follows_submission(period.1, cause) == Some(true);
         let mut events = self.events.all.iter();
         texts.is_empty()
             || texts.iter().any(|it| it == ANY_FAULT)
@@ -238,7 +232,8 @@ impl RunCircumstances {
                     .filter(|it| is_about_path(*it, event, last))
                     .map(|_| Reverse(last));
                 let is_own_fault = is_named && event.kind < Kind::Fault;
-                let order = (first.is_none(), first, !is_own_fault);
+                let precedes_item = follows_submission(last, cause) == Some(false);
+                let order = (precedes_item, first.is_none(), first, !is_own_fault);
                 let rank = (order, event.kind, !is_named, Reverse(last));
                 ranked.push((rank, &**text));
             }
@@ -256,6 +251,12 @@ impl RunCircumstances {
         });
         routine.map(|((_, text), _)| &**text).collect()
     }
+}
+
+/// Whether an event that ended at `end` can have affected the item that `cause` reports as lost.
+/// Returns `None` for any other violation.
+fn follows_submission(end: Time, cause: &Cause) -> Option<bool> {
+    Some(cause.submission()? <= end.plus(ACKNOWLEDGMENT_US))
 }
 
 /// Whether a line that was last printed at `printed` reports the violation at `at` itself.

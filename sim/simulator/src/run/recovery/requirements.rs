@@ -20,8 +20,9 @@ pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -
     }
     !outcome.report.faults.is_empty()
         && executor.plan.heals_completely()
-        // Another version of a program has another steady state.
+        // Another version or number of pods has another steady state.
         && !upgrades.values().any(|is_new| *is_new)
+        && !(executor.programs.iter()).any(|it| it.host.layers.common.is_scaled())
 }
 
 /// Returns a program that an accepted failure has ended for good. Others may depend on it, so it is

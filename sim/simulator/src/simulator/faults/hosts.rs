@@ -107,12 +107,15 @@ impl Simulator {
                     ..
                 }
         );
+        // A rollout also reaches the pods that are restarting, and those that it adds.
+        let is_rollout = matches!(action, Action::Rollout { .. });
         programs.retain(|&index| {
             let program = &self.programs()[index];
-            !program.is_protected && (program.is_up() || program.is_crashed() && !needs_process)
+            let is_reached = program.is_up() || program.is_crashed() && !needs_process;
+            !program.is_protected && (is_reached || is_rollout)
         });
         let mut in_order = Vec::from_iter(programs.iter().copied());
-        if matches!(action, Action::Rollout { .. }) {
+        if is_rollout {
             in_order.reverse();
         }
         for program in in_order {
@@ -177,7 +180,8 @@ impl Simulator {
             | Action::Rollout { .. }
             | Action::Evict { .. } => HostOrder::Restart {
                 injection,
-                upgrades: action.upgrades(),
+                upgrades: (self.applies_upgrade(context.fault).then_some(true))
+                    .or(action.upgrades()),
                 is_eviction: matches!(action, Action::Evict { .. }),
             },
             Action::SlowDisk { extra_us, .. } => HostOrder::SlowDisk {

@@ -23,6 +23,8 @@ mod tests;
 mod triggers;
 mod upgrade;
 
+pub(crate) use pods::TURN_US_MAX;
+
 use super::Simulator;
 use crate::environment::disk::DiskFault;
 use crate::environment::event_queue::Event;

@@ -139,7 +139,7 @@ impl Hosts {
             {
                 container.exists = false;
                 let address = self.network.address(moved);
-                // The pod's other containers keep running.
+                // A crash of one container leaves the others running.
                 self.machine(moved).control(Control::Address { address });
                 self.machine(moved).pod.is_replaced = true;
             }

@@ -4,7 +4,7 @@
 //! it behaves the same in a replay without the programs.
 
 use super::Hosts;
-use crate::spec::{PodSettings, ProcessSettings};
+use crate::spec::{PodChange, PodSettings, ProcessSettings};
 use std::net::Ipv4Addr;
 use zabsim_machine::internal::HostId;
 use zabsim_types::Time;
@@ -29,7 +29,8 @@ pub(super) struct Container {
     /// Whether the container is due to start, but waits for another.
     pub(super) is_pending: bool,
     pub(super) is_ready: bool,
-    pub(super) has_been_ready: bool,
+    /// Whether a rollout has yet to add the container, or has removed it.
+    is_absent: bool,
     /// The name and the output of the probe that failed last.
     pub(super) last_failure: Option<(&'static str, String)>,
     /// The changes of the pod's endpoint, oldest first. Only the first container has any.
@@ -59,7 +60,7 @@ impl Hosts {
             exists: false,
             is_pending: false,
             is_ready: false,
-            has_been_ready: false,
+            is_absent: pod.rollout == Some(PodChange::Adds),
             last_failure: None,
             history: Vec::new(),
         };
@@ -79,7 +80,15 @@ impl Hosts {
     /// Whether all containers of the pod on `host` are ready.
     pub(crate) fn is_pod_ready(&self, host: HostId) -> bool {
         let mut containers = self.pods.values().filter(|it| it.owner == host);
-        containers.all(|it| it.is_ready)
+        containers.all(|it| it.is_ready || it.is_absent)
+    }
+
+    /// Removes the container on `host` from its pod, and so its pod from the Services.
+    pub(crate) fn remove_container(&mut self, now: Time, host: HostId) {
+        if let Some(container) = self.pods.get_mut(&host) {
+            (container.exists, container.is_absent) = (false, true);
+        }
+        self.set_pod_readiness(now, host, false);
     }
 
     /// Records the readiness of the container on `host`, if it is in a pod.
@@ -88,7 +97,6 @@ impl Hosts {
             return;
         };
         container.is_ready = is_ready;
-        container.has_been_ready |= is_ready;
         let owner = container.owner;
         let (address, is_ready) = (self.network.address(owner), self.is_pod_ready(owner));
         if let Some(pod) = self.pods.get_mut(&owner) {
@@ -103,7 +111,7 @@ impl Hosts {
         // A predecessor has a lower ID, which excludes cycles.
         while let Some(name) = &current.1.settings.after
             && let Some((id, pod)) = self.pods.range(..current.0).find(|(id, it)| {
-                it.hostname == *name
+                (&it.hostname, it.settings.namespace()) == (name, current.1.settings.namespace())
                     && it.owner == **id
                     && self.is_server(**id) == self.is_server(host)
             })
@@ -126,7 +134,7 @@ impl Hosts {
             None => false,
         };
         if let Some(container) = self.pods.get_mut(&host) {
-            container.is_pending = must_wait;
+            (container.is_pending, container.is_absent) = (must_wait, false);
             container.exists |= !must_wait;
         }
         self.set_pod_readiness(now, host, false);

@@ -65,6 +65,7 @@ impl Hosts {
     pub(crate) fn pod_settings(&self, _: usize) -> Option<&crate::spec::PodSettings> {
         None
     }
+    pub(crate) fn remove_container(&mut self, _: zabsim_types::Time, _: usize) {}
     pub(crate) fn is_pod_ready(&self, _: usize) -> bool {
         true
     }

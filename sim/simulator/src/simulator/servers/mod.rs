@@ -64,7 +64,7 @@ impl Servers {
             .map(|id| setup::new_server(plan, seed, ServerId(id), &quorum, &*software))
             .collect();
         let memberships = MembershipHistory::new(quorum);
-        Servers {
+        let mut servers = Servers {
             processes,
             voters: memberships.voters(),
             non_voters: (plan.ensemble.voters + 1..=count).map(ServerId).collect(),
@@ -75,7 +75,25 @@ impl Servers {
             software,
             starting_tree: None,
             effects: Vec::new(),
+        };
+        if servers.iter().any(|it| it.stays_broken) {
+            servers.adopt_existing_pods(plan);
         }
+        servers
+    }
+
+    /// Makes the servers whose pods exist the voters. Their static configuration is not observed.
+    pub(super) fn adopt_existing_pods(&mut self, plan: &Plan) {
+        let mut quorum = quorum_config(plan);
+        (quorum.voters).retain(|it| !self[usize::from(it.0) - 1].stays_broken);
+        self.memberships = MembershipHistory::new(quorum);
+        self.update_voters();
+    }
+
+    /// Lets a server whose pod a rollout adds start.
+    pub(super) fn add_pod(&mut self, server: usize, plan: &Plan) {
+        self.processes[server].stays_broken = false;
+        self.adopt_existing_pods(plan);
     }
 
     pub(super) fn ids(&self) -> Vec<ServerId> {

@@ -170,7 +170,8 @@ pub(in crate::simulator) fn new_server(
         synchronizing: BTreeSet::new(),
         fatal: None,
         damaged: false,
-        stays_broken: false,
+        stays_broken: (plan.ensemble.real_servers.as_ref())
+            .is_some_and(|it| it.pod_change(id) == Some(&crate::spec::PodChange::Adds)),
         applied: zabsim_types::Zxid::ZERO,
         failed_starts: 0,
         start_at: None,

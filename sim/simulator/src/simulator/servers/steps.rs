@@ -22,6 +22,9 @@ use zabsim_types::diagnosis;
 use zabsim_types::internal::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 
+/// The kubelet's first and longest restart delay, in microseconds.
+const KUBELET_BACKOFF_US: (u64, u64) = (10_000_000, 300_000_000);
+
 impl Simulator {
     /// Starts a server that is down.
     pub(crate) fn start_server(&mut self, server: usize) {
@@ -301,17 +304,23 @@ impl Simulator {
         }
     }
 
+    /// Counts a failure of the server, and returns the time until its restart, in microseconds.
+    pub(in crate::simulator) fn advance_backoff(&mut self, server: usize) -> u64 {
+        let is_pod = self.server_pod(server).is_some();
+        let process = &mut self.servers.processes[server];
+        process.failed_starts += 1;
+        let doublings = process.failed_starts.min(8);
+        if is_pod {
+            let (first_us, max_us) = KUBELET_BACKOFF_US;
+            return max_us.min(first_us << (doublings - 1));
+        }
+        let first_us = (process.restart_stream).range(self.plan.environment.restart_us);
+        first_us.max(1_000) << doublings
+    }
+
     /// Handles a server's fatal error. The server stops, and restarts with exponential backoff.
     pub(in crate::simulator) fn server_stopped(&mut self, server: usize, reason: &str) {
-        let process = &mut self.servers.processes[server];
-        let id = process.id;
-        process.failed_starts += 1;
-        // The backoff starts from at least 1 ms, and doubles with each of the first 8 failures.
-        let restart = process
-            .restart_stream
-            .range(self.plan.environment.restart_us)
-            .max(1_000);
-        let wait = restart << process.failed_starts.min(8);
+        let (id, wait) = (self.servers[server].id, self.advance_backoff(server));
         self.log_text(Topic::Process, id, format!("stops: {reason}"));
         self.recorder.count_mark("fatal");
         self.faults.observe_fatal_error(id);

@@ -14,7 +14,7 @@ fn process_keys(is_server: bool) -> Keys {
         ("port failures successes", integer()),
         ("delay every timeout", duration()),
     ]);
-    let pod = keys([
+    let mut pod = keys([
         ("namespace subdomain after", text()),
         ("init", list(table(&["image"], container_keys()))),
         ("startup readiness liveness", table(&[], probe)),
@@ -22,6 +22,9 @@ fn process_keys(is_server: bool) -> Keys {
         ("pre_stop_delay grace", duration()),
         ("max_unavailable", integer()),
     ]);
+    let mut next = container_keys();
+    next.extend(keys([("pod", table(&[], pod.clone()))]));
+    pod.extend(keys([("rollout", either(text(), table(&["image"], next)))]));
     let mut all = container_keys();
     all.extend(keys([("pod", table(&[], pod))]));
     all.extend(is_server.then(|| ("zookeeper".into(), text())));

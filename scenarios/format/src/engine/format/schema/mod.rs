@@ -32,7 +32,7 @@ pub fn json_schema() -> Value {
     let published = keys([("host", text()), ("port", integer())]);
     let mut top = keys([
         ("name about tree zoo_cfg", text()),
-        ("extends", one_or_more(text())),
+        ("extends upgrade", one_or_more(text())),
         ("seed", seed()),
         ("strict wire varied_clients", flag()),
         ("servers observers joiners clients", integer()),

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use zabsim_compose::internal::{WORDS, split_command};
 use zabsim_simulator::internal::spec::secrets::{Mask, Secrets};
 use zabsim_simulator::internal::spec::{
-    Expectation, FileSource, Layers, PollSource, ProcessSettings, Readiness, Relocation,
+    Expectation, FileSource, Layers, PodChange, PollSource, ProcessSettings, Readiness, Relocation,
     ServerProgram,
 };
 use zabsim_simulator::internal::{ProgramSpec, validate_programs};
@@ -165,6 +165,9 @@ impl Resolver<'_> {
         if let Some(pod) = &mut settings.pod {
             pod.probes_mut().for_each(|it| self.command(&mut it.run));
             pod.init.iter_mut().for_each(|it| self.process(it));
+            if let Some(PodChange::Updates(next)) = &mut pod.rollout {
+                self.process(next);
+            }
         }
     }
 

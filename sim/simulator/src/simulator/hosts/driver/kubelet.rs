@@ -22,12 +22,6 @@ use zabsim_types::text::short;
 /// The maximum length of a probe's quoted output, in characters.
 const OUTPUT_CHARS_MAX: usize = 200;
 
-/// The kubelet's first restart delay, in microseconds.
-const RESTART_US: u64 = 10_000_000;
-
-/// The time after which a server's pod that is not ready counts as stuck, in microseconds.
-const READY_US_MAX: u64 = 60_000_000;
-
 impl Simulator {
     /// Handles `Event::Probed`.
     pub(super) fn probe_changed(&mut self, host: HostId, probe: u32, failure: Option<String>) {
@@ -95,7 +89,23 @@ impl Simulator {
             );
             self.report_pod_violation(found.with("probe", probe));
         }
-        self.servers.backend().restart(self, server, RESTART_US);
+        let delay_us = self.advance_backoff(server);
+        self.servers.backend().restart(self, server, delay_us);
+    }
+
+    /// Fails the run if another pod leads the `epoch` that `server` has just established.
+    pub(super) fn check_single_leader(&mut self, server: usize, epoch: zab::Epoch) {
+        let mut others = (0..self.servers.len()).filter(|it| *it != server);
+        let rival = others.find(|it| self.servers[*it].established == Some(epoch));
+        if let Some(rival) = rival.filter(|_| self.server_pod(server).is_some()) {
+            let (first, second) = (self.pod_name(rival), self.pod_name(server));
+            self.report_pod_violation(diagnosis!(
+                "split-brain",
+                "{first} and {second} both lead epoch {}\nhint: two lists of members can have \
+                 disjoint quorums; add one server in each upgrade, or use `reconfig`",
+                epoch.0
+            ));
+        }
     }
 
     /// Returns the name of a server's pod, followed by that of the server.
@@ -167,23 +177,12 @@ impl Simulator {
         }
     }
 
-    /// Returns the problem if a server's pod has never been ready, or if the ensemble lacks a
-    /// leader long after the faults because one is not.
+    /// Returns the problem if a server's pod is not ready long after the faults.
     pub(super) fn unready_server_pod(&self) -> Option<Diagnosis> {
+        let has_had_time = self.faults.are_healed()
+            && self.now.since(self.faults.healed_at()) >= self.pod_recovery_us();
+        let server = self.first_unready_server().filter(|_| has_had_time)?;
         let hosts = self.hosts.as_ref()?;
-        let is_down = !self.has_leader_if_observable() && self.faults.are_healed();
-        let is_stuck = is_down && self.now.since(self.faults.healed_at()) >= READY_US_MAX / 2;
-        let server = (0..self.servers.len()).find(|server| {
-            let never_ready = hosts.pod(*server).is_some_and(|it| !it.has_been_ready);
-            let has_had_time = self.now.0 >= READY_US_MAX && self.faults.are_healed();
-            !hosts.is_pod_ready(*server) && is_stuck
-                || never_ready
-                    && has_had_time
-                    && self.servers[*server].serves()
-                    && hosts
-                        .pod(*server)
-                        .is_some_and(|it| it.last_failure.is_some())
-        })?;
         let (pod, reason) = (self.pod_name(server), hosts.describe_unready_pod(server)?);
         Some(diagnosis!(
             "pod-not-ready",

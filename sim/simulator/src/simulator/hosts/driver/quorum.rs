@@ -34,6 +34,7 @@ impl Simulator {
 
     /// Records that a real server has become the established leader of `epoch`.
     pub(super) fn observe_established(&mut self, server: usize, epoch: Epoch) {
+        self.check_single_leader(server, epoch);
         self.observe_role(server, leading(server, Phase::Broadcast, epoch));
         self.servers.establish(server, epoch);
         self.recorder.count_election();

@@ -10,7 +10,7 @@ use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::environment::network::{Arrival, Item, Node};
 use crate::environment::server_process::NO_ROLE;
-use crate::faults::EventKind;
+use crate::faults::{EventKind, View};
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Simulator;
 use crate::simulator::clients::put_in_order;
@@ -26,7 +26,7 @@ use zabsim_programs::{Event as GuestEvent, Input, Output};
 use zabsim_properties::internal::sanitizers;
 use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
 use zabsim_types::internal::run::Topic;
-use zabsim_types::{ServerFrame, ServerId, Time, diagnosis};
+use zabsim_types::{ServerFrame, Time, diagnosis};
 
 impl Simulator {
     /// Creates the hosts of the plan's real servers, if it has any. Call it before the run starts.
@@ -57,7 +57,7 @@ impl Simulator {
         if self.plan.ensemble.real_servers.is_none() {
             return;
         }
-        for id in (1..=self.plan.ensemble.voters).map(ServerId) {
+        for id in self.servers.voters().to_vec() {
             let client = self.new_client_of(vec![id]);
             self.start_program(client, warm_up_requests(id, end));
         }

@@ -72,7 +72,12 @@ impl Simulator {
                 }
                 Effect::ReleaseMachine => self.replace_pod(host),
                 Effect::Stopped(end) => self.report(host, ProgramEvent::Stops(end)),
-                Effect::Ended(end) => self.report(host, ProgramEvent::Ends(end)),
+                Effect::Ended(end) => {
+                    if self.hosts().supervised(host).is_absent() {
+                        self.hosts().remove_container(now, host);
+                    }
+                    self.report(host, ProgramEvent::Ends(end))
+                }
                 Effect::Resume(next) => self.supervise(Input::Resume(copy, next)),
             }
         }

@@ -15,7 +15,7 @@ use std::{fs, io};
 use zabsim_images::Image;
 use zabsim_machine::internal::create_for_host;
 use zabsim_programs::internal::machine_problem;
-use zabsim_programs::{Root, remove_directory};
+use zabsim_programs::{Launch, Root, empty_directory, remove_directory};
 use zabsim_types::text::quoted;
 
 /// Docker's default `PATH`.
@@ -218,8 +218,17 @@ pub(super) fn discard_layer(directory: &Path, is_pod: bool) -> io::Result<()> {
         .try_for_each(remove)
 }
 
-pub(super) fn discard_pod_volumes(directory: &Path) -> io::Result<()> {
-    remove_directory(&pod_volumes(directory))
+/// Empties the volumes that are erased with the pod. Those that the host shares with the other
+/// containers are named `pod%HOST%NAME`.
+pub(super) fn discard_pod_volumes(launch: &Launch) -> io::Result<()> {
+    let prefix = format!("pod%{}%", launch.host);
+    let shared = fs::read_dir(volume_directory(&launch.folder, ""));
+    for volume in shared.into_iter().flatten().flatten() {
+        if volume.file_name().to_string_lossy().starts_with(&prefix) {
+            empty_directory(&volume.path())?;
+        }
+    }
+    remove_directory(&pod_volumes(&launch.folder))
 }
 
 /// Removes the rendered inline files and templates after a run, so that they are not saved with the

@@ -22,7 +22,7 @@ pub(super) fn next_container<'a>(
     }
     if std::mem::take(&mut host.pod.is_replaced) && main.pod.is_some() {
         host.pod.initialized = 0;
-        discard_pod_volumes(&host.launch.folder)?;
+        discard_pod_volumes(&host.launch)?;
     }
     let init = main
         .pod

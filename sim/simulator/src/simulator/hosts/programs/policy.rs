@@ -1,9 +1,9 @@
 //! Translates the programs' options into policies of the supervisor.
 
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{Platform, ProgramKind, Readiness, RestartPolicy, STOP_TIMEOUT_US};
+use crate::spec::{Platform, PodChange, ProgramKind, Readiness, RestartPolicy, STOP_TIMEOUT_US};
 use std::collections::BTreeSet;
-use zabsim_machine::internal::supervisor::{Backoff, Goal, Policy, ReadyWhen, Restart};
+use zabsim_machine::internal::supervisor::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
 
 /// The default of `start_timeout`, in microseconds.
 const START_TIMEOUT_US: u64 = 120_000_000;
@@ -29,7 +29,10 @@ pub(super) fn policies(specs: &[ProgramSpec], platform: Platform) -> Vec<Policy>
         .flat_map(|spec| std::iter::repeat_n(spec, spec.copies as usize));
     let policies = copies.zip(&machines).map(|(spec, machine)| {
         let shares_machine = machines.iter().filter(|it| *it == machine).count() > 1;
-        policy(spec, platform, awaited.contains(&spec.name), shares_machine)
+        Policy {
+            pod: Some(*machine).filter(|_| spec.host.layers.has_pod()),
+            ..policy(spec, platform, awaited.contains(&spec.name), shares_machine)
+        }
     });
     policies.collect()
 }
@@ -80,5 +83,11 @@ fn policy(
             .unwrap_or(STOP_TIMEOUT_US),
         // Stopping a pod's first container replaces the pod.
         shares_machine: shares_machine && (pod.is_none() || options.shared_with.is_some()),
+        pod: None,
+        lifetime: match options.layers.common.pod_change() {
+            Some(PodChange::Adds) => Lifetime::FromUpgrade,
+            Some(PodChange::Removes) => Lifetime::UntilUpgrade,
+            _ => Lifetime::Whole,
+        },
     }
 }

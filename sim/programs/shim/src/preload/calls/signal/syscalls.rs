@@ -143,15 +143,20 @@ impl Task {
             _ => -process.attributes.group == target,
         });
         self.check_signal(*targets.first().ok_or(ESRCH)?, info.signal)?;
-        // Only a sender outside a container, such as the kubelet, can kill or stop process 1.
-        let is_outside = self.stop_hook.is_some_and(|it| it.pid == self.pid);
-        let is_forced = !is_outside && matches!(info.signal, SIGKILL | SIGSTOP);
         for pid in targets {
-            if !(is_forced && pid == INIT && self.setup.container.is_some()) {
-                self.send_signal(pid, None, info);
-            }
+            self.send_own_signal(pid, None, info);
         }
         Ok(0)
+    }
+
+    /// Sends a signal from this process. Only a sender outside a container, such as the kubelet,
+    /// can kill or stop its process 1.
+    fn send_own_signal(&mut self, pid: Pid, tid: Option<Pid>, info: SignalInfo) {
+        let is_outside = self.stop_hook.is_some_and(|it| it.pid == self.pid);
+        let is_forced = !is_outside && matches!(info.signal, SIGKILL | SIGSTOP);
+        if !(is_forced && pid == INIT && self.setup.container.is_some()) {
+            self.send_signal(pid, tid, info);
+        }
     }
 
     /// Sends a signal to a thread. If `pid` is `None`, as for `tkill`, its process is not checked.
@@ -165,7 +170,7 @@ impl Task {
             return Err(ESRCH);
         }
         self.check_signal(owner, info.signal)?;
-        self.send_signal(owner, Some(tid), info);
+        self.send_own_signal(owner, Some(tid), info);
         Ok(0)
     }
 
