@@ -72,7 +72,7 @@ def with_replicas(count):
 @pytest.mark.parametrize(
     ("before", "after", "finding"),
     [
-        (with_replicas(3), with_replicas(4), None),
+        (with_replicas(4).replace("replicas: 4", "replicas: 3"), with_replicas(4), None),
         (with_replicas(3), with_replicas(5), "both lead epoch"),
         (with_replicas(5), with_replicas(3), "before you lower `replicas`"),
         (with_replicas(3), with_replicas(3).replace("grep Mode", "grep mode"), "readiness probe"),

@@ -102,7 +102,7 @@ impl Simulator {
             self.report_pod_violation(diagnosis!(
                 "split-brain",
                 "{first} and {second} both lead epoch {}\nhint: two lists of members can have \
-                 disjoint quorums; add one server in each upgrade, or use `reconfig`",
+                 disjoint quorums; change the members with `reconfig`",
                 epoch.0
             ));
         }
