@@ -165,6 +165,7 @@ def test_a_new_secret_reaches_the_pod_but_no_result(project):
     assert not any(b"example-password" in it for it in saved)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("before", "after"), [(2, 3), (3, 2)])
 def test_a_correct_upgrade_passes_random_faults(project, before, after):
     def objects(replicas, version):
