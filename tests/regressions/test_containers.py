@@ -164,6 +164,7 @@ def test_images_share_the_files_of_a_common_layer(project):
     assert run(project, "stat -c %h /bin/busybox", others={"db": idle(image="./other.tar")}) == [
         "1"
     ]
-    copies = list(project.directory.glob("cache/zabsim/images/*/root/bin/busybox"))
+    roots = project.directory.glob("cache/zabsim/images/*/root")
+    copies = [copy for root in roots for copy in root.glob("bin/busybox")]
     assert len(copies) == 2
     assert copies[0].samefile(copies[1])

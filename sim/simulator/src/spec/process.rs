@@ -101,7 +101,7 @@ pub struct PodSettings {
     pub grace_us: u64,
     /// The number of replicas that an eviction may leave unready, or `None` without a budget.
     pub max_unavailable: Option<u32>,
-    /// What a rollout does to the container, or `None` if it only replaces the pod.
+    /// The change that a rollout makes to the container, or `None` if it only replaces the pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<PodChange>,
 }

@@ -29,19 +29,19 @@ pub(super) fn policies(specs: &[ProgramSpec], platform: Platform) -> Vec<Policy>
         .flat_map(|spec| std::iter::repeat_n(spec, spec.copies as usize));
     let policies = copies.zip(&machines).map(|(spec, machine)| {
         let shares_machine = machines.iter().filter(|it| *it == machine).count() > 1;
-        Policy {
-            pod: Some(*machine).filter(|_| spec.host.layers.has_pod()),
-            ..policy(spec, platform, awaited.contains(&spec.name), shares_machine)
-        }
+        let is_awaited = awaited.contains(&spec.name);
+        policy(spec, platform, is_awaited, *machine, shares_machine)
     });
     policies.collect()
 }
 
-/// `is_awaited` is whether another program starts after this one.
+/// `is_awaited` is whether another program starts after this one. `machine` is the copy whose
+/// machine this one runs on.
 fn policy(
     spec: &ProgramSpec,
     platform: Platform,
     is_awaited: bool,
+    machine: usize,
     shares_machine: bool,
 ) -> Policy {
     use RestartPolicy::{Always, Failure, Fault, Success};
@@ -83,7 +83,7 @@ fn policy(
             .unwrap_or(STOP_TIMEOUT_US),
         // Stopping a pod's first container replaces the pod.
         shares_machine: shares_machine && (pod.is_none() || options.shared_with.is_some()),
-        pod: None,
+        pod: options.layers.has_pod().then_some(machine),
         lifetime: match options.layers.common.pod_change() {
             Some(PodChange::Adds) => Lifetime::FromUpgrade,
             Some(PodChange::Removes) => Lifetime::UntilUpgrade,
