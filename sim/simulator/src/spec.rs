@@ -65,6 +65,13 @@ use zabsim_types::{CallId, Op, ServerId, Time};
 /// version 0 with the first zxid of its epoch, which is this value.
 pub(crate) const FIRST_REAL_VERSION: i64 = 1 << 32;
 
+/// The login of the superuser, unless the scenario has its own.
+pub const OPERATOR_LOGIN: &str = "super:test";
+
+/// The kubelet's first and longest restart delay, in microseconds. Source: Kubernetes' "Pod
+/// Lifecycle", under "Container restart policy".
+pub(crate) const KUBELET_BACKOFF_US: (u64, u64) = (10_000_000, 300_000_000);
+
 /// The default time from SIGTERM to SIGKILL, in microseconds.
 pub(crate) const STOP_TIMEOUT_US: u64 = 10_000_000;
 

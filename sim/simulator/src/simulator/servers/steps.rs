@@ -13,7 +13,7 @@ use crate::environment::server_process::{
 use crate::record::trace::{Actor, Entry, ProcessEvent};
 use crate::simulator::Simulator;
 use crate::simulator::servers::backend::Crash;
-use crate::spec::Unsynced;
+use crate::spec::{KUBELET_BACKOFF_US, Unsynced};
 use std::collections::VecDeque;
 use zab::PeerId;
 use zabsim_invariants::Observed;
@@ -21,9 +21,6 @@ use zabsim_server::{Effect, Input, Stage};
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
-
-/// The kubelet's first and longest restart delay, in microseconds.
-const KUBELET_BACKOFF_US: (u64, u64) = (10_000_000, 300_000_000);
 
 impl Simulator {
     /// Starts a server that is down.

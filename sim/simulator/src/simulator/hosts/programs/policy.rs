@@ -1,7 +1,9 @@
 //! Translates the programs' options into policies of the supervisor.
 
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{Platform, PodChange, ProgramKind, Readiness, RestartPolicy, STOP_TIMEOUT_US};
+use crate::spec::{
+    KUBELET_BACKOFF_US, Platform, PodChange, ProgramKind, Readiness, RestartPolicy, STOP_TIMEOUT_US,
+};
 use std::collections::BTreeSet;
 use zabsim_machine::internal::supervisor::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
 
@@ -14,9 +16,9 @@ const DOCKER_BACKOFF: Backoff = Backoff {
     reset_after_us: 10_000_000,
 };
 
-/// The constants of Kubernetes' "Pod Lifecycle", under "Container restart policy".
+/// The kubelet forgets a failure after ten minutes.
 const KUBERNETES_BACKOFF: Backoff = Backoff {
-    delay_us_max: 300_000_000,
+    delay_us_max: KUBELET_BACKOFF_US.1,
     reset_after_us: 600_000_000,
 };
 
