@@ -64,8 +64,8 @@ fn render_totals(summary: &Summary, insights: &Insights, out: &mut String) {
     let seconds = summary.wall_ms.max(1) as f64 / 1_000.0;
     line!(
         out,
-        "{} runs in {}: {:.1} per second, {} of virtual time",
-        grouped(summary.runs),
+        "{} in {}: {:.1} per second, {} of virtual time",
+        counted(summary.runs, "run"),
         format_duration_ms(summary.wall_ms),
         summary.runs as f64 / seconds,
         format_duration_ms(summary.virtual_ms)

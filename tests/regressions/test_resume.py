@@ -15,7 +15,7 @@ def start(project, program, **keys):
     """Run the first of a campaign's three seeds."""
     project.scenario(program, **keys)
     options = ["--seeds", "1..3", "--jobs", "1", "--for", "1ms", "--out", "night"]
-    assert "\n1 runs in " in project.zabsim("campaign", "app.toml", *options)
+    assert "\n1 run in " in project.zabsim("campaign", "app.toml", *options)
 
 
 @pytest.mark.parametrize(("name", "keys"), [

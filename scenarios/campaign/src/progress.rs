@@ -123,7 +123,6 @@ fn status_line(totals: &Totals, rate_milli: u64, left_ms: u64) -> String {
     if totals.runs() == 0 {
         return "waiting for the first run to finish".to_string();
     }
-    let (reached, marks) = totals.marks();
     let failures = match totals.failures() {
         0 => "no failures".to_string(),
         1 => "1 failure".to_string(),
@@ -137,7 +136,7 @@ fn status_line(totals: &Totals, rate_milli: u64, left_ms: u64) -> String {
     };
     let left_s = left_ms.div_ceil(1_000);
     format!(
-        "{runs} run{} ({}.{}/{unit}), {} left; {}; {failures}; {reached} of {marks} marks",
+        "{runs} run{} ({}.{}/{unit}), {} left; {}; {failures}",
         if runs == 1 { "" } else { "s" },
         rate_milli / 1_000,
         rate_milli % 1_000 / 100,

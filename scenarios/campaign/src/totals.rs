@@ -303,12 +303,6 @@ impl Totals {
         self.failed.count()
     }
 
-    /// Returns the number of coverage marks reached, and the total number of marks.
-    pub fn marks(&self) -> (usize, usize) {
-        let reached = self.marks.values().filter(|count| **count > 0).count();
-        (reached, self.marks.len())
-    }
-
     /// Formats the verdict counts, as in `12 pass, 1 stuck`.
     pub fn verdicts(&self) -> String {
         let details: Vec<String> = self
