@@ -6,7 +6,8 @@
 //! and snapshot files, and starts a new *generation* of them.
 //!
 //! The check runs `zab`'s full recovery at every crash and at the end, and rebuilds the tree after
-//! every snapshot. At role changes it reads only new bytes. The rules are:
+//! every snapshot. At role changes it reads only new bytes. It also recovers a sample of the states
+//! that a crash between two disk operations could leave. The rules are:
 //!
 //! - Recovery succeeds, unless the disk was damaged.
 //! - The recovered tail is the durable tail. A crash may also keep unsynced appends, or interrupt a
@@ -70,7 +71,7 @@ impl DiskOnlyRecovery {
         let offline = zab::recover_offline(files);
         let read = match &offline {
             Ok(offline) => {
-                check_tail_after_crash(check_log, server, offline.last);
+                check_tail_after_crash(check_log, server, server.tail_range_at_crash, offline.last);
                 self.read_history(
                     ensemble,
                     check_log,
@@ -340,6 +341,34 @@ impl DiskOnlyRecovery {
     }
 }
 
+/// Checks that a running server could restart from `files`, which a power loss could leave now.
+pub(super) fn at_crash_state(
+    ensemble: &mut ObservedEnsemble,
+    check_log: &mut CheckLog,
+    id: ServerId,
+    files: &Files,
+) {
+    let server = ensemble.server(id);
+    if server.may_misread() {
+        return;
+    }
+    match zab::recover_offline(files) {
+        Ok(offline) => {
+            let range = server.disk.tail_range_after_crash();
+            check_tail_after_crash(check_log, server, range, offline.last);
+            check_rebuilt_tree(ensemble, check_log, id, &offline);
+        }
+        Err(reason) => check_log.violate(ID, || {
+            diagnosis!(
+                "recovery-failed",
+                "{id} could not restart if it lost power now: {reason}"
+            )
+            .about(id)
+            .with_error(reason)
+        }),
+    }
+}
+
 /// Checks that a restart would rebuild the right tree and configuration for its last zxid.
 fn check_rebuilt_tree(
     ensemble: &mut ObservedEnsemble,
@@ -399,11 +428,15 @@ fn awaits_end_of_received_snapshot(
 }
 
 /// Checks that the recovered tail `last` is within the range that the crash could leave.
-fn check_tail_after_crash(check_log: &mut CheckLog, server: &Server, last: Zxid) {
+fn check_tail_after_crash(
+    check_log: &mut CheckLog,
+    server: &Server,
+    (durable, issued): (Zxid, Zxid),
+    last: Zxid,
+) {
     if server.may_misread() {
         return;
     }
-    let (durable, issued) = server.tail_range_at_crash;
     check_log.require(ID, durable <= last && last <= issued, || {
         diagnosis!(
             "tail-after-crash-out-of-range",

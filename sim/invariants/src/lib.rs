@@ -433,6 +433,13 @@ impl Checks {
         committed_durability::on_loss(&self.ensemble, &mut self.check_log, server);
     }
 
+    /// Checks `files` that a crash of the running server could leave now.
+    #[doc(hidden)]
+    pub fn at_crash_state(&mut self, at: Time, server: ServerId, files: &Files) {
+        self.check_log.set_time(at);
+        disk_only_recovery::at_crash_state(&mut self.ensemble, &mut self.check_log, server, files);
+    }
+
     /// Checks a server's durable `files` after it changed its role or phase.
     pub fn at_role_change(&mut self, at: Time, server: ServerId, files: &Files) {
         let phase = self.ensemble.server(server).phase();

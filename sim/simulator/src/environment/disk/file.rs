@@ -8,7 +8,7 @@ use zabsim_machine::internal::Stream;
 pub(crate) const SECTOR: usize = 512;
 
 /// The contents of a file on disk and in the page cache.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct File {
     /// Synced bytes. They survive any crash, and change only through truncation or an injected bit
     /// flip.

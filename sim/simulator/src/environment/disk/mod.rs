@@ -33,6 +33,7 @@
 //! remaining corruption. A *bad read* returns wrong data once and does not change the disk.
 
 mod crash_report;
+mod crash_state;
 mod file;
 #[cfg(test)]
 mod tests;

@@ -3,6 +3,7 @@
 //! `server` and `client` are zero-based indexes. `quiescence.rs` defines a *quiet* and an *idle*
 //! ensemble.
 
+mod crash_states;
 mod progress;
 mod quiescence;
 mod segment_boundary;

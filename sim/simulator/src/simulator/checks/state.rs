@@ -33,7 +33,9 @@ pub(crate) struct StepChecks {
     /// off for real servers and after recording has stopped.
     is_enabled: bool,
     /// Number of observations passed to the step checks.
-    observations: u64,
+    pub(super) observations: u64,
+    /// The cost of the crash states that were checked, in bytes.
+    pub(super) crash_state_bytes: u64,
     /// The real time that the step checks spent on the observations that were timed, in
     /// nanoseconds. Only a sample of the observations is timed.
     sampled_checks_ns: u64,
@@ -51,6 +53,7 @@ impl StepChecks {
             next_sample_at: Time::ZERO,
             is_enabled: true,
             observations: 0,
+            crash_state_bytes: 0,
             sampled_checks_ns: 0,
             disk_checks_ns: 0,
         }

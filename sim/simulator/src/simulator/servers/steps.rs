@@ -84,9 +84,9 @@ impl Simulator {
     /// Completes a disk operation, unless the server has crashed since `incarnation`. Disk
     /// operations complete even while the process is paused.
     pub(in crate::simulator) fn disk_operation_due(&mut self, server: usize, incarnation: u32) {
-        let process = &mut self.servers.processes[server];
-        if process.incarnation == incarnation {
-            let input = process.disk.complete(self.now);
+        if self.servers[server].incarnation == incarnation {
+            self.check_crash_state(server);
+            let input = self.servers.processes[server].disk.complete(self.now);
             self.check_completion(server, &input);
             self.server_input(server, Input::Zab(input));
         }
