@@ -7,7 +7,7 @@ use crate::edit::{faults_of_seed, relabel, retain_starting_in};
 use crate::subject::Subject;
 use std::collections::BTreeSet;
 use zabsim_simulator::internal::guide::branch_at;
-use zabsim_simulator::internal::spec::{Action, Fault, FaultGoal, Trigger};
+use zabsim_simulator::internal::spec::{Action, Fault, FaultGoal, ScriptedOp, Trigger};
 use zabsim_simulator::internal::{RANDOM_PREFIX, Stream};
 
 /// The range of the time from the branch point to the end of all faults, in ticks.
@@ -33,6 +33,14 @@ pub trait Derivable: Subject {
     /// Whether a branch of `parent` may have a shorter period of faults than this subject.
     fn may_shorten(&self, parent: &Self) -> bool;
 
+    /// Whether a branch may send additional requests. They would change a user's own workload.
+    fn may_add_ops(&self) -> bool {
+        false
+    }
+
+    /// Adds an operation that may have any outcome. See [`Self::may_add_ops`].
+    fn add_op(&mut self, _op: ScriptedOp) {}
+
     /// Returns the scenario of the run with `seed`, or `None` if it is invalid.
     fn finish(self, seed: u64) -> Option<Self>;
 }
@@ -40,6 +48,7 @@ pub trait Derivable: Subject {
 /// A derived scenario that is being built.
 pub(super) struct Branch<S> {
     pub(super) scenario: S,
+    pub(super) may_add_ops: bool,
     /// The time of the branch point in microseconds.
     at_us: u64,
     /// A label suffix that no fault of the parent has.
@@ -69,6 +78,7 @@ impl<S: Derivable> Branch<S> {
         let suffix = suffixes.find(|suffix| !is_used(suffix))?;
         let mut branch = Branch {
             scenario,
+            may_add_ops: subject.may_add_ops(),
             at_us,
             suffix,
         };

@@ -1,11 +1,14 @@
 //! Generates an *interruption*: a fault that fires exactly at a landmark, and a few that follow it.
 //! A [`Landmark`] is an event of the parent's run. Most of the faults target the landmark's
-//! process, its peer or the leader.
+//! process, its peer or the leader. A *hold* can first slow that process down, so that its state lasts
+//! until the fault, and clients can send requests in that state.
 //!
 //! Delays and durations are sampled on a logarithmic scale, because the window of a race can be one
 //! disk write, the time between two heartbeats or a session timeout.
 
 use super::branch::{Branch, Derivable};
+use super::durations::logarithmic_us;
+use super::requests;
 use zabsim_simulator::internal::guide::StepFault;
 use zabsim_simulator::internal::spec::limits::{Landmark, LandmarkEvent, Process};
 use zabsim_simulator::internal::spec::{
@@ -31,6 +34,12 @@ const TAKEOVER_PER_MILLE: u32 = 500;
 /// event.
 const RECURRENCE_PER_MILLE: u32 = 500;
 
+/// The probability, per 1,000, that a server is held in its state until the first fault.
+const HOLD_PER_MILLE: u32 = 350;
+
+/// The probability, per 1,000, that clients send requests at the landmark.
+const REQUESTS_PER_MILLE: u32 = 500;
+
 /// Adds an interruption whose first fault is of a random kind. Returns `None` if the landmark's
 /// process is protected from faults.
 pub(super) fn add_any<S: Derivable>(
@@ -47,7 +56,13 @@ pub(super) fn add_any<S: Derivable>(
         Process::Server(_) => 0,
         Process::Client(_) | Process::Program(_) => sampler.stream.range((0, round_trip_us)),
     };
-    sampler.add(landmark, delay_us, step);
+    let mut start = (trigger_at(landmark), delay_us);
+    if let Process::Server(id) = landmark.process
+        && sampler.stream.per_mille(HOLD_PER_MILLE)
+    {
+        start = (sampler.add_hold(id, landmark), 0);
+    }
+    sampler.add(landmark, start, step);
     Some(())
 }
 
@@ -79,7 +94,7 @@ pub(super) fn add_step_fault<S: Derivable>(
             (0, sampler.lasting(Action::SlowDisk { target, extra_us }))
         }
     };
-    sampler.add(landmark, delay_us, step);
+    sampler.add(landmark, (trigger_at(landmark), delay_us), step);
     Some(())
 }
 
@@ -144,8 +159,42 @@ impl<S: Derivable> Sampler<'_, S> {
         &self.branch.scenario
     }
 
-    /// Adds `first` at `delay_us` after the landmark, and then the faults that follow it.
-    fn add(&mut self, landmark: &Landmark, delay_us: u64, first: Step) {
+    /// Slows the server `id` down from the landmark on, and returns a trigger within that time.
+    fn add_hold(&mut self, id: ServerId, landmark: &Landmark) -> Trigger {
+        let tick_us = self.branch.tick_us();
+        let lasts_us = logarithmic_us(self.stream, tick_us / 10, 4 * tick_us);
+        let (target, extra_us) = (Target::Server(id), (lasts_us, lasts_us));
+        let is_built_in = self.scenario().plan().ensemble.real_servers.is_none();
+        let action = match (self.stream.below(3), landmark.peer) {
+            (0, Some(peer)) => Action::Stall {
+                between: target,
+                and: Target::Server(peer),
+            },
+            (1, _) if is_built_in => Action::SlowStage {
+                target,
+                stage: self.stream.pick(&STAGES).to_string(),
+                extra_us,
+            },
+            _ => Action::SlowDisk { target, extra_us },
+        };
+        let label = (self.branch).add_fault("hold", trigger_at(landmark), (action, Some(lasts_us)));
+        let delay_us = self.stream.range((lasts_us / 4, lasts_us));
+        self.add_requests(&label, delay_us);
+        Trigger::After { label, delay_us }
+    }
+
+    /// Sometimes adds requests within `window_us` of the fault with this label.
+    fn add_requests(&mut self, label: &str, window_us: u64) {
+        let clients = self.scenario().plan().clients;
+        if self.branch.may_add_ops && clients > 0 && self.stream.per_mille(REQUESTS_PER_MILLE) {
+            for op in requests::sample(label, (clients, window_us), self.stream) {
+                self.branch.scenario.add_op(op);
+            }
+        }
+    }
+
+    /// Adds `first` at `delay_us` after `start`, and then the faults that follow it.
+    fn add(&mut self, landmark: &Landmark, (start, delay_us): (Trigger, u64), first: Step) {
         // Start the later faults while the first is active, because overlapping faults find more
         // bugs than the same faults in sequence.
         let overlap_us = first.1.unwrap_or(4 * self.branch.tick_us());
@@ -157,7 +206,8 @@ impl<S: Derivable> Sampler<'_, S> {
             }
         );
         let has_other_quorum = crashes_one_server && self.scenario().plan().ensemble.voters >= 3;
-        let label = self.add_delayed("interrupt", trigger_at(landmark), delay_us, first.clone());
+        let label = self.add_delayed("interrupt", start, delay_us, first.clone());
+        self.add_requests(&label, overlap_us);
         if has_other_quorum && self.stream.per_mille(TAKEOVER_PER_MILLE) {
             let takeover = self.add_takeover("takeover", label, overlap_us);
             // Sometimes crash the server again at the same kind of event. Its recovery then differs
@@ -402,12 +452,4 @@ impl<S: Derivable> Sampler<'_, S> {
         let max_us = logarithmic_us(self.stream, tick_us / 20, 4 * tick_us);
         (max_us / 2, max_us)
     }
-}
-
-/// Samples a duration from `min_us` to `max_us`, with the same weight for each power of two.
-pub fn logarithmic_us(stream: &mut Stream, min_us: u64, max_us: u64) -> u64 {
-    let (min_us, max_us) = (min_us.max(1), max_us.max(min_us).max(1));
-    let doublings = u64::from((max_us / min_us).ilog2());
-    let from_us = min_us << stream.range((0, doublings));
-    stream.range((from_us, max_us.min(2 * from_us)))
 }

@@ -2,10 +2,12 @@
 //! A move adds only faults that the ensemble can survive.
 
 mod branch;
+mod durations;
 mod interruption;
+mod requests;
 
 pub use branch::Derivable;
-pub use interruption::logarithmic_us;
+pub use durations::logarithmic_us;
 
 use branch::Branch;
 use zabsim_simulator::internal::Stream;

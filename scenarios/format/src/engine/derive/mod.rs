@@ -19,7 +19,7 @@ use std::borrow::Cow;
 use zabsim_driver::internal::{Derivable, Moves};
 use zabsim_simulator::internal::guide::StepFault;
 use zabsim_simulator::internal::spec::limits::Landmark;
-use zabsim_simulator::internal::spec::{Branching, FaultGoal};
+use zabsim_simulator::internal::spec::{Branching, FaultGoal, ScriptedOp};
 use zabsim_simulator::internal::{PlanEntry, Stream, validate_entries};
 use zabsim_support::streams;
 
@@ -60,6 +60,15 @@ impl Derivable for Scenario {
 
     fn may_shorten(&self, parent: &Scenario) -> bool {
         !self.has_script() && self.programs.is_empty() && parent.holds.is_empty()
+    }
+
+    fn may_add_ops(&self) -> bool {
+        self.generate_all
+    }
+
+    fn add_op(&mut self, op: ScriptedOp) {
+        self.plan.ops.push(op);
+        (self.expect.outcomes).resize(self.plan.ops.len(), Vec::new());
     }
 
     fn finish(mut self, seed: u64) -> Option<Scenario> {

@@ -5,45 +5,24 @@
 //! deep subtrees, names that are prefixes of each other, or equal or large values. It also hides
 //! missing timers and messages, because the next request makes up for them. Here, each burst
 //! coincides with a fault or with the servers' own work: a snapshot, a sweep or a session's expiry.
+//!
+//! The ensemble, the workloads, the faults and the [`Shape`] of the requests are independent choices,
+//! so that every combination occurs.
 
-use super::{focused, incidents, logarithmic_us};
+use super::shape::Shape;
+use super::{focused, generate_scenario, incidents, logarithmic_us};
 use crate::engine::format::Scenario;
 use std::collections::BTreeSet;
 use zabsim_simulator::internal::Stream;
-use zabsim_simulator::internal::spec::{ScriptedOp, Trigger};
+use zabsim_simulator::internal::spec::{Ensemble, ScriptedOp, Trigger};
 use zabsim_support::streams;
 use zabsim_types::{Acl, AddWatchMode, CreateMode, Op, Time, ZPath};
 
-/// The names of nodes. Some are prefixes of others, sort on either side of `/`, differ only in
-/// letter case, or look like the names that servers generate.
-const NAMES: [&str; 12] = [
-    "a",
-    "a",
-    "ab",
-    "a.b",
-    "a0",
-    "A",
-    "b",
-    "a b",
-    "é",
-    "...",
-    "zookeeper2",
-    "a0000000001",
-];
-
-/// The sizes of values in bytes, around the limits of short length fields.
-const VALUE_BYTES: [(u64, usize); 6] = [(8, 0), (40, 1), (8, 7), (2, 128), (2, 256), (1, 4_097)];
-
-/// The sizes in some runs, with which a few unsynced records span several disk sectors.
-const LARGE_VALUE_BYTES: [(u64, usize); 3] = [(1, 1), (2, 400), (1, 1_100)];
-
-/// The maximum number of components of a path.
-const DEPTH_MAX: usize = 5;
-
-/// Generates the bursty scenario of `seed`, on the ensemble and the faults of the focused one.
+/// Generates the bursty scenario of `seed`, on the basis of the focused one.
 pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
     let mut scenario = focused::generate(subject, seed);
     let mut stream = Stream::new(seed, streams::SWARM_BURSTY, 0);
+    mix_with_general(&mut scenario, generate_scenario(subject, seed), &mut stream);
     let plan = &mut scenario.plan;
     let session_us = u64::from(plan.session_timeout_ms) * 1_000;
     plan.ensemble.sweep_interval_ms = *stream.pick(&[20, 200, 2_000]);
@@ -82,14 +61,9 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
     {
         last.lasts_us = Some(2 * plan.safety_us + 3 * session_us);
     }
-    let names = Vec::from_iter((0..stream.range((2, 4))).map(|_| *stream.pick(&NAMES)));
     let mut tree = Tree {
-        value_bytes: match stream.per_mille(250) {
-            true => &LARGE_VALUE_BYTES,
-            false => &VALUE_BYTES,
-        },
+        shape: Shape::sample(&mut stream),
         stream,
-        names,
         nodes: BTreeSet::new(),
         latest: String::new(),
     };
@@ -98,7 +72,10 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
         at_us = at_us.max(start_us);
         let first = plan.ops.len();
         let gap_us_max = *tree.stream.pick(&[200, 5_000, 40_000]);
-        for _ in 0..tree.stream.range((1, 30)) {
+        let count = tree.shape.sample_burst(&mut tree.stream);
+        // A long burst must arrive faster than the servers handle it.
+        let gap_us_max = gap_us_max.min(1_000_000 / count);
+        for _ in 0..count {
             if tree.stream.per_mille(250) {
                 client = 1 + tree.stream.below(plan.clients.into()) as u32;
             }
@@ -121,16 +98,33 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
     let last_us = starts_us.fold(at_us.max(2 * plan.safety_us), u64::max);
     plan.safety_us = last_us + tree.stream.range((1, 3 * session_us));
     scenario.expect.outcomes = vec![Vec::new(); plan.ops.len()];
-    scenario.workloads.clear();
     scenario
+}
+
+/// Replaces some parts of a focused `scenario` with those of a `general` one, or removes them.
+fn mix_with_general(scenario: &mut Scenario, general: Scenario, stream: &mut Stream) {
+    let plan = &mut scenario.plan;
+    if stream.per_mille(250) {
+        // The general scenario's own operations would have to add its joiners.
+        plan.ensemble = Ensemble {
+            tick_ms: plan.ensemble.tick_ms,
+            joiners: 0,
+            upgrade_local_sessions: true,
+            ..general.plan.ensemble
+        };
+    }
+    if stream.per_mille(100) {
+        plan.clients = stream.range((5, 16)) as u32;
+    }
+    if stream.per_mille(700) {
+        scenario.workloads.clear();
+    }
 }
 
 /// Samples operations that mostly succeed.
 struct Tree {
     stream: Stream,
-    names: Vec<&'static str>,
-    /// The sizes of values in bytes, with their weights.
-    value_bytes: &'static [(u64, usize)],
+    shape: Shape,
     /// The nodes that would exist if all operations had succeeded.
     nodes: BTreeSet<String>,
     /// The path of the latest operation. Empty for the root.
@@ -142,6 +136,7 @@ impl Tree {
     fn nearby_path(&mut self) -> String {
         let any = self.stream.below(self.nodes.len() as u64 + 1) as usize;
         match self.stream.below(4) {
+            _ if self.stream.per_mille(self.shape.descent_per_mille) => {}
             0 => self.latest.truncate(self.latest.rfind('/').unwrap_or(0)),
             1 => {}
             _ => self.latest = self.nodes.iter().nth(any).cloned().unwrap_or_default(),
@@ -162,7 +157,7 @@ impl Tree {
         let watch = self.stream.per_mille(600);
         match kind {
             11 | 12 => Op::Multi {
-                ops: (0..self.stream.range((2, 5)))
+                ops: (0..self.stream.range((2, self.shape.multi_max)))
                     .map(|_| self.sample_write())
                     .collect(),
             },
@@ -186,7 +181,7 @@ impl Tree {
 
     fn sample_write(&mut self) -> Op {
         let mut path = self.nearby_path();
-        let value = vec![*self.stream.pick(b"xy"); self.stream.pick_weighted(self.value_bytes)];
+        let value = self.shape.sample_value(&mut self.stream);
         let (data, version) = (
             Some(value.into()),
             *self.stream.pick(&[-1, -1, -1, -1, 0, 1]),
@@ -203,7 +198,9 @@ impl Tree {
                 version,
             };
         }
-        if exists && (self.stream.per_mille(300) || path.matches('/').count() >= DEPTH_MAX) {
+        if exists
+            && (self.stream.per_mille(300) || path.matches('/').count() >= self.shape.depth_max)
+        {
             return Op::SetData {
                 path: path.into(),
                 data,
@@ -211,7 +208,7 @@ impl Tree {
             };
         }
         if exists || path.is_empty() {
-            path = format!("{path}/{}", self.stream.pick(&self.names));
+            path = format!("{path}/{}", self.stream.pick(&self.shape.names));
         }
         let ttl_ms = logarithmic_us(&mut self.stream, 1_000, 2_000_000) as i64 / 1_000;
         let mode = self.stream.pick_weighted(&[
@@ -262,5 +259,43 @@ mod tests {
             );
         }
         assert!(deep > 50 && idle > 50, "{deep} deep, {idle} idle");
+    }
+
+    #[test]
+    fn each_usual_limit_is_sometimes_exceeded_together_with_each_other_choice() {
+        let subject = library::find("swarm").expect("a library scenario");
+        let generated = Vec::from_iter((0..1_500).map(|seed| generate(&subject, seed)));
+        fn has_op(scenario: &Scenario, is_wanted: fn(&Op) -> bool) -> bool {
+            scenario.plan.ops.iter().any(|it| is_wanted(&it.op))
+        }
+        let extremes: [fn(&Scenario) -> bool; 5] = [
+            |it| it.plan.ops.len() > 1_000,
+            |it| {
+                has_op(it, |op| {
+                    op.path().is_some_and(|it| it.matches('/').count() > 8)
+                })
+            },
+            |it| has_op(it, |op| op.path().is_some_and(|it| it.len() > 300)),
+            |it| has_op(it, |op| matches!(op, Op::Multi { ops } if ops.len() > 20)),
+            |it| {
+                has_op(
+                    it,
+                    |op| matches!(op, Op::Create { data: Some(it), .. } if it.len() > 0xffff),
+                )
+            },
+        ];
+        let others: [fn(&Scenario) -> bool; 3] = [
+            |it| !it.workloads.is_empty(),
+            |it| it.plan.ensemble.servers() > 3,
+            |it| it.random.is_some(),
+        ];
+        for (row, extreme) in extremes.iter().enumerate() {
+            for (column, other) in others.iter().enumerate() {
+                assert!(
+                    generated.iter().any(|it| extreme(it) && other(it)),
+                    "{row} {column}"
+                );
+            }
+        }
     }
 }

@@ -16,6 +16,7 @@ mod ensemble;
 pub(crate) mod focused;
 mod incidents;
 mod operations;
+mod shape;
 mod workloads;
 
 use super::format::{Expect, Scenario};
