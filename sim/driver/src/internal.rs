@@ -16,7 +16,7 @@ pub use crate::skips::Skips;
 pub use crate::subject::Subject;
 pub use crate::symptoms::{Symptom, Symptoms, fingerprint_of};
 pub use crate::tally::{SetOutcome, Summary, Tally};
-pub use crate::verify::{run_other_faults, run_variations, verification_json};
+pub use crate::verify::{other_seeds, run_other_faults, run_variations, verification_json};
 
 pub mod cargo {
     pub use crate::cargo::*;

@@ -41,6 +41,11 @@ pub fn run_variations<'a, T: Send + 'a>(
     })
 }
 
+/// Returns the seeds of the runs with other faults. Variations use those between them and `seed`.
+pub fn other_seeds(seed: u64, count: u64) -> impl Iterator<Item = u64> {
+    (0..count).map(move |number| seed.wrapping_add((1 << 20) + number))
+}
+
 /// Adds `runs` with other random faults to a `result` without a failure, until the failure recurs.
 pub fn run_other_faults<'a, T: Send + 'a>(
     result: &mut Verification<T>,

@@ -216,6 +216,28 @@ mod tests {
     }
 
     #[test]
+    fn a_fix_must_also_pass_with_other_faults() {
+        let run = |seeds, passes: u64| {
+            execute(move || {
+                let runs = std::sync::Arc::new(std::sync::atomic::AtomicU64::new(0));
+                let during = Duration::from_secs(1);
+                let test = ensemble(1).faults("standard", during);
+                test.check_with(seeds, [1], |sim| {
+                    let run = runs.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+                    async move {
+                        sim.sleep(during).await;
+                        assert!(run < passes);
+                    }
+                });
+            })
+        };
+        run(verifying(None), 0);
+        // The variations come first, and all pass.
+        let message = run(verifying(Some(1)), super::DEFAULT_RUNS.get() * 3 / 2);
+        assert!(message.contains("recurs with other faults"), "{message}");
+    }
+
+    #[test]
     fn a_failure_that_a_release_saved_is_read() {
         let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("../tests/data/released-4fdc47ab/cargo-test");

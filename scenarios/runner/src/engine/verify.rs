@@ -6,7 +6,7 @@ use super::header::{CAUSE_REMARK, SITUATION_REMARK, remark};
 use super::run::{Finished, RunSettings, run_as};
 use super::stored::with_current_error;
 use zabsim_driver::internal::{
-    self as driver, Job, RunResult, Worker, run_other_faults, run_variations,
+    self as driver, Job, RunResult, Worker, other_seeds, run_other_faults, run_variations,
 };
 use zabsim_format::internal::format::Scenario;
 use zabsim_reports::internal::reason;
@@ -18,9 +18,6 @@ use zabsim_types::cause::Cause;
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::visible_json;
-
-/// The distance from a failure's seed to the seeds with other faults. Variations use those in between.
-const OTHER_SEEDS_OFFSET: u64 = 1 << 20;
 
 /// The results of a scenario's variations.
 pub type Verification = verification::Verification<FailedScenario>;
@@ -122,14 +119,13 @@ impl KnownFailure {
         self.execute(verifier, scenario, variation.seed, worker).0
     }
 
-    /// Runs the original scenario with the `number`th seed that is unrelated to the failure's.
+    /// Runs the original scenario with a seed that is unrelated to the failure's.
     fn run_other_faults(
         &self,
         verifier: &Verifier,
-        (original, number): (&Scenario, u64),
+        (original, seed): (&Scenario, u64),
         worker: &Worker,
     ) -> Outcome<FailedScenario> {
-        let seed = (verifier.original.run.seed).wrapping_add(OTHER_SEEDS_OFFSET + number);
         let (mut outcome, circumstances) = self.execute(verifier, original.clone(), seed, worker);
         if let Outcome::Failed(failed) = &mut outcome {
             // The property may also fail for a cause that the fix was never about.
@@ -213,8 +209,8 @@ pub fn verify(
     let mut result = run_variations(verifier, wanted, threads, &prepare, on_progress);
     // Other faults can last longer than those of the failure.
     if let Some(original) = failure.original.as_ref().filter(|_| failure.may_stretch) {
-        let mut runs = (0..wanted).map(|number| -> Job<'_, _> {
-            Box::new(move |worker| failure.run_other_faults(verifier, (original, number), worker))
+        let mut runs = other_seeds(verifier.original.run.seed, wanted).map(|seed| -> Job<'_, _> {
+            Box::new(move |worker| failure.run_other_faults(verifier, (original, seed), worker))
         });
         run_other_faults(&mut result, threads, &mut runs);
     }

@@ -22,6 +22,8 @@ pub type Code<'a> = &'a dyn Fn(Variation) -> Execution<'a>;
 
 /// The parts of a test that all its cases share.
 struct Declared {
+    /// The plan, without any faults.
+    plan: Plan,
     faults: Vec<Fault>,
     programs: Vec<ProgramSpec>,
     held: Vec<RequiredHolder>,
@@ -52,6 +54,7 @@ impl Case {
     ) -> Case {
         let declared = Arc::new(Declared {
             faults: std::mem::take(&mut plan.faults),
+            plan: plan.clone(),
             programs: programs.into(),
             held: held.into(),
             profile: profile.into(),
@@ -75,6 +78,17 @@ impl Case {
             case.plan.faults = faults_of_seed(self, profile, seed);
         }
         case
+    }
+
+    /// Returns the test as it was declared, or `None` if it has no random faults.
+    pub(super) fn random_test(&self) -> Option<Case> {
+        let test = Case {
+            is_listed: false,
+            plan: self.declared.plan.clone(),
+            goals: Vec::new(),
+            ..self.clone()
+        };
+        test.profile().is_some().then_some(test)
     }
 
     /// Returns the test's case for `script`, or the reason why the script does not fit the test.

@@ -3,13 +3,13 @@
 use super::case::{Case, Code};
 use crate::pool::Job;
 use crate::subject::Subject;
-use crate::verify::run_variations;
+use crate::verify::{other_seeds, run_other_faults, run_variations};
 use std::sync::Arc;
 use zabsim_simulator::internal::RunOutcome;
 use zabsim_simulator::internal::account::missed_goals;
 use zabsim_simulator::internal::spec::Trigger;
 use zabsim_simulator::internal::verification::{
-    Original, Situation, Variation, Verification, Verifier,
+    Original, Outcome, Situation, Variation, Verification, Verifier,
 };
 use zabsim_types::cause::Cause;
 
@@ -24,7 +24,8 @@ pub struct Effort {
     pub may_stretch: bool,
 }
 
-/// Verifies the fix of a `case` that lists its faults, and failed with `cause` in `situation`.
+/// Verifies the fix of a `case` that lists its faults, and failed with `cause` in `situation`. Then
+/// tries the test's other random faults, because a fix may cover only those of one run.
 pub fn verify(
     case: &Case,
     cause: Option<Cause>,
@@ -44,18 +45,7 @@ pub fn verify(
         situation,
     };
     let (goals, earliest_us) = (&case.setup().declared_goals(), case.earliest_us());
-    let prepare = |mut variation: Variation| -> Job<'_, _> {
-        for fault in &mut variation.plan.faults {
-            if let Trigger::At(at)
-            | Trigger::On {
-                not_before: at,
-                after: None,
-                ..
-            } = &mut fault.trigger
-            {
-                at.0 = at.0.max(earliest_us);
-            }
-        }
+    let job = |variation: Variation| -> Job<'_, _> {
         let execute = code(variation.clone());
         Box::new(move |_| {
             let mut outcome = execute(None, false);
@@ -72,5 +62,35 @@ pub fn verify(
             })
         })
     };
-    run_variations(verifier, effort.runs, effort.threads, &prepare, &mut |_| {})
+    let prepare = |mut variation: Variation| {
+        for fault in &mut variation.plan.faults {
+            if let Trigger::At(at)
+            | Trigger::On {
+                not_before: at,
+                after: None,
+                ..
+            } = &mut fault.trigger
+            {
+                at.0 = at.0.max(earliest_us);
+            }
+        }
+        job(variation)
+    };
+    let mut result = run_variations(verifier, effort.runs, effort.threads, &prepare, &mut |_| {});
+    if let Some(test) = case.random_test().filter(|_| effort.may_stretch) {
+        let mut runs = other_seeds(case.seed, effort.runs).map(|seed| -> Job<'_, _> {
+            let run = job(test.generate(seed).variation());
+            Box::new(move |worker| {
+                let mut outcome = run(worker);
+                if let Outcome::Failed(failed) = &mut outcome {
+                    // A decisive circumstance is a cause of its own, and the record does not name it.
+                    failed.is_same &= failed.details.1.report.circumstances.decisive().is_none();
+                    failed.is_stretched = false;
+                }
+                outcome
+            })
+        });
+        run_other_faults(&mut result, effort.threads, &mut runs);
+    }
+    result
 }
