@@ -58,6 +58,7 @@ jobs:
           components: llvm-tools
       - uses: Swatinem/rust-cache@v2
       - run: cargo xtask optimized
+      - run: python3 -m venv target/examples/python && target/examples/python/bin/pip install kazoo==2.11.0
       # Every shard starts from the same corpus, which earlier campaigns built.
       - uses: actions/cache/restore@v4
         with:
@@ -71,7 +72,7 @@ jobs:
           SHARD: ${{ matrix.shard }}
         run: |
           code=0
-          target/night/zabsim campaign swarm standard \
+          target/night/zabsim campaign swarm standard tests/clients/recipes/kazoo-model.toml \
             --seeds "$((GITHUB_RUN_NUMBER * 1000000000)).." --for "$FOR" \
             --shard "$SHARD/4" --recheck 1% --shrink-for 20m --corpus corpus --out night || code=$?
           case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
