@@ -433,3 +433,11 @@ def test_a_run_warns_if_an_accepted_exit_prevents_the_recovery_checks(project):
     project.scenario(app("run(lambda *_: fresh or sys.exit('gave up'))"), servers=1, fault=[EXPIRE],
                      accept=accept)
     assert "an accepted failure ended app" in project.zabsim("run", "app.toml")
+
+
+def test_a_fault_that_the_program_had_long_survived_is_not_the_first_suspect(project):
+    program = service("sleep 9; echo wrong", expect=[{"never_prints": "^wrong"}])
+    faults = [fault(KILL, at=4, lasts=1), fault({"pause": "app"}, at=12, lasts=1)]
+    project.scenario(program, duration="20s", fault=faults)
+    _, summary = campaign(project, "--seeds", "1..1")
+    assert list(causes(summary)) == ["app was paused"]

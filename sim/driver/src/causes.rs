@@ -19,6 +19,10 @@ const CAUSE_COST: f64 = 3.0;
 /// the most telling of the circumstances that the failed runs share.
 const POSITION_WEIGHT: f64 = 0.3;
 
+/// The same weight for naming a cause with one run. By chance, every run has some circumstance that
+/// few passing runs have, which must not displace a telling one.
+const SINGLE_RUN_WEIGHT: f64 = 2.5;
+
 /// The smallest number of parts that are joined. In a short campaign, two bugs often give two or three
 /// parts that one circumstance, such as a lost connection, describes about as well.
 const JOINED_MIN: usize = 4;
@@ -123,6 +127,7 @@ impl<R: Ord> Causes<R> {
             });
         }
         while join_triggers(&mut parts, passing).is_some() {}
+        (0..parts.len()).for_each(|index| _ = rename_single_run(&mut parts, index, passing));
         let causes = parts.iter().map(|it| it.cause(passing, candidates));
         let mut causes = Vec::from_iter(causes);
         causes.sort_by_key(|it| it.examples[0]);
@@ -222,6 +227,27 @@ fn join_triggers<'a, R>(parts: &mut Vec<Part<'a, R>>, passing: &[&PassingRuns]) 
         }),
     }
     Some(())
+}
+
+/// Gives a part with one run its most plausible name, unless another part has that name.
+fn rename_single_run<R>(
+    parts: &mut [Part<'_, R>],
+    index: usize,
+    passing: &[&PassingRuns],
+) -> Option<()> {
+    let part = Some(&parts[index]).filter(|it| !it.is_decisive && count(&it.members) == 1)?;
+    let scored = (0..).zip(&part.members[0].0.texts).map(|(position, text)| {
+        let rarity = surprise(1, passed_with(text, passing));
+        (
+            SINGLE_RUN_WEIGHT * f64::from(position).ln_1p() + rarity,
+            text,
+        )
+    });
+    let (_, text) = scored.min_by(|a, b| a.0.total_cmp(&b.0))?;
+    parts
+        .iter()
+        .all(|it| it.text != text)
+        .then(|| parts[index].text = text)
 }
 
 fn texts_of<'a, R>(members: &[Member<'a, R>]) -> BTreeSet<&'a str> {
@@ -332,6 +358,13 @@ mod tests {
         assert_eq!(separate(&failed, &passed), causes([("c", 54)]));
         let failed = [failed, vec!["tc"; 12]].concat();
         assert_eq!(separate(&failed, &passed), causes([("c", 54), ("t", 12)]));
+    }
+
+    #[test]
+    fn a_single_run_is_not_named_by_a_rare_coincidence() {
+        let passed = ["abcdefghi"; 10];
+        assert_eq!(separate(&["abcdefghiz"], &passed), causes([("a", 1)]));
+        assert_eq!(separate(&["abcdefghiz"; 4], &passed), causes([("z", 4)]));
     }
 
     #[test]

@@ -24,10 +24,10 @@ pub(super) enum Kind {
     Crash,
     Shutdown,
     Pause,
-    ClockJump,
     Expiry,
     NoReply,
     Disconnection,
+    ClockJump,
     Restart,
     OtherHostFault,
     /// A fault of some kind, whatever its target.
@@ -45,6 +45,17 @@ pub(super) struct Event {
     pub(super) subject: String,
     /// The start and the end of each occurrence.
     pub(super) periods: Vec<(Time, Time)>,
+}
+
+impl Event {
+    /// Returns the time between `at` and the nearest occurrence, in microseconds.
+    pub(super) fn distance_us(&self, at: Time) -> u64 {
+        let distances = self
+            .periods
+            .iter()
+            .map(|it| it.0.since(at).max(at.since(it.1)));
+        distances.min().unwrap_or(u64::MAX)
+    }
 }
 
 /// One copy of a program.
@@ -91,7 +102,7 @@ impl Events {
         events.add_inputs(run.inputs);
         events.add_orders(run.orders);
         events.add_history(run);
-        for fault in &run.report.faults {
+        for fault in run.report.faults.iter().filter(|it| it.kind != "end") {
             // The kinds of crashes differ only in what the disk loses.
             let is_crash = fault.kind.starts_with("crash-");
             let kind = if is_crash { "crash" } else { &fault.kind };

@@ -42,6 +42,10 @@ const REPORT_LOOKBACK_US: u64 = 30_000_000;
 /// fault, in microseconds.
 const ACKNOWLEDGMENT_US: u64 = 2_000_000;
 
+/// The additional distance from a failure's onset at which a fault is less suspect than the nearest
+/// one, in microseconds.
+const NEARBY_US: u64 = 2_000_000;
+
 /// The maximum number of circumstances of a violation.
 const TEXTS_MAX: usize = 64;
 
@@ -170,6 +174,16 @@ impl RunCircumstances {
         times.filter(|it| *it <= at).max()
     }
 
+    /// Whether `text` reports a missing node, which the host has created since `last`.
+    fn is_repaired(&self, host: usize, text: &str, last: Time) -> bool {
+        let request = text.split_once(" got NoNode for ");
+        let created = request.and_then(|(program, it)| {
+            Some(format!("{program} sent create {}", it.split_once(' ')?.1))
+        });
+        let event = created.and_then(|it| self.events.all.get(&(Some(host), it)));
+        event.is_some_and(|it| it.periods.iter().any(|it| it.0 >= last))
+    }
+
     /// Returns the events up to `at`, the most telling first. With `lookback_us`, returns only the
     /// recent ones of the hosts that the violation names.
     fn ranked(
@@ -207,6 +221,25 @@ impl RunCircumstances {
                 && self.last_renewal(host, at) <= Some(last)
                 && rests.any(|it| it.is_empty() || it.starts_with('/'))
         };
+        // A failure that has an onset is rarely due to a fault that the host had long survived.
+        let onset = cause
+            .context
+            .get("progress-us")
+            .and_then(|it| it.parse().ok());
+        let onset = onset.map(Time).or(lookback_us.map(|_| at));
+        let onset = onset.filter(|_| cause.submission().is_none());
+        let own_faults = self.events.all.iter().filter(|((host, _), it)| {
+            host.is_some_and(is_named) && it.kind < Kind::Fault && it.periods[0].0 <= at
+        });
+        let nearest_us = own_faults
+            .filter_map(|it| Some(it.1.distance_us(onset?)))
+            .min();
+        // The damage of a power loss can show much later.
+        let is_distant = |event: &Event| {
+            let mut both = onset.zip(nearest_us).into_iter();
+            event.kind > Kind::PowerLoss
+                && both.any(|(at, us)| event.distance_us(at) > us + NEARBY_US)
+        };
         let routine = self.routine(at);
         let mut ranked = Vec::new();
         for ((host, text), event) in &self.events.all {
@@ -229,11 +262,14 @@ impl RunCircumstances {
             let is_misleading = event.kind == Kind::Line && host.is_some_and(is_other_copy);
             if is_recent && !is_symptom && !is_misleading && !routine.contains(&**text) {
                 let first = host
-                    .filter(|it| is_about_path(*it, event, last))
+                    .filter(|it| {
+                        is_about_path(*it, event, last) && !self.is_repaired(*it, text, last)
+                    })
                     .map(|_| Reverse(last));
                 let is_own_fault = is_named && event.kind < Kind::Fault;
                 let precedes_item = follows_submission(last, cause) == Some(false);
-                let order = (precedes_item, first.is_none(), first, !is_own_fault);
+                let is_old = is_own_fault && is_distant(event);
+                let order = (precedes_item, first.is_none(), first, !is_own_fault, is_old);
                 let rank = (order, event.kind, !is_named, Reverse(last));
                 ranked.push((rank, &**text));
             }
