@@ -109,6 +109,7 @@ fn render_totals(summary: &Summary, insights: &Insights, out: &mut String) {
     let coverage = insights.coverage.summary();
     if coverage.is_some() || !insights.properties.is_empty() {
         coverage.iter().for_each(|it| line!(out, "Coverage   {it}"));
+        (insights.coverage.omission().iter()).for_each(|it| line!(out, "Not tried  {it}"));
         if marks > 0 {
             line!(out, "Marks      {reached} of {marks} reached");
         }

@@ -14,6 +14,9 @@ pub(super) fn section(coverage: &FaultCoverage) -> Markup {
         @if let Some(summary) = coverage.summary() {
             h2 { "Sites and faults" }
             p { "The campaign " (summary) "." }
+            @if let Some(omission) = coverage.omission() {
+                p { "It did not try " (omission) "." }
+            }
             p.soft {
                 span.trial.pass { "●" } " tried, " span.trial.fail { "✕" } " tried in a run that failed, "
                 span.trial.stuck { "○" } " not yet tried. A run has several faults, so shrink a failure to find its cause. "

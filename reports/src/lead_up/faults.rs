@@ -4,6 +4,7 @@ use super::item::last_change;
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use crate::hosts::focus::AFTERMATH_US;
+use std::collections::BTreeSet;
 use zabsim_types::Time;
 use zabsim_types::recording::{FaultSpan, Lane, Liveness};
 
@@ -19,10 +20,26 @@ pub(super) fn relevant(run: &Run<'_>, subjects: &[Subject<'_>]) -> Vec<FaultSpan
         until: end_of_effect(run, fault),
         ..fault.clone()
     });
+    let is_in_time = |it: &FaultSpan| run.cause.submission() <= Some(it.until.plus(AFTERMATH_US));
+    let mut spans = Vec::from_iter(spans.filter(is_in_time));
+    let has_reached = |fault: &&FaultSpan| subjects.iter().any(|it| reached(run, fault, it));
+    let wanted = spans
+        .iter()
+        .filter(has_reached)
+        .map(|it| whole(it).to_owned());
+    let wanted = BTreeSet::from_iter(wanted);
+    spans.retain(|it| wanted.contains(whole(it)));
     spans
-        .filter(|fault| run.cause.submission() <= Some(fault.until.plus(AFTERMATH_US)))
-        .filter(|fault| subjects.iter().any(|it| reached(run, fault, it)))
-        .collect()
+}
+
+/// Returns the label of the fault that `part` belongs to: the first part of an aimed fault, or the
+/// fault that it ends.
+fn whole(part: &FaultSpan) -> &str {
+    let ended = part
+        .what
+        .strip_prefix("ends ")
+        .and_then(|it| it.split(',').next());
+    ended.unwrap_or(&part.label).trim_end_matches("-then")
 }
 
 /// Returns when a fault ended. A crash lasts until its servers have restarted.

@@ -17,7 +17,7 @@ const STAT_BYTES: usize = 68;
 const MULTI_HEADER_BYTES: usize = 9;
 
 /// Returns the size of the reply's frame in bytes, excluding its length prefix.
-pub(crate) fn reply_len(result: &OpResult) -> usize {
+pub fn reply_len(result: &OpResult) -> usize {
     REPLY_HEADER_BYTES + result.as_ref().map_or(0, body_len)
 }
 

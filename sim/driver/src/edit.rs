@@ -142,7 +142,8 @@ pub fn remove_fault<S: Subject>(scenario: &mut S, label: &str) {
     scenario.forget_fault(&removed.label);
     let mut orphans = Vec::new();
     for fault in &mut scenario.plan_mut().faults {
-        if !inherit_trigger(&mut fault.trigger, &removed) {
+        let ends_removed = fault.action.ended_label() == Some(&removed.label);
+        if ends_removed || !inherit_trigger(&mut fault.trigger, &removed) {
             orphans.push(fault.label.clone());
         }
     }
@@ -213,10 +214,13 @@ pub fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64
     });
 }
 
-/// Appends `suffix` to the fault's label and to the label that it waits for.
+/// Appends `suffix` to the fault's label and to the labels that it waits for or ends.
 pub fn relabel(fault: &mut Fault, suffix: &str) {
     fault.label += suffix;
     if let Some(label) = fault.trigger.predecessor_mut() {
         *label += suffix;
+    }
+    if let Action::End { label: Some(label) } = &mut fault.action {
+        *label = format!("{label}{suffix}").into();
     }
 }

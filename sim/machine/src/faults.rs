@@ -25,6 +25,11 @@ pub enum Impairment {
     Delay((u64, u64)),
     /// The path carries this many bytes per second.
     Bandwidth(u64),
+    /// Connection attempts fail immediately.
+    Reject {
+        /// Whether the error is `EHOSTUNREACH` instead of `ECONNREFUSED`.
+        is_unreachable: bool,
+    },
 }
 
 impl Impairment {

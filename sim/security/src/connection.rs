@@ -14,6 +14,9 @@ use zabsim_wire::{Closed, Ending, Event, Refusal, ServerConnection};
 /// The first byte of a TLS handshake. No valid frame or four-letter word starts with it.
 pub(crate) const TLS_HANDSHAKE: u8 = 0x16;
 
+/// A TLS record with the fatal alert `certificate_expired` (RFC 8446, section 6).
+const EXPIRED_ALERT: [u8; 7] = [0x15, 3, 3, 0, 2, 2, 45];
+
 /// Why a client's authentication failed. It displays as one line that includes the fix.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -63,6 +66,8 @@ pub struct Connection {
     settings: Option<Arc<TlsSettings>>,
     /// The simulated wall clock, or `None` to use the clock of `settings`.
     time: Option<UnixTime>,
+    /// Whether a handshake fails as if the client's certificate had expired.
+    is_expired: bool,
     requires_tls: bool,
     /// Whether a client certificate has yet to be passed to the codec.
     reports_certificate: bool,
@@ -94,6 +99,7 @@ impl Connection {
             codec,
             settings,
             time: None,
+            is_expired: false,
             requires_tls,
             reports_certificate,
             has_received: false,
@@ -112,7 +118,13 @@ impl Connection {
         {
             match (*first == TLS_HANDSHAKE, self.config()) {
                 (true, Some(config)) => match rustls::ServerConnection::new(Arc::new(config)) {
-                    Ok(tls) => self.tls = Some(Box::new(tls)),
+                    Ok(tls) => {
+                        self.tls = Some(Box::new(tls));
+                        if self.is_expired {
+                            self.records.extend(EXPIRED_ALERT);
+                            self.close();
+                        }
+                    }
                     Err(error) => self.fail(Problem::Tls(error.to_string())),
                 },
                 (true, None) => self.problem = Some(Problem::NoCertificates),
@@ -132,6 +144,11 @@ impl Connection {
     /// byte.
     pub fn set_time(&mut self, unix_time: Duration) {
         self.time = Some(UnixTime::since_unix_epoch(unix_time));
+    }
+
+    /// Sets whether a handshake that begins now fails as if the client's certificate had expired.
+    pub fn set_expired(&mut self, is_expired: bool) {
+        self.is_expired = is_expired;
     }
 
     /// Returns the configuration for a handshake that begins now, or `None` without certificates.
@@ -183,9 +200,13 @@ impl Connection {
 
     /// Closes the connection because of `problem`.
     fn fail(&mut self, problem: Problem) {
+        self.problem = Some(problem);
+        self.close();
+    }
+
+    fn close(&mut self) {
         self.owes_event = self.codec.ending().is_none();
         self.has_failed = true;
-        self.problem = Some(problem);
         self.codec.close();
     }
 

@@ -509,14 +509,21 @@ impl Plan {
         self.ensemble.read_only_mode && (named.is_empty() || named.contains(&client))
     }
 
-    /// Enables reconfiguration if the plan has a scripted reconfig operation, or servers that start
-    /// outside the configuration (`Ensemble::joiners`).
-    pub(crate) fn with_first_configuration(self) -> Plan {
+    /// Enables reconfiguration if the plan asks for that, has a reconfig operation or fault, or has
+    /// servers that start outside the configuration (`Ensemble::joiners`).
+    pub(crate) fn with_first_configuration(mut self) -> Plan {
+        let reconfigures = |it: &Fault| matches!(it.action, Action::Reconfig { .. });
+        let has_operator = self.ensemble.real_servers.is_none()
+            && (self.ensemble.reconfig_enabled || self.faults.iter().any(reconfigures));
+        if has_operator {
+            let digest = || zabsim_model::reference::digest(OPERATOR_LOGIN).into();
+            self.ensemble.rules.super_digest.get_or_insert_with(digest);
+        }
         let has_reconfig_op = self
             .ops
             .iter()
             .any(|op| matches!(op.op, Op::Reconfig { .. }));
-        match has_reconfig_op || self.ensemble.joiners > 0 {
+        match has_operator || has_reconfig_op || self.ensemble.joiners > 0 {
             true => self.reconfigurable(),
             false => self,
         }

@@ -16,6 +16,9 @@ pub const DISK_STEPS: &str = "disk steps";
 /// The maximum number of sites of one program. Generated names can make them unbounded.
 pub const SITES_MAX: usize = 500;
 
+/// The destructive kinds of faults that apply to any client of ZooKeeper.
+const DESTRUCTIVE_KINDS: [&str; 3] = ["delete-node", "rebuild", "restore"];
+
 /// The sites of each program, by the program's name and then the site's name.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct FaultCoverage(pub BTreeMap<String, BTreeMap<String, SiteCoverage>>);
@@ -74,6 +77,16 @@ impl FaultCoverage {
     /// Whether any faults were aimed at programs.
     pub fn has_programs(&self) -> bool {
         self.0.keys().any(|it| !it.starts_with(DISK_STEPS))
+    }
+
+    /// Describes the destructive faults in one line, if they would apply but were not allowed.
+    pub fn omission(&self) -> Option<&'static str> {
+        let has_client = self.0.values().any(|it| it.contains_key("connect"));
+        let sites = self.0.values().flat_map(BTreeMap::values);
+        let mut kinds = sites.flat_map(|it| it.faults.keys());
+        (has_client && !kinds.any(|it| DESTRUCTIVE_KINDS.contains(&&**it))).then_some(
+            "an operator's destructive actions; set `destructive = true` in [random] to add them",
+        )
     }
 
     /// Describes the coverage in one line. Returns `None` if there is no site.

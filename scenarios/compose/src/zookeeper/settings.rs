@@ -19,7 +19,7 @@ enum Kind {
 }
 
 /// Each setting's key in a scenario and in a server's configuration.
-const SETTINGS: [(&str, &str, Kind); 19] = [
+const SETTINGS: [(&str, &str, Kind); 20] = [
     ("tick", "ticktime", Kind::Millis),
     ("init_limit", "initlimit", Kind::Count(1, 1_000_000)),
     ("sync_limit", "synclimit", Kind::Count(1, 1_000_000)),
@@ -57,6 +57,7 @@ const SETTINGS: [(&str, &str, Kind); 19] = [
         Kind::Count(1, 1 << 31),
     ),
     ("skip_acl", "skipacl", Kind::Flag("yes")),
+    ("reconfig_enabled", "reconfigenabled", Kind::Flag("true")),
     ("extended_types", "extendedtypesenabled", Kind::Flag("true")),
     ("enforce_quota", "enforcequota", Kind::Flag("true")),
     ("read_only_mode", "readonlymodeenabled", Kind::Flag("true")),

@@ -75,6 +75,15 @@ impl Paths {
         faults.all(|(_, impairment)| !impairment.blocks())
     }
 
+    /// If a fault rejects connections on the path, returns whether it reports an unreachable host.
+    pub(super) fn rejection(&self, ends: Ends) -> Option<bool> {
+        let mut faults = self.faults.get(&ends)?.iter();
+        faults.find_map(|(_, impairment)| match impairment {
+            Impairment::Reject { is_unreachable } => Some(*is_unreachable),
+            _ => None,
+        })
+    }
+
     /// Returns the lowest bandwidth limit of the path in bytes per second, or `None` if it has none.
     pub(super) fn bandwidth(&self, ends: Ends) -> Option<u64> {
         let faults = self.faults.get(&ends).into_iter().flatten();
@@ -125,7 +134,7 @@ impl Paths {
                     let us = ((bytes as u64 + HEADER_BYTES) * 1_000_000).div_ceil(bytes_per_s);
                     sending_us = sending_us.max(us);
                 }
-                Impairment::Block | Impairment::Stall => {}
+                Impairment::Block | Impairment::Stall | Impairment::Reject { .. } => {}
             }
         }
         path.busy_until = match sending_us {

@@ -164,6 +164,10 @@ impl Network {
     /// Accepts or refuses the connection whose SYN has arrived at `socket`.
     pub(super) fn handle_syn(&mut self, now: Time, socket: Socket) -> Option<Delivery> {
         let is_new = !self.end(socket).is_established;
+        if is_new && self.paths.rejection(self.path_of(socket.peer())).is_some() {
+            self.reject(now, socket);
+            return None;
+        }
         if is_new && self.is_gateway(socket) {
             self.enter_gateway(socket);
             return None;

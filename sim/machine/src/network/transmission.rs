@@ -6,7 +6,7 @@
 
 use super::segment::{Route, Segment};
 use super::{Delivery, Network, QueuedEvent, Socket};
-use zabsim_programs::WINDOW;
+use zabsim_programs::{Control, Input, WINDOW};
 use zabsim_types::Time;
 
 /// The payload of a full packet: Ethernet's 1,500 bytes, less the IP and TCP headers with
@@ -163,7 +163,13 @@ impl Network {
         // Every segment also acknowledges what its sender has received.
         self.acknowledge(now, receiver);
         let (flow, is_gateway) = (self.direct_flow(receiver), self.is_gateway(receiver));
+        let path = self.path_of(receiver);
         let input = self.handle_segment(now, receiver, segment)?;
+        if let Input::Refused { connection } = input
+            && self.paths.rejection(path) == Some(true)
+        {
+            return Some(Delivery::Control(Control::HostUnreachable { connection }));
+        }
         if is_gateway {
             self.deliver_to_gateway(receiver, input);
             return None;

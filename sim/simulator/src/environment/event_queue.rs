@@ -44,6 +44,8 @@ pub(crate) enum Event {
     DiskCompletion { server: u8, incarnation: u32 },
     /// A server that is down starts again.
     RestartServer { server: u8, incarnation: u32 },
+    /// An overloaded server has spent the service time of its next request.
+    ServeRequest { server: u8 },
 
     // Hosts. A host is a simulated machine that runs an unmodified program or a real server.
     /// The simulator advances a host. It delivers the packets that have arrived, performs the

@@ -257,6 +257,8 @@ pub(crate) enum HostOrder {
     },
     /// Makes the next fsync fail.
     FailNextSync,
+    /// Makes the next send to another host fail.
+    FailNextSend,
     /// Flips a bit at the next start, for the fault with this index in the plan.
     BitRot {
         fault: usize,

@@ -22,6 +22,12 @@ pub struct StartingTree {
     pub(crate) modified_us: u64,
 }
 
+impl std::fmt::Debug for StartingTree {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "StartingTree({} nodes)", self.tree.nodes().len())
+    }
+}
+
 impl StartingTree {
     /// Converts `tree` for use by the built-in servers.
     ///

@@ -2,7 +2,10 @@
 //! packet type or an empty group. Each message names the fault, the value found and the allowed
 //! values.
 
+mod actions;
 mod configuration;
+
+pub(super) use actions::is_deletable;
 
 use super::aimed::check_site;
 use super::pattern::{DISK_OPS, FILE_PREFIXES, MESSAGES, NOTES, PROGRAM_DISK_OPS};
@@ -492,42 +495,7 @@ impl Scope<'_> {
 
     fn check_action(&self, action: &Action, context: AllowedTargets) -> CheckResult {
         let name = action.key();
-        if action.needs_servers() {
-            require(self.plan.ensemble.servers() > 0, || {
-                format!("`{name}` requires ZooKeeper servers")
-            })?;
-            require(action.host_targets().is_empty(), || {
-                format!("`{name}` does not apply to programs")
-            })?;
-        }
-        if let Action::Crash {
-            after_effects: 1.., ..
-        } = action
-        {
-            require(
-                action.host_targets().is_empty() || context.is_sender_a_program,
-                || {
-                    "`after_effects` applies to programs only after one of their disk operations\n\
-                 hint: add a trigger, as in when = { disk = \"sync\", server = \"db\" }"
-                        .into()
-                },
-            )?;
-        }
-        if let Action::Dns { .. } | Action::DnsMissing { .. } = action {
-            require(self.plan.deployment.has_dns(), || {
-                format!(
-                    "`{name}` has no effect, because all names are in /etc/hosts\n\
-                     hint: set platform = \"cloud\" or \"kubernetes\""
-                )
-            })?;
-        }
-        if let Action::Dns { mode, extra_us, .. } = action {
-            require((mode == "slow") == (extra_us.1 > 0), || {
-                "the mode `slow` needs `extra`, and the other modes do not accept it\n\
-                 hint: for example, mode = \"slow\", extra = \"2s\""
-                    .into()
-            })?;
-        }
+        self.check_requirements(action, context)?;
         for keyed in action.clone().fields() {
             let key = keyed.key;
             match keyed.field {

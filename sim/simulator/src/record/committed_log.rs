@@ -7,6 +7,7 @@
 //! zxid, so the earlier transactions are found by following each one's link to its predecessor.
 //! This module reuses the decoded transactions of the invariant checks, which run at each step.
 
+use crate::environment::starting_tree::StartingTree;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use zab::{Note, Zxid};
@@ -41,6 +42,8 @@ pub(crate) struct Log {
 /// An ensemble that lost all its data.
 #[derive(Debug)]
 pub(crate) struct LostEnsemble {
+    /// The tree that it started from, or `None` for an empty one.
+    pub(crate) start: Option<StartingTree>,
     /// The number of history events at the time when the next ensemble started.
     pub(crate) history_len: usize,
     /// The ensemble's committed log, followed by a close for each session that was still open.

@@ -148,7 +148,8 @@ impl FailureWatch {
             return false;
         }
         // The final check needs one committed log for the whole run.
-        if simulator.plan.ensemble.is_opaque() || simulator.plan.data_loss_allowed {
+        let has_new_log = !simulator.servers.log().lost.is_empty();
+        if simulator.plan.ensemble.is_opaque() || simulator.plan.data_loss_allowed || has_new_log {
             return false;
         }
         let overlap = first_overlap(&self.claims, &simulator.unaware());

@@ -119,7 +119,7 @@ pub(crate) fn check_segment(
     if !simulator.servers.log().lost.is_empty() {
         let (history, log) = (simulator.recorder.history(), simulator.servers.log());
         let all = lost_ensembles::check(
-            &|| simulator.new_pieces(),
+            simulator,
             history,
             &log.lost,
             log.committed_so_far(),
@@ -185,7 +185,7 @@ pub(super) fn check_history(
             )
         }
         false => lost_ensembles::check(
-            &|| simulator.new_pieces(),
+            simulator,
             simulator.recorder.history(),
             &lost,
             witness,

@@ -5,17 +5,17 @@
 //! are therefore checked together, with the events of the last ensemble.
 
 use crate::record::committed_log::LostEnsemble;
+use crate::simulator::Simulator;
 use zabsim_collections::Lookup;
-use zabsim_model::checks::{Diagnosed, Pieces};
+use zabsim_model::checks::Diagnosed;
 use zabsim_model::{CommittedLog, Options, TxnKind};
 use zabsim_types::internal::run::CheckReport;
 use zabsim_types::{HistoryEvent, HistoryKind, SessionId, Time};
 
 /// Runs every history check on each ensemble of the run, and returns one merged report for each
-/// check. `log` is the current ensemble's log. `new_pieces` returns the checker of one ensemble.
-/// Only violations at or after `since` count.
+/// check. `log` is the current ensemble's log. Only violations at or after `since` count.
 pub(super) fn check(
-    new_pieces: &dyn Fn() -> Pieces,
+    simulator: &Simulator,
     history: &[HistoryEvent],
     lost: &[LostEnsemble],
     log: &CommittedLog,
@@ -34,7 +34,10 @@ pub(super) fn check(
             quiet_end: options.quiet_end && ensemble == lost.len(),
             ..options.clone()
         };
-        let mut pieces = new_pieces();
+        let mut pieces = match lost.get(ensemble) {
+            Some(lost) => simulator.pieces_from(lost.start.as_ref()),
+            None => simulator.new_pieces(),
+        };
         let (reports, _) = pieces.diagnose(&events, log, &options, since, false);
         for mut found in reports {
             let report = &mut found.report;

@@ -70,6 +70,7 @@ pub(super) fn conclude(
     }
     let orders = simulator.clients.take_past_orders();
     let untriggered = simulator.untriggered();
+    let overloads = std::mem::take(&mut simulator.faults.pure_overloads);
     let (events, virtual_ms) = (simulator.recorder.trace().events(), simulator.now.as_ms());
     let mut records = simulator.recorder.take_records();
     records.reached.extend(history_marks(&records.history));
@@ -178,7 +179,11 @@ pub(super) fn conclude(
         downtime::expired_sessions(&records.history, checks.log.as_ref(), teardown);
     if let (Some(log), Some(inputs)) = (&checks.log, &inputs) {
         let nodes = (starting_tree.as_deref(), log);
-        let (history, limit) = (&records.history, plan.ensemble.rules.frame_bytes_max);
+        let history = &records.history;
+        let limit = hints::Capacity {
+            frame_bytes_max: plan.ensemble.rules.frame_bytes_max,
+            overloads: &overloads,
+        };
         let hosts = (&programs[..], &circumstances);
         let suspects = hints::add_to_report(&mut report, history, nodes, inputs, hosts, limit);
         capture.update(|it| it.suspected_leaks = suspects);

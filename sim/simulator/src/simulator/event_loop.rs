@@ -93,6 +93,7 @@ impl Simulator {
                 server,
                 incarnation,
             } => self.restart_due(usize::from(server), incarnation),
+            Event::ServeRequest { server } => _ = self.serve_request(usize::from(server)),
             // A replay has no events for the hosts of programs. Return early for those events, so
             // that the code after this `match` runs equally often in the original run and in a
             // replay.
@@ -136,6 +137,10 @@ impl Simulator {
         let arrival = self
             .net
             .arrive(&mut self.queue, self.now, link, direction, alive);
+        let arrival = match self.has_overload() {
+            true => arrival.and_then(|it| self.queue_if_overloaded(it)),
+            false => arrival,
+        };
         if let Some(arrival) = arrival {
             self.deliver_arrival(arrival);
         }

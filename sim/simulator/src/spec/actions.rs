@@ -190,6 +190,72 @@ table! {
         "half-open": "Connections break, but one end notices only when it times out."
             r#"do = { reset = { between = "leader", and = "s1", half_open = true } }"#;
     ]
+    /// Rejects the new connections of programs and real servers, as a firewall does.
+    43 Reject "reject" (HAS_DURATION) {
+        /// The hosts that connect.
+        from: Target = Required "from" Servers,
+        /// The hosts that they connect to.
+        to: Target = Optional "to" OtherEnd,
+        /// Whether the error is EHOSTUNREACH instead of ECONNREFUSED.
+        unreachable: bool = Rare "unreachable" Flag,
+    } [
+        "reject": "New connections fail immediately, and the existing ones continue."
+            r#"do = { reject = { from = "all", to = "s1" } }"#;
+    ]
+    /// Resets a connection just before a program sends on it, so that its next send fails.
+    44 FailSend "fail_send" (ONCE) {
+        /// The target programs.
+        target: Target = Required "fail_send" Servers,
+    } [
+        "fail-send": "A program's next send to another host fails with ECONNRESET."
+            r#"do = { fail_send = "all" }"#;
+    ]
+    /// Gives servers a service time, so that the requests of clients queue up.
+    45 Overload "overload" (HAS_DURATION) {
+        /// The target servers.
+        target: Target = Required "overload" Servers,
+        /// The time that each request, ping and handshake takes.
+        request_us: u64 = Required "per_request" Micros,
+        /// The bytes of requests and responses that a server handles per second. 0 is unlimited.
+        bytes_per_s: u64 = Rare "bytes_per_s" Number(0..=i64::MAX),
+    } [
+        "overload": "Servers handle one request at a time, and throttle their busiest clients."
+            r#"do = { overload = "all", per_request = "5ms" }"#;
+    ]
+    /// Removes servers from the ensemble with `reconfig`, and adds them again after `for`.
+    46 Reconfig "reconfig" (HAS_DURATION.simulated_only()) {
+        /// The target servers.
+        target: Target = Required "reconfig" Servers,
+    } [
+        "reconfig": "An operator removes a server from the quorum, and later adds it again."
+            r#"do = { reconfig = "follower" }"#;
+    ]
+    /// Deletes a node with its descendants, as an operator's `deleteall` does.
+    47 DeleteNode "delete_node" (ONCE) {
+        /// The path. As in a site, `*` stands for a name with a digit, and selects the oldest.
+        path: Option<Arc<str>> = Required "delete_node" Text,
+    } [
+        "delete-node": "An operator deletes a node of the application."
+            r#"do = { delete_node = "/locks/*" }"#;
+    ]
+    /// Replaces the ensemble with a new one, which has the initial tree and starts after `for`.
+    48 Rebuild "rebuild" (HAS_DURATION.simulated_only()) [
+        "rebuild": "An operator replaces all servers, which loses their data and sessions."
+            "do = { rebuild = true }";
+    ]
+    /// Backs up the persistent nodes. When the fault ends, a new ensemble starts from that backup.
+    49 Restore "restore" (HAS_DURATION.simulated_only()) [
+        "restore": "An operator restores an older backup, which loses all sessions."
+            "do = { restore = true }";
+    ]
+    /// Makes the servers reject the TLS handshakes of programs, until their certificate is renewed.
+    50 ExpireCertificate "expire_certificate" (HAS_DURATION) {
+        /// The target programs.
+        target: Target = Required "expire_certificate" Servers,
+    } [
+        "expire-certificate": "A program's TLS handshakes fail with the alert certificate_expired."
+            r#"do = { expire_certificate = "all" }"#;
+    ]
     /// Delays each message on links.
     8 Delay "delay" (HAS_DURATION) {
         /// The servers at one end.
@@ -452,6 +518,14 @@ table! {
         "mark": "A labeled step with no effect, which other faults can wait for."
             "do = { mark = true }";
     ]
+    /// Ends one fault early. A server that has crashed needs `restart` instead.
+    42 End "end" (ONCE) {
+        /// The label of that fault.
+        label: Option<Arc<str>> = Required "end" Text,
+    } [
+        "end": "Another fault ends at an event, such as a step of the next leader."
+            r#"do = { end = "label" }"#;
+    ]
     /// Ends all active faults.
     27 Heal "heal" (ONCE) [
         "heal": "All active faults end."
@@ -503,6 +577,14 @@ impl Action {
         match self {
             Action::Program { fault, .. } => fault.row().properties.lasts,
             action => action.row().properties.lasts,
+        }
+    }
+
+    /// Returns the label of the fault that the action ends, if it ends one.
+    pub fn ended_label(&self) -> Option<&str> {
+        match self {
+            Action::End { label } => label.as_deref(),
+            _ => None,
         }
     }
 

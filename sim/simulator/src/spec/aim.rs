@@ -8,7 +8,7 @@ use zabsim_types::ServerId;
 /// The name with which a [`FaultSelection`] refers to all ZooKeeper servers.
 pub const ALL_SERVERS: &str = "servers";
 
-/// Restricts and steers the aimed faults. The default allows all of them.
+/// Restricts and steers the aimed faults. The default allows all but the destructive ones.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FaultSelection {
     /// Selects among the names in `AIMED_KINDS`.
@@ -19,6 +19,15 @@ pub struct FaultSelection {
     pub failures_max: Option<u32>,
     /// The faults that take precedence over random choices. The restrictions apply to them too.
     pub goals: Vec<FaultGoal>,
+    /// Whether the kinds include an operator's destructive actions.
+    pub is_destructive: bool,
+}
+
+impl FaultSelection {
+    /// Whether the scenario asks for this destructive kind, by its name or with all the others.
+    pub(crate) fn allows_destructive(&self, kind: &str) -> bool {
+        self.is_destructive || self.kinds.included.iter().any(|it| it == kind)
+    }
 }
 
 /// A kind of fault to inject once, when a program reaches a site. The seed chooses its details.
@@ -79,8 +88,12 @@ pub struct Aim {
     pub(crate) servers: Vec<ServerId>,
     /// The duration. Instantaneous kinds ignore it.
     pub(crate) lasts_us: u64,
-    /// A random number, from which the kind derives its other parameters.
+    /// A random number, from which the kind derives its other parameters. For an overload, it is the
+    /// service time in microseconds.
     pub(crate) variant: u32,
+    /// The labels that an ending ends, or the path that an operator deletes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) subjects: Vec<String>,
     /// The time until which the period of faults must last.
     pub(crate) period_us: u64,
 }

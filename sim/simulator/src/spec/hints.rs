@@ -24,6 +24,8 @@ pub enum Hint {
     Growth,
     /// A reconnection caused far more requests than usual. Not in [`Hint::ALL`].
     Burst,
+    /// A program's own retries kept a slow server overloaded. Not in [`Hint::ALL`].
+    Overload,
 }
 
 /// The consequence when a [`Hint`] applies to a program.
@@ -50,6 +52,7 @@ pub const HINTS: &[Hint] = &[
     Hint::Leak,
     Hint::Growth,
     Hint::Burst,
+    Hint::Overload,
 ];
 
 /// A program whose few reconnections have left something behind.
@@ -84,6 +87,7 @@ impl Hint {
             Hint::Leak => "leak",
             Hint::Growth => "growth",
             Hint::Burst => "burst",
+            Hint::Overload => "overload",
         }
     }
 
@@ -106,6 +110,7 @@ impl Hint {
             Hint::LostWatch => "watched paths",
             Hint::Herd => "lock releases that woke a contender",
             Hint::Leak | Hint::Burst => "reconnections",
+            Hint::Overload => "overloads",
             Hint::Growth => "processes that ran for long enough",
         }
     }

@@ -134,6 +134,9 @@ impl Action {
             Action::Program { fault, .. } => !fault.affects_machine(),
             Action::RollingRestart { .. }
             | Action::SlowStage { .. }
+            | Action::DeleteNode { .. }
+            | Action::Rebuild
+            | Action::Restore
             | Action::ClientMove { .. } => true,
             _ => false,
         }
@@ -161,6 +164,10 @@ impl Action {
         kills
             || self.upgrades().is_some()
             || matches!(self, Action::Rollout { .. } | Action::Evict { .. })
+            || matches!(
+                self,
+                Action::FailSend { .. } | Action::ExpireCertificate { .. }
+            )
             || matches!(self, Restart { .. } | Pause { .. } | Preempt { .. })
     }
 
@@ -172,6 +179,9 @@ impl Action {
                 | Action::DnsMissing { .. }
                 | Action::DropIdle { .. }
                 | Action::Preempt { .. }
+                | Action::Reject { .. }
+                | Action::FailSend { .. }
+                | Action::ExpireCertificate { .. }
         )
     }
 

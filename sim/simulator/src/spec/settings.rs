@@ -110,6 +110,8 @@ pub const SETTINGS: &[Setting] = settings! {
         "longest session timeout that servers grant; default: 20 ticks" like r#""2m""#;
     "skip_acl" |plan| Flag(&mut plan.ensemble.skip_acl),
         "whether every permission check passes (skipACL); ACLs are still validated";
+    "reconfig_enabled" |plan| Flag(&mut plan.ensemble.reconfig_enabled),
+        "whether built-in servers accept `reconfig`, which is then among the faults aimed at programs";
     "auth_providers" |plan| Word(&mut plan.ensemble.auth_providers, &AUTH_PROVIDERS),
         "optional ACL schemes: none, sasl, x509 or sasl,x509; auto gives built-in servers both";
     "platform" |plan| Word(&mut plan.deployment.platform, Platform::WORDS),
@@ -196,6 +198,8 @@ pub struct Ensemble {
     pub max_session_timeout_us: u64,
     /// Whether every permission check passes. See [`Self::access_control`].
     pub skip_acl: bool,
+    /// Whether built-in servers accept reconfigurations even if the plan scripts none.
+    pub reconfig_enabled: bool,
     /// The schemes of the optional authentication providers, separated by commas, or `none`. With
     /// `auto`, built-in servers have all providers, and real servers only their configured ones.
     pub auth_providers: String,
@@ -300,6 +304,7 @@ impl Ensemble {
             (self.min_session_timeout_us, self.max_session_timeout_us) = (0, 0);
         }
         self.skip_acl &= is_kept("skip_acl");
+        self.reconfig_enabled &= is_kept("reconfig_enabled");
         if !is_kept("auth_providers") {
             self.auth_providers = AUTH_PROVIDERS[0].to_string();
         }
@@ -341,6 +346,7 @@ impl Ensemble {
             min_session_timeout_us: 0,
             max_session_timeout_us: 0,
             skip_acl: false,
+            reconfig_enabled: false,
             auth_providers: AUTH_PROVIDERS[0].to_string(),
             real_servers: None,
         }

@@ -59,7 +59,9 @@ fn a_leader_that_ignores_disconnection_fails_although_its_timeout_exceeds_the_du
     let scenario = parse(&format!(
         "tick = '2s'\nduration = '30s'\n{STANDARD}{program}"
     ));
-    let violations = Vec::from_iter(runs(&scenario, 28).filter_map(|run| run.report.violation));
+    let mut violations = Vec::from_iter(runs(&scenario, 28).filter_map(|run| run.report.violation));
+    // After a lost reply, this client also never learns that it owns the node.
+    violations.retain(|it| it.check != "lost-holder");
     assert!(violations.len() >= 7, "{violations:?}");
     assert!(violations.iter().all(|it| it.check == "one-holder"));
 }
@@ -135,15 +137,18 @@ fn a_scripted_crash_falls_on_either_side_of_a_request() {
 #[test]
 fn every_kind_occurs_and_reproduces_from_the_record_and_from_its_listed_faults() {
     let programs = client("leader", 2_000, LEADERS) + &replicas();
-    // The kinds that need manifests are tested in tests/regressions/test_kubernetes*.py.
-    let is_tested = |name: &str| !name.ends_with("eviction") && !name.ends_with("rollout");
+    // tests/regressions has the kinds that need manifests, threads, load, TLS or another fault.
+    let others = ["eviction", "rollout", "hold-", "overload", "certificate"];
+    let is_tested =
+        |name: &str| !name.starts_with("end") && !others.iter().any(|it| name.contains(it));
     let tested = Vec::from_iter(AIMED_KINDS.iter().filter(|kind| is_tested(kind.name)));
     for group in tested.chunks(4) {
         let mut missing = BTreeSet::from_iter(group.iter().map(|kind| kind.name));
         for seed in 1.. {
             assert!(seed <= 8, "{missing:?} never occur");
             let wanted = Vec::from_iter(&missing);
-            let text = format!("platform = 'kubernetes'\n{STANDARD}kinds = {wanted:?}\n{programs}");
+            let keys = "platform = 'kubernetes'\nreconfig_enabled = true";
+            let text = format!("{keys}\n{STANDARD}kinds = {wanted:?}\n{programs}");
             let scenario = parse(&text);
             let run = run_scenario(&scenario, "test", seed, false);
             let settings = RunSettings {

@@ -137,7 +137,10 @@ fn leaked_threads_and_descriptors_are_reported() {
 #[test]
 fn the_manual_has_a_section_for_each_hint() {
     let page = include_str!("../../../../docs/reference/hints.md");
-    for hint in Hint::ALL.iter().chain(&[Hint::Growth, Hint::Burst]) {
+    for hint in Hint::ALL
+        .iter()
+        .chain(&[Hint::Growth, Hint::Burst, Hint::Overload])
+    {
         assert!(
             page.contains(&format!("\n## {}\n", hint.name())),
             "{hint:?}"

@@ -126,6 +126,8 @@ mod tests {
         let mut text =
             "name = \"all\"\nplatform = \"cloud\"\nclients = 3\n[[program]]\nname = \"worker\"\nrun = [\"a\"]\n"
                 .to_string();
+        text +=
+            "[[fault]]\nlabel = \"label\"\nat = \"1s\"\ndo = { pause = \"s1\" }\nfor = \"1s\"\n";
         for (_, lines) in FAULTS.iter().filter(|(_, lines)| lines.starts_with("do")) {
             text += &format!(
                 "[[fault]]\nat = \"1s\"\n{}\n",

@@ -14,6 +14,7 @@ const KINDS: FilterKeys = ["kinds", "exclude_kinds"];
 const TARGETS: FilterKeys = ["targets", "exclude_targets"];
 const MAX_FAILURES: &str = "max_failures";
 const GOALS: &str = "goals";
+const DESTRUCTIVE: &str = "destructive";
 
 /// The maximum number of goals. A run compares each with every site that it reaches.
 const GOALS_MAX: usize = 100;
@@ -27,7 +28,7 @@ pub(super) fn read(
     let mut keys = KINDS
         .into_iter()
         .chain(TARGETS)
-        .chain([MAX_FAILURES, GOALS]);
+        .chain([MAX_FAILURES, GOALS, DESTRUCTIVE]);
     if !aims_faults && let Some(value) = keys.find_map(|key| table.get(key)) {
         return Err(value.error(
             "this key applies only to the faults that are aimed at programs\n\
@@ -52,6 +53,7 @@ pub(super) fn read(
         targets: read_filter(table, TARGETS, "target", &targets)?,
         failures_max: failures_max.transpose()?,
         goals,
+        is_destructive: table.get(DESTRUCTIVE).map_or(Ok(false), |it| it.bool())?,
     })
 }
 
@@ -121,6 +123,7 @@ pub(super) fn write(selection: &FaultSelection) -> String {
         }
     }
     out.extend((selection.failures_max).map(|max| format!("{MAX_FAILURES} = {max}\n")));
+    out.extend((selection.is_destructive).then(|| format!("{DESTRUCTIVE} = true\n")));
     let goals = selection.goals.iter().map(|goal| {
         let after = duration_text(goal.after_us);
         let [after, target, site, kind] =

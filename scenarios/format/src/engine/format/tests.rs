@@ -379,7 +379,7 @@ fn fault(lines: &str) -> Fault {
         "at = \"1s\"\n"
     };
     let text = format!(
-        "{SMALL}platform = \"cloud\"\nclients = 3\n[[program]]\nname = \"worker\"\nrun = [\"true\"]\n[[fault]]\nlabel = \"label\"\nat = \"1s\"\ndo = {{ mark = true }}\n[[fault]]\n{at}{lines}\n"
+        "{SMALL}platform = \"cloud\"\nclients = 3\n[[program]]\nname = \"worker\"\nrun = [\"true\"]\n[[fault]]\nlabel = \"label\"\nat = \"1s\"\ndo = {{ pause = \"s1\" }}\nfor = \"1s\"\n[[fault]]\n{at}{lines}\n"
     );
     let scenario =
         Scenario::parse("fault.toml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));

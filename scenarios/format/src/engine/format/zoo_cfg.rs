@@ -24,20 +24,19 @@ const BYTES_MAX: u64 = 1 << 20;
 const ACCEPTED: &str = "\
     tickTime initLimit syncLimit snapCount commitLogCount minSessionTimeout maxSessionTimeout \
     autopurge. znode.container.checkIntervalMs znode.container.maxNeverUsedIntervalMs \
-    localSessionsEnabled localSessionsUpgradingEnabled jute.maxbuffer \
+    localSessionsEnabled localSessionsUpgradingEnabled reconfigEnabled jute.maxbuffer \
     globalOutstandingLimit secureClientPort secureClientPortAddress \
     DigestAuthenticationProvider.superDigest server. group. weight. dynamicConfigFile version \
     peerType dataDir dataLogDir clientPort clientPortAddress quorumListenOnAllIPs admin. 4lw. \
     metricsProvider. audit. jmx. serverCnxnFactory preAllocSize fsync.warningthresholdms";
 
 /// The keys that do not apply, each with the value whose behavior the simulator has.
-const SIMULATED_AS: [(&str, &str); 8] = [
+const SIMULATED_AS: [(&str, &str); 7] = [
     ("forceSync", "yes"),
     ("leaderServes", "yes"),
     ("syncEnabled", "true"),
     ("electionAlg", "3"),
     ("maxClientCnxns", "0"),
-    ("reconfigEnabled", "false"),
     ("standaloneEnabled", "false"),
     ("sslQuorum", "false"),
 ];
@@ -290,6 +289,7 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
     ensemble.local_sessions = strict_flag("localSessionsEnabled")?;
     ensemble.upgrade_local_sessions =
         strict_flag("localSessionsUpgradingEnabled")? || !ensemble.local_sessions;
+    ensemble.reconfig_enabled = strict_flag("reconfigEnabled")?;
     ensemble.read_only_mode = flag("readonlymode.enabled");
     let mut access = AccessControl::ZOOKEEPER;
     for (key, (_, value)) in settings {

@@ -353,6 +353,12 @@ pub enum Control {
     /// Cancels the failure of the next `fsync`.
     #[doc(hidden)]
     CancelSyncError {},
+    /// Resets the next TCP connection to another host that the program sends on, before that send.
+    #[doc(hidden)]
+    FailNextSend {
+        /// `false` cancels the request.
+        is_wanted: bool,
+    },
     /// Replaces the names in `/etc/hosts`.
     #[doc(hidden)]
     Names {
@@ -387,6 +393,7 @@ encode_enum!(Control {
     43 CancelSyncError {}
     44 Names { names }
     45 Forwards { forwards }
+    46 FailNextSend { is_wanted }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.
@@ -606,6 +613,14 @@ pub enum Event {
         /// program has continued without each of its unsupported calls.
         call: Option<(String, u64)>,
     },
+    /// The program has locked or unlocked a file that other hosts may share.
+    #[doc(hidden)]
+    Locked {
+        /// The file's path.
+        path: Vec<u8>,
+        /// `false` if the program has released a lock.
+        is_acquired: bool,
+    },
     /// A pod's probe has reached one of its thresholds.
     #[doc(hidden)]
     Probed {
@@ -651,4 +666,5 @@ encode_enum!(Event {
     47 LookedUp { path }
     48 Suspected { call }
     49 Probed { probe failure }
+    50 Locked { path is_acquired }
 });

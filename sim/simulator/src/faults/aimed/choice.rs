@@ -57,6 +57,8 @@ pub(super) struct Choice {
     pub(super) servers: Vec<ServerId>,
     /// The hosts that count as failed while the fault lasts.
     pub(super) victims: Vec<Victim>,
+    /// The path of a node to delete, if the kind needs one.
+    pub(super) path: Option<String>,
 }
 
 /// The inputs of a choice.
@@ -137,7 +139,7 @@ impl Chooser<'_> {
         }));
         loop {
             let kind = take_weighted(self.stream, &mut kinds)?;
-            let choice = self.hosts(kind, copy, site.and_then(|site| site.peer));
+            let choice = self.hosts(kind, copy, site);
             if choice.as_ref().is_some_and(|it| self.is_within_limit(it)) {
                 return choice;
             }
@@ -150,28 +152,40 @@ impl Chooser<'_> {
         (self.usage.selection.failures_max).is_none_or(|max| count <= max as usize)
     }
 
-    /// Selects the hosts for `kind`. Returns `None` if no host is eligible. `receiver` is the copy
-    /// to which `copy` is sending, if any.
+    /// Selects the hosts for `kind`. Returns `None` if no host is eligible.
     fn hosts(
         &mut self,
         kind: &'static AimedKind,
         copy: usize,
-        receiver: Option<usize>,
+        site: Option<&Site>,
     ) -> Option<Choice> {
+        let receiver = site.and_then(|site| site.peer);
         let (usage, situation) = (self.usage, self.situation);
         let mut choice = Choice {
             kind,
             peers: Vec::new(),
             servers: Vec::new(),
             victims: vec![Victim::Copy(copy)],
+            path: None,
         };
         match kind.scope {
             Scope::Host => {
-                if kind.needs.contains(&Trait::Ensemble) {
+                if kind.needs.contains(&Trait::Ensemble)
+                    && !kind.needs.contains(&Trait::Destructive)
+                {
                     situation.copies[copy].server?;
                 }
                 choice.peers.extend(receiver);
+                if kind.name == "delete-node" {
+                    choice.path = Some(self.path(copy, site)?);
+                }
             }
+            Scope::Ensemble => {
+                (situation.servers.len() == usage.servers.len()).then_some(())?;
+                choice.servers.clone_from(&situation.servers);
+                choice.victims = vec![Victim::Server(*choice.servers.first()?)];
+            }
+            Scope::Fault => return None,
             Scope::Links => {
                 choice.peers.extend(&usage.copies[copy].peers);
                 if self.stream.per_mille(500) {
@@ -203,6 +217,15 @@ impl Chooser<'_> {
             }
         }
         Some(choice)
+    }
+
+    /// Selects a node that `copy` uses, and prefers the one that `site` names.
+    fn path(&mut self, copy: usize, site: Option<&Site>) -> Option<String> {
+        let paths = self.usage.paths(copy);
+        let named = site.and_then(|it| it.name.split_once(' ')).map(|it| it.1);
+        let named = named.filter(|it| paths.contains(it));
+        let path = named.or_else(|| (!paths.is_empty()).then(|| *self.stream.pick(&paths)));
+        path.map(String::from)
     }
 
     /// Selects the servers of `scope`. Returns `None` if they are down or not allowed.
@@ -277,6 +300,7 @@ impl Chooser<'_> {
                 (limit_us / 4, limit_us * 3 / 4)
             }
             Length::Background => percent(50, 200),
+            Length::Storm => percent(300, 400),
         };
         self.stream.range(range).max(1)
     }

@@ -24,15 +24,27 @@ pub(super) const THEMES: [Theme; 11] = [
         &["quorum-loss", "server-crash", "clock-jump"],
     ),
     (Severity::Process, &[]),
-    (Severity::Session, &["expire", "split", "isolate"]),
+    (
+        Severity::Session,
+        &["expire", "hold-expire", "split", "isolate"],
+    ),
     (Severity::Process, &["kill", "kill-before"]),
     (Severity::Connection, &["lose-reply"]),
     (Severity::Session, &["pause", "pause-before"]),
     (Severity::Process, &["power-loss", "outage"]),
-    (Severity::Session, &["lose-request", "split"]),
+    (Severity::Session, &["lose-request", "fail-send", "split"]),
     (Severity::Process, &["restart"]),
     (Severity::Session, &["lose-reply", "lose-request"]),
-    (Severity::Connection, &["server-lag", "disconnect", "reset"]),
+    (
+        Severity::Connection,
+        &[
+            "server-lag",
+            "disconnect",
+            "hold-disconnect",
+            "reset",
+            "overload",
+        ],
+    ),
 ];
 
 /// A property of a host, without which a fault could not affect it or would be unfair.
@@ -59,6 +71,20 @@ pub(crate) enum Trait {
     Controlled,
     /// The servers are pods from a manifest.
     ServerPods,
+    /// The host has several threads, and the scenario allows preemptions.
+    Threads,
+    /// The host has sent a burst of requests, or read much data.
+    Load,
+    /// The program may use TLS for its connections to the servers.
+    Tls,
+    /// The servers are built in.
+    BuiltIn,
+    /// The ensemble keeps its data and its quorum without one of its voters.
+    Redundant,
+    /// The ensemble accepts `reconfig`.
+    Reconfigurable,
+    /// The scenario asks for the destructive kinds.
+    Destructive,
 }
 
 /// The hosts that a fault is injected into, relative to the copy that it is aimed at.
@@ -81,6 +107,10 @@ pub(super) enum Scope {
     Leader,
     /// A majority of the voters.
     Quorum,
+    /// All servers.
+    Ensemble,
+    /// No host, because the kind ends the fault in progress (`ending.rs`).
+    Fault,
 }
 
 /// How long a fault lasts.
@@ -101,6 +131,8 @@ pub(super) enum Length {
     Lag,
     /// A few timeouts. The fault is harmless alone, so later faults overlap it.
     Background,
+    /// Long enough for several rounds of timeouts and reconnections.
+    Storm,
 }
 
 /// One kind of aimed fault.
@@ -123,6 +155,15 @@ impl AimedKind {
             .iter()
             .take_while(|it| it.name != self.name)
             .count()
+    }
+
+    /// Whether the kind has a lasting effect on a program, which another step can end.
+    pub(super) fn is_endable(&self) -> bool {
+        matches!(self.scope, Scope::Host | Scope::Links | Scope::Replicas)
+            && matches!(
+                self.length,
+                Length::Survived | Length::Expiry | Length::Timeout
+            )
     }
 
     pub(super) fn weight(&self, class: Class) -> u64 {
@@ -190,6 +231,20 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "eviction"          [8, 0, 0, 0, 0, 0]   Process    Copies   Shutdown   Controlled Machine;
     "server-eviction"   [6, 0, 0, 0, 0, 0]   Connection Server   Expiry     ServerPods Ensemble;
     "server-rollout"    [6, 0, 0, 0, 0, 0]   Connection Server   Expiry     ServerPods Ensemble;
+    "end"               [0, 4, 1, 2, 3, 6]   Connection Fault    Instant;
+    "end-before"        [0, 3, 1, 0, 0, 4]   Connection Fault    Instant;
+    "fail-send"         [0, 2, 3, 2, 0, 3]   Connection Host     Instant    Network;
+    "refuse"            [2, 0, 0, 0, 0, 2]   Connection Host     Survived   Network;
+    "hold-disconnect"   [0, 2, 2, 2, 0, 0]   Connection Host     Instant    Machine Ensemble Threads;
+    "hold-expire"       [0, 2, 4, 4, 0, 0]   Session    Host     Expiry     Machine Ensemble Threads;
+    "overload"          [6, 0, 0, 0, 0, 0]   Connection Ensemble Storm      Load;
+    "server-restarts"   [2, 0, 0, 0, 0, 0]   Connection Ensemble Timeout    Ensemble;
+    "server-replace"    [2, 0, 0, 0, 0, 0]   Connection Follower Downtime   Ensemble Redundant;
+    "server-reconfig"   [4, 0, 0, 0, 0, 0]   Connection Server   Timeout    Ensemble Reconfigurable;
+    "delete-node"       [8, 3, 2, 0, 0, 0]   Session    Host     Instant    Destructive Ensemble;
+    "rebuild"           [8, 0, 0, 0, 0, 0]   Session    Ensemble Downtime   Destructive Ensemble BuiltIn;
+    "restore"           [8, 0, 0, 0, 0, 0]   Session    Ensemble Survived   Destructive Ensemble BuiltIn;
+    "expire-certificate" [8, 0, 0, 0, 0, 0]  Connection Host     Timeout    Destructive Ensemble Tls;
 };
 
 #[cfg(test)]

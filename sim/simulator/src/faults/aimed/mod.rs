@@ -4,7 +4,8 @@
 //! recurring *site* (`site.rs`). Sites are sampled by name and not by frequency, so a rare request
 //! is as likely as a constant one. Further faults can then fire at the sites that the recovery
 //! reaches. The startup counts as a recovery. Injecting faults by request, and again in the error
-//! handling that this reveals, follows Filibuster (Meiklejohn et al., SoCC 2021).
+//! handling that this reveals, follows Filibuster (Meiklejohn et al., SoCC 2021). A lasting fault can
+//! end at a site too (`ending.rs`).
 //!
 //! Episodes start within the scenario's duration or [`TIMEOUTS_PER_RUN`], and the last one may
 //! outlast both.
@@ -14,8 +15,11 @@
 //! faults began.
 
 mod choice;
+mod commands;
+mod ending;
 mod enumeration;
 mod kinds;
+mod load;
 mod script;
 mod site;
 mod steering;
@@ -26,19 +30,20 @@ pub(crate) use enumeration::Enumeration;
 pub use kinds::AIMED_KINDS;
 pub(crate) use kinds::Trait;
 pub(crate) use script::aimed_kind;
-pub(crate) use site::Site;
 pub use site::check_site;
+pub(crate) use site::{Site, matches_name};
 pub(crate) use usage::Usage;
 
 use crate::spec::limits::opportunity::Opportunity;
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Aim, FaultSelection, Plan, SiteOccurrence, streams};
 use choice::{Chooser, Victim, take_weighted};
-use kinds::{AimedKind, Length, Severity};
+use ending::OpenFault;
+use kinds::{AimedKind, Length, Scope, Severity};
 use site::Class;
 use std::collections::{BTreeMap, BTreeSet};
 use steering::{Moment, Steering};
-use usage::Novelty;
+use usage::{Novelty, SiteUsage};
 use zabsim_machine::internal::Stream;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
 
@@ -63,9 +68,9 @@ const PATIENCE_US_MAX: u64 = 15_000_000;
 struct Odds(u64);
 
 impl Odds {
-    fn selects(&mut self, site: &Site, stream: &mut Stream) -> bool {
-        self.0 += site.class.weight();
-        stream.below(self.0) < site.class.weight()
+    fn selects(&mut self, weight: u64, stream: &mut Stream) -> bool {
+        self.0 += weight;
+        stream.below(self.0) < weight
     }
 }
 
@@ -79,16 +84,6 @@ struct Wanted {
     name: String,
     /// The number of occurrences that pass first.
     skips: u64,
-}
-
-fn moment(now_us: u64, (copy, is_holder): (usize, bool), site: Option<&Site>) -> Moment<'_> {
-    let site = site.map_or((ANY_TIME, Class::Timed), |it| (&it.name, it.class));
-    Moment {
-        now_us,
-        copy,
-        site,
-        is_holder,
-    }
 }
 
 /// The state of a run's aimed faults.
@@ -120,8 +115,9 @@ pub(crate) struct Aimer {
     /// The time until which each host is faulty.
     faulty_until_us: BTreeMap<Victim, u64>,
     steering: Steering,
-    /// The kind that a goal requires of the fault that is being aimed, if any.
+    /// The kind that the fault that is being aimed must have, because of a goal or an ending.
     goal: Option<&'static AimedKind>,
+    open: Option<OpenFault>,
     /// The severity of the latest goal's fault, if any. A more severe fault could hide its damage.
     severity_max: Option<Severity>,
 }
@@ -138,6 +134,7 @@ impl Aimer {
         Aimer {
             steering,
             goal: None,
+            open: None,
             severity_max: None,
             usage: Usage::new(plan, programs, selection),
             stream: Stream::new(seed, streams::AIMED_FAULTS, 0),
@@ -160,11 +157,6 @@ impl Aimer {
     /// Returns the time from which the caller should call [`Self::poll`].
     pub(crate) fn due_us(&self) -> u64 {
         self.due_us.unwrap_or(0)
-    }
-
-    /// Returns the label of the fault that must have fired before a site can get the next one.
-    pub(crate) fn previous(&self) -> Option<&str> {
-        self.previous.as_deref()
     }
 
     /// Takes the run's opportunities for faults.
@@ -193,7 +185,7 @@ impl Aimer {
         }
         for (copy, state) in situation.copies.iter().enumerate() {
             if state.is_running
-                && self.reaches_goal(moment(now_us, (copy, !state.claims.is_empty()), None))
+                && self.reaches_goal(Moment::new(now_us, (copy, !state.claims.is_empty()), None))
             {
                 self.is_starting = false;
                 self.begin_episode(now_us);
@@ -218,22 +210,33 @@ impl Aimer {
     }
 
     /// Records that `copy` has reached `site`, and returns whether a fault should fire there.
-    /// `may_fire` is false before the faults begin, and until [`Self::previous`] has fired.
+    /// `has_fired` tells that of the fault with a label.
     pub(crate) fn observe(
         &mut self,
         now_us: u64,
         (copy, is_holder): (usize, bool),
         site: &Site,
-        may_fire: bool,
+        has_fired: impl Fn(&str) -> bool,
     ) -> bool {
-        let Some(novelty) = self.usage.observe(now_us.max(1), copy, site) else {
+        let novelty =
+            (!site.only_ends_faults()).then(|| self.usage.observe(now_us.max(1), copy, site));
+        let may_fire = self.due_us.is_some()
+            && now_us >= self.episode_us
+            && self.previous.as_deref().is_none_or(&has_fired);
+        for name in site.names().filter(|_| may_fire) {
+            *self.occurrences.entry((copy, name.into())).or_default() += 1;
+        }
+        let at = Moment::new(now_us, (copy, is_holder), Some(site));
+        if self.open.as_ref().is_some_and(|it| has_fired(&it.label)) {
+            self.goal = self.choose_ending(at, site);
+            if self.goal.is_some() {
+                return true;
+            }
+        }
+        let Some(novelty) = novelty.flatten().filter(|_| may_fire) else {
             return false;
         };
-        if !may_fire || self.due_us.is_none() || now_us < self.episode_us {
-            return false;
-        }
-        *(self.occurrences.entry((copy, site.name.clone()))).or_default() += 1;
-        if self.reaches_goal(moment(now_us, (copy, is_holder), Some(site))) {
+        if self.reaches_goal(at) {
             return true;
         }
         if self.remaining == 0 {
@@ -252,7 +255,62 @@ impl Aimer {
             Novelty::New if !self.is_starting => Some(&mut self.new_sites),
             Novelty::New | Novelty::Fresh => self.recovery.as_mut(),
         };
-        odds.is_some_and(|odds| odds.selects(site, &mut self.stream))
+        odds.is_some_and(|odds| odds.selects(site.class.weight(), &mut self.stream))
+    }
+
+    /// Returns the kind with which the open fault ends at `site`, or `None` if it continues.
+    fn choose_ending(&mut self, mut at: Moment<'_>, site: &Site) -> Option<&'static AimedKind> {
+        let (open, own) = (self.open.as_mut()?, &self.usage.copies[at.copy]);
+        open.observe(at.now_us, at.copy, site, own.latest_sites[0])
+            .then_some(())?;
+        at.ending = Some((open.kind.index(), open.origin));
+        let key = (own.program, site.name.clone());
+        let sampled = open.sample((&self.usage, at.copy), site, &mut self.stream);
+        self.reaches_goal(at);
+        let is_allowed = |kind: &&AimedKind| {
+            (self.usage.endings(at.copy, site.class)).any(|it| it.name == kind.name)
+        };
+        let kind = self.goal.filter(is_allowed).or(sampled);
+        self.steering
+            .report(&self.usage, at, kind.map(|it| (it, 0)));
+        let known = self.usage.endings.entry(key);
+        let known = known.or_insert_with(|| SiteUsage::new(site.class, at.now_us));
+        known.tried.extend(kind.map(|it| it.name));
+        kind
+    }
+
+    /// Ends the open fault at the site that `copy` has just reached.
+    fn end(&mut self, now_us: u64, copy: usize, site: &Site, kind: &AimedKind) -> Option<Aim> {
+        let (subjects, occurrence) = self.open.take()?.into_ending(copy, site);
+        let next_us = now_us + REACTION_US + self.gap_us();
+        self.due_us = self.due_us.map(|due_us| due_us.min(next_us));
+        self.steering.busy_until_us = self.steering.busy_until_us.min(now_us + REACTION_US);
+        let name_of = |copy: usize| self.usage.copies[copy].name.clone();
+        let aim = Aim {
+            number: 0,
+            kind: kind.name.into(),
+            at_us: 0,
+            site: Some(occurrence),
+            host: name_of(copy),
+            holds: None,
+            peers: Vec::from_iter(site.peer.map(name_of)),
+            servers: Vec::new(),
+            lasts_us: 0,
+            variant: 0,
+            subjects,
+            period_us: self.duration_us,
+        };
+        Some(self.numbered(aim))
+    }
+
+    /// Gives `aim` the next number. The plan can list the aimed faults of an earlier run, whose
+    /// labels must stay unique.
+    fn numbered(&mut self, mut aim: Aim) -> Aim {
+        while aim.number == 0 || self.listed.contains(&aim.label()) {
+            self.count += 1;
+            aim.number = self.count;
+        }
+        aim
     }
 
     /// Chooses a fault for `copy`, at the site that it has just reached or else at the start of the
@@ -265,6 +323,10 @@ impl Aimer {
         situation: &Situation<'_>,
     ) -> Option<Aim> {
         let goal = self.goal.take();
+        if let Some(kind) = goal.filter(|it| it.scope == Scope::Fault) {
+            return self.end(now_us, copy, site?, kind);
+        }
+        situation.copies[copy].is_running.then_some(())?;
         let mut chooser = self.chooser(now_us, situation);
         if goal.is_some() {
             chooser.severity_max = Some(Severity::Process);
@@ -277,7 +339,7 @@ impl Aimer {
             _ => lasts_us,
         };
         let is_holder = !situation.copies[copy].claims.is_empty();
-        let at = moment(now_us, (copy, is_holder), site);
+        let at = Moment::new(now_us, (copy, is_holder), site);
         self.steering
             .report(&self.usage, at, Some((kind, lasts_us)));
         if goal.is_some() {
@@ -298,9 +360,8 @@ impl Aimer {
             site.is_none() && copies.filter(|it| it.claims.contains(what)).count() == 1
         };
         let name_of = |copy: &usize| self.usage.copies[*copy].name.clone();
-        self.count += 1;
         let mut aim = Aim {
-            number: self.count,
+            number: 0,
             kind: kind.name.into(),
             at_us: self.episode_us,
             site: site.map(|site| SiteOccurrence {
@@ -317,17 +378,36 @@ impl Aimer {
             peers: choice.peers.iter().map(name_of).collect(),
             servers: choice.servers,
             lasts_us,
-            variant: self.stream.next_u64() as u32,
+            variant: match kind.length {
+                Length::Storm => self.usage.load.sample_request_us(now_us, &mut self.stream) as u32,
+                _ => self.stream.next_u64() as u32,
+            },
+            subjects: Vec::from_iter(choice.path),
             period_us: (now_us + settles_us).max(self.duration_us),
         };
         // A tear keeps all other writes, so away from a file operation it rarely loses anything.
-        if at.site.1 != Class::Disk {
+        if at.place().1 != Class::Disk {
             aim.lose_instead_of_tearing();
         }
-        // The plan can list the aimed faults of an earlier run, whose labels must stay unique.
-        while self.listed.contains(&aim.label()) {
-            self.count += 1;
-            aim.number = self.count;
+        let aim = self.numbered(aim);
+        // A short fault must not keep a long one from ending.
+        if kind.is_endable()
+            && self
+                .open
+                .as_ref()
+                .is_none_or(|it| it.until_us < now_us + lasts_us)
+        {
+            let target = (
+                copy,
+                self.usage.copies[copy].traits.contains(&Trait::Ensemble),
+            );
+            let times_us = (now_us, timeout_us);
+            self.open = Some(OpenFault::new(
+                (&aim, kind),
+                target,
+                times_us,
+                &mut self.stream,
+            ));
         }
         let sites = &mut self.usage.programs[self.usage.copies[copy].program].1;
         let site = sites.get_mut(site.map_or(ANY_TIME, |site| &site.name))?;
@@ -338,6 +418,10 @@ impl Aimer {
         }
         self.previous = Some(aim.label());
         self.continue_episode(now_us, disrupts_us, timeout_us);
+        // Another fault would hide whether the overload sustains itself.
+        if kind.length == Length::Storm {
+            (self.remaining, self.due_us) = (0, Some(now_us + lasts_us + REACTION_US));
+        }
         Some(aim)
     }
 

@@ -2,6 +2,8 @@
 //! them. Saved runs store only the aim, so an existing kind must keep its effect.
 
 use super::kinds::AIMED_KINDS;
+use super::load::BYTES_PER_REQUEST;
+use super::site::DIAL;
 use crate::spec::{
     Action, Aim, EventPattern, Fault, HostTarget, Plan, ProgramFault, Target, Trigger, Unsynced,
 };
@@ -10,6 +12,35 @@ use zabsim_types::internal::RANDOM_PREFIX;
 
 /// How long `lose-reply` lets the receiver process the request, in microseconds.
 const PROCESSING_US: u64 = 100_000;
+
+/// How long a thread is held, or a step waits for the target of an ended fault, in microseconds.
+const HOLD_US: u64 = 60_000;
+
+/// The number of system calls, before or after which a held thread can stop.
+const HOLD_SITES: u32 = 8;
+
+/// The time from the start of an overload to the reconnections that trigger a burst, in microseconds.
+const TRIGGER_US: u64 = 100_000;
+
+/// The shortest time between the restarts of two servers, in microseconds.
+const RESTART_GAP_US_MIN: u64 = 2_000_000;
+
+/// A fault that follows the first one of an aim: its delay, its action and its duration in
+/// microseconds.
+type Follower = (u64, Action, u64);
+
+/// Whether a fault of `kind` fires before the request or data of its site is sent.
+pub(super) fn fires_before(kind: &str) -> bool {
+    matches!(
+        kind,
+        "lose-request" | "kill-before" | "pause-before" | "stall" | "end-before"
+    )
+}
+
+fn end(label: &str) -> Action {
+    let label = Some(label.into());
+    Action::End { label }
+}
 
 fn program(name: &String) -> Target {
     HostTarget::Program(name.into()).into()
@@ -59,10 +90,7 @@ impl Aim {
 
     /// Whether the fault fires before the request or data of its site is sent.
     pub(crate) fn fires_before(&self) -> bool {
-        matches!(
-            &*self.kind,
-            "lose-request" | "kill-before" | "pause-before" | "stall"
-        )
+        fires_before(&self.kind)
     }
 
     /// Adds the faults to `plan`, and makes its period of faults long enough for them.
@@ -71,32 +99,75 @@ impl Aim {
         plan.safety_us = plan.safety_us.max(self.period_us);
     }
 
-    /// Returns a fault, and for some kinds a second one that follows it. Returns none for an
-    /// unknown kind.
+    /// Returns a fault, and for some kinds others that follow it. Returns none for an unknown kind.
     pub fn faults(&self) -> Vec<Fault> {
         let Some(action) = self.action() else {
             return Vec::new();
         };
-        let (lasts_us, second) = match &*self.kind {
-            "lose-reply" => (PROCESSING_US, Some((PROCESSING_US - 1, self.reset(false)))),
-            // The process has already issued the send, so hold the data for the same time.
-            "pause-before" => (self.lasts_us, Some((0, self.stall()))),
-            _ => (self.lasts_us, None),
-        };
-        let fault = |label, trigger, action: Action| Fault {
+        let fault = |label, trigger, action: Action, lasts_us| Fault {
             label,
             trigger,
             lasts_us: action.lasts().then_some(lasts_us),
             action,
             generated: true,
         };
-        let mut faults = vec![fault(self.label(), self.trigger(), action)];
-        faults.extend(second.map(|(delay_us, action)| {
+        let lasts_us = match &*self.kind {
+            "lose-reply" => PROCESSING_US,
+            _ => self.lasts_us,
+        };
+        let mut faults = vec![fault(self.label(), self.trigger(), action, lasts_us)];
+        for (count, (delay_us, action, lasts_us)) in (1..).zip(self.followers()) {
             let label = self.label();
-            let own_label = format!("{label}-then");
-            fault(own_label, Trigger::After { label, delay_us }, action)
-        }));
+            let own_label = format!("{label}{}", "-then".repeat(count));
+            faults.push(fault(
+                own_label,
+                Trigger::After { label, delay_us },
+                action,
+                lasts_us,
+            ));
+        }
         faults
+    }
+
+    fn followers(&self) -> Vec<Follower> {
+        let once = |delay_us, action| (delay_us, action, 0);
+        let endings = self.subjects.iter().skip(1).map(|it| once(0, end(it)));
+        let reset = |between, and| Action::Reset {
+            between,
+            and,
+            half_open: false,
+        };
+        match &*self.kind {
+            "lose-reply" => vec![once(PROCESSING_US - 1, self.reset(false))],
+            // The process has already issued the send, so hold the data for the same time.
+            "pause-before" => vec![(0, self.stall(), self.lasts_us)],
+            "end" => endings.collect(),
+            // A connection attempt needs no delay, because the path is open before it starts.
+            "end-before"
+                if self
+                    .site
+                    .as_ref()
+                    .is_some_and(|it| it.name.starts_with(DIAL)) =>
+            {
+                endings.collect()
+            }
+            "end-before" => endings.chain([(0, self.stall(), HOLD_US)]).collect(),
+            "refuse" => vec![once(0, reset(self.target(), self.peers_or(Target::Rest)))],
+            "hold-disconnect" => vec![once(HOLD_US / 2, self.reset(false))],
+            "hold-expire" => vec![
+                once(HOLD_US / 2, self.reset(false)),
+                (HOLD_US / 2 + 1, self.cut(), self.lasts_us),
+            ],
+            "overload" => {
+                let programs = HostTarget::Programs.into();
+                vec![once(
+                    TRIGGER_US,
+                    reset(programs, HostTarget::Servers.into()),
+                )]
+            }
+            "expire-certificate" => vec![once(0, self.reset(false))],
+            _ => Vec::new(),
+        }
     }
 
     fn trigger(&self) -> Trigger {
@@ -150,8 +221,7 @@ impl Aim {
                 from: self.other_end(),
                 to: target,
             },
-            // A session never expires early, because correct leases rely on that.
-            "cut" | "expire" => partition(target, vec![HostTarget::Servers.into()]),
+            "cut" | "expire" => self.cut(),
             "stall" => self.stall(),
             "slow-link" if self.pick([true, false, false, false]) => Action::Bandwidth {
                 between: target,
@@ -217,8 +287,44 @@ impl Aim {
                 target: HostTarget::Servers.into(),
             },
             "server-reschedule" => Action::NewAddress { target: servers },
+            "end" | "end-before" => end(self.subjects.first()?),
+            "fail-send" => Action::FailSend { target },
+            "refuse" => Action::Reject {
+                from: target,
+                to: self.peers_or(Target::Rest),
+                unreachable: self.pick([false, false, true]),
+            },
+            "hold-disconnect" | "hold-expire" => Action::Preempt {
+                target,
+                by_us: HOLD_US,
+                site: None,
+                thread: None,
+                skip: self.variant % HOLD_SITES,
+            },
+            "overload" => Action::Overload {
+                target: HostTarget::Servers.into(),
+                request_us: self.variant.into(),
+                bytes_per_s: BYTES_PER_REQUEST * 1_000_000 / u64::from(self.variant.max(1)),
+            },
+            "server-restarts" => Action::RollingRestart {
+                gap_us: RESTART_GAP_US_MIN.max(self.lasts_us / self.servers.len().max(1) as u64),
+            },
+            "server-replace" => Action::Wipe { target: servers },
+            "server-reconfig" => Action::Reconfig { target: servers },
+            "delete-node" => Action::DeleteNode {
+                path: Some(self.subjects.first()?.as_str().into()),
+            },
+            "rebuild" => Action::Rebuild,
+            "restore" => Action::Restore,
+            "expire-certificate" => Action::ExpireCertificate { target },
             _ => return None,
         })
+    }
+
+    /// Cuts the host off from the servers. A session never expires early, because correct leases rely
+    /// on that.
+    fn cut(&self) -> Action {
+        partition(self.target(), vec![HostTarget::Servers.into()])
     }
 
     /// Selects the host by its role if it has one, so that the fault still finds the holder after
@@ -232,8 +338,12 @@ impl Aim {
 
     /// Returns the peers, or the servers if there are no peers.
     fn other_end(&self) -> Target {
+        self.peers_or(HostTarget::Servers.into())
+    }
+
+    fn peers_or(&self, default: Target) -> Target {
         match self.peers.is_empty() {
-            true => HostTarget::Servers.into(),
+            true => default,
             false => union(self.peers.iter().map(program).collect()),
         }
     }

@@ -1,6 +1,8 @@
 //! Names the *sites* of programs: the steps at which a fault can fire, such as `create /locks/*`.
 //! Scenario files refer to these names, so a step must keep its name.
 
+use super::commands::name_of_request;
+use crate::spec::ALL_SERVERS;
 pub(super) use crate::spec::limits::opportunity::Class;
 use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
@@ -10,7 +12,10 @@ use zabsim_types::text::quoted;
 use zabsim_types::{ClientFrame, Op, OpKind, SessionId};
 
 /// The first words of the sites that zabsim observes only when their step is complete.
-const COMPLETED_STEPS: [&str; 7] = [
+const COMPLETED_STEPS: [&str; 10] = [
+    "expiry",
+    "lock",
+    "unlock",
     "notification",
     "claim",
     "write",
@@ -19,6 +24,11 @@ const COMPLETED_STEPS: [&str; 7] = [
     "truncate",
     "unlink",
 ];
+
+const EXPIRY: &str = "expiry";
+
+/// The start of the name of a connection attempt.
+pub(super) const DIAL: &str = "dial ";
 
 /// The number of a path's components that distinguish sites.
 const DEPTH_MAX: usize = 6;
@@ -39,7 +49,7 @@ impl Class {
 pub(crate) struct Site {
     pub(crate) name: String,
     pub(super) class: Class,
-    /// The index of the copy that receives a send. `None` for other classes.
+    /// The index of the copy that receives a send or a connection, if any.
     pub(super) peer: Option<usize>,
 }
 
@@ -95,13 +105,55 @@ impl Site {
         Site::new(Class::Disk, verb, Some(file).filter(|it| !it.is_empty()))
     }
 
-    /// Returns the site of a send to the copy at index `peer`, which runs `program`.
-    pub(crate) fn of_send(peer: usize, program: &str) -> Site {
+    /// Returns the site at which a lock on the file at `path` is acquired or released.
+    pub(crate) fn of_lock(path: &[u8], is_acquired: bool) -> Site {
+        let file = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let verb = if is_acquired { "lock" } else { "unlock" };
+        Site::new(Class::Event, verb, Some(&String::from_utf8_lossy(file)))
+    }
+
+    /// Returns the site at which the leader decides to expire a program's session.
+    pub(crate) fn of_expiry() -> Site {
+        Site::new(Class::Event, EXPIRY, None)
+    }
+
+    /// Returns the site of a connection attempt. `peer` has the index of the copy that is to accept
+    /// it and its program, or is `None` for a server.
+    pub(crate) fn of_dial(peer: Option<(usize, &str)>) -> Site {
         Site {
-            name: format!("send {program}"),
+            name: format!("{DIAL}{}", peer.map_or(ALL_SERVERS, |it| it.1)),
+            class: Class::Read,
+            peer: peer.map(|it| it.0),
+        }
+    }
+
+    /// Returns the site of a send to the copy at index `peer`, which runs `program`. `request` is
+    /// the data, if the sender has opened the connection.
+    pub(crate) fn of_send(peer: usize, program: &str, request: Option<&[u8]>) -> Site {
+        let command = request.and_then(name_of_request);
+        Site {
+            name: format!(
+                "send {program}{}",
+                command.map_or(String::new(), |it| format!(" {it}"))
+            ),
             class: Class::Send,
             peer: Some(peer),
         }
+    }
+
+    /// Iterates over the names that select the site. A send also has the name without its command.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        let end = (self.name.match_indices(' ').nth(1)).filter(|_| self.class == Class::Send);
+        std::iter::once(&*self.name).chain(end.map(|(at, _)| &self.name[..at]))
+    }
+
+    pub(super) fn is_expiry(&self) -> bool {
+        self.name == EXPIRY
+    }
+
+    /// Whether random faults can end at the site, but not start there.
+    pub(super) fn only_ends_faults(&self) -> bool {
+        self.is_expiry() || self.name.starts_with(DIAL)
     }
 }
 
@@ -110,11 +162,11 @@ impl Site {
 pub fn check_site(name: &str, is_before: bool) -> Result<(), String> {
     let (verb, path) = name.split_once(' ').unwrap_or((name, ""));
     let is_request = OpKind::deserialize(StrDeserializer::<Error>::new(verb)).is_ok()
-        || ["connect", "reconnect", "setWatches", "send"].contains(&verb);
+        || ["connect", "reconnect", "setWatches", "send", "dial"].contains(&verb);
     if !is_request && !COMPLETED_STEPS.contains(&verb) {
         return Err(format!(
             "unknown site {}\nhint: start with a request such as getData, or with connect, \
-             reconnect, setWatches, send, {}",
+             reconnect, setWatches, dial, send, {}",
             quoted(name),
             COMPLETED_STEPS.join(", ")
         ));
@@ -125,7 +177,7 @@ pub fn check_site(name: &str, is_before: bool) -> Result<(), String> {
         ));
     }
     match template(path) {
-        expected if expected != path && verb != "send" => Err(format!(
+        expected if expected != path && !["send", "dial"].contains(&verb) => Err(format!(
             "no site has the name {}\nhint: sites omit numbered and deep names, so use {}",
             quoted(name),
             quoted(&format!("{verb} {expected}"))
@@ -134,9 +186,15 @@ pub fn check_site(name: &str, is_before: bool) -> Result<(), String> {
     }
 }
 
+/// Whether the `name` of a node matches one component of a site's path.
+pub(crate) fn matches_name(pattern: &str, name: &str) -> bool {
+    let sequence = name.strip_prefix(pattern);
+    sequence.is_some_and(|it| it.bytes().all(|it| it.is_ascii_digit())) || template(name) == pattern
+}
+
 /// Replaces each name that contains a digit with `*`, because it is usually generated. Slashes and
 /// dots separate names, so a file keeps its extension.
-fn template(path: &str) -> String {
+pub(super) fn template(path: &str) -> String {
     let mut template = String::new();
     let components = path.split_inclusive('/').take(1 + DEPTH_MAX);
     for part in components.flat_map(|component| component.split_inclusive('.')) {

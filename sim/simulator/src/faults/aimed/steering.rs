@@ -1,13 +1,14 @@
 //! A run's part in an enumeration (`enumeration.rs`): it reports its opportunities for faults, and
 //! injects the faults that the scenario's goals ask for.
 
-use super::kinds::{AIMED_KINDS, AimedKind};
-use super::site::{Class, hash};
+use super::kinds::{AIMED_KINDS, AimedKind, Scope};
+use super::site::{Class, Site, hash};
 use super::usage::Usage;
 use crate::spec::FaultGoal;
 use crate::spec::limits::opportunity::Opportunity;
 use std::collections::BTreeMap;
 use zabsim_collections::LookupSet;
+use zabsim_types::internal::fault_coverage::ANY_TIME;
 
 /// The maximum number of opportunities that a run reports.
 const OPPORTUNITIES_MAX: usize = 5_000;
@@ -20,8 +21,34 @@ const RECOVERY_US: u64 = 5_000_000;
 pub(super) struct Moment<'a> {
     pub(super) now_us: u64,
     pub(super) copy: usize,
-    pub(super) site: (&'a str, Class),
+    /// `None` for a time.
+    pub(super) site: Option<&'a Site>,
     pub(super) is_holder: bool,
+    /// The index of the kind of the fault that could end here, and the hash of its site. `None` if
+    /// a fault could begin.
+    pub(super) ending: Option<(usize, u64)>,
+}
+
+impl<'a> Moment<'a> {
+    pub(super) fn new(
+        now_us: u64,
+        (copy, is_holder): (usize, bool),
+        site: Option<&'a Site>,
+    ) -> Self {
+        Moment {
+            now_us,
+            copy,
+            site,
+            is_holder,
+            ending: None,
+        }
+    }
+
+    /// Returns the name and the class of the site.
+    pub(super) fn place(&self) -> (&'a str, Class) {
+        self.site
+            .map_or((ANY_TIME, Class::Timed), |it| (&it.name, it.class))
+    }
 }
 
 /// The goals and the opportunities of a run.
@@ -47,14 +74,17 @@ impl Steering {
         at: Moment<'_>,
         fired: Option<(&AimedKind, u64)>,
     ) {
-        let (own, (site, class)) = (&usage.copies[at.copy], at.site);
+        let (own, (site, class)) = (&usage.copies[at.copy], at.place());
         let latest = self.latest_faults.get(&at.copy);
         let previous = latest
             .filter(|(_, until_us)| at.now_us <= *until_us)
             .map(|it| it.0);
         let step = (class != Class::Timed).then_some(own.latest_sites[0]);
-        let context = hash((step, at.is_holder));
-        if let Some((kind, lasts_us)) = fired {
+        let (previous, context) = match at.ending {
+            Some((kind, origin)) => (Some(kind), hash((step, origin))),
+            None => (previous, hash((step, at.is_holder))),
+        };
+        if let Some((kind, lasts_us)) = fired.filter(|_| at.ending.is_none()) {
             let until_us = at.now_us + lasts_us + RECOVERY_US;
             self.latest_faults.insert(at.copy, (kind.index(), until_us));
         }
@@ -72,7 +102,13 @@ impl Steering {
                 class,
                 context,
                 previous,
-                kinds: usage.kinds(at.copy, class).map(AimedKind::index).collect(),
+                kinds: match at.ending {
+                    Some(_) => usage
+                        .endings(at.copy, class)
+                        .map(AimedKind::index)
+                        .collect(),
+                    None => usage.kinds(at.copy, class).map(AimedKind::index).collect(),
+                },
                 fired: fired.map(|(kind, _)| kind.index()),
             });
         }
@@ -87,14 +123,22 @@ impl Steering {
         duration_us: u64,
     ) -> Option<&'static AimedKind> {
         let own = &usage.copies[at.copy];
+        let kind_of = |goal: &FaultGoal| AIMED_KINDS.iter().find(|kind| kind.name == goal.kind);
+        let busy_until_us = if at.ending.is_some() {
+            0
+        } else {
+            self.busy_until_us
+        };
         // A repeated run has its parent's goals first, and its own goal takes precedence.
         let position = self.goals.iter().rposition(|goal| {
-            let window = goal.after_us.max(self.busy_until_us)..duration_us;
+            let window = goal.after_us.max(busy_until_us)..duration_us;
             (at.now_us == goal.after_us || window.contains(&at.now_us))
-                && goal.site == at.site.0
+                && at.site.map_or(goal.site == ANY_TIME, |it| {
+                    it.names().any(|it| it == goal.site)
+                })
                 && [&own.name, &usage.programs[own.program].0].contains(&&goal.target)
+                && kind_of(goal).is_some_and(|it| it.scope == Scope::Fault) == at.ending.is_some()
         })?;
-        let goal = self.goals.remove(position);
-        AIMED_KINDS.iter().find(|kind| kind.name == goal.kind)
+        kind_of(&self.goals.remove(position))
     }
 }

@@ -2,7 +2,10 @@
 //! *copy* is identified by its index among the copies of all programs.
 
 use super::kinds::{AIMED_KINDS, AimedKind, Scope, Trait};
+use super::load::Load;
+use super::script::fires_before;
 use super::site::{Class, Site, hash};
+use crate::faults::validate::is_deletable;
 use crate::spec::programs::{Lapse, ProgramSpec};
 use crate::spec::{ALL_SERVERS, FaultSelection, Plan, RestartPolicy, STOP_TIMEOUT_US};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +51,7 @@ pub(super) struct SiteUsage {
 }
 
 impl SiteUsage {
-    fn new(class: Class, now_us: u64) -> SiteUsage {
+    pub(super) fn new(class: Class, now_us: u64) -> SiteUsage {
         SiteUsage {
             class,
             times_us: (0, now_us),
@@ -77,6 +80,12 @@ pub(crate) struct Usage {
     pub(super) programs: Vec<(String, BTreeMap<String, SiteUsage>)>,
     /// The servers that the selection allows as targets.
     pub(super) servers: Vec<ServerId>,
+    /// Whether those are all servers.
+    has_all_servers: bool,
+    allows_preemptions: bool,
+    pub(super) load: Load,
+    /// The sites at which a fault could end, by the index of their program and their name.
+    pub(super) endings: BTreeMap<(usize, String), SiteUsage>,
 }
 
 /// Whether two programs act as copies of one, like `kafka1` and `kafka2` in a Compose file.
@@ -92,7 +101,14 @@ fn are_replicas(one: &ProgramSpec, other: &ProgramSpec) -> bool {
 
 impl Usage {
     pub(super) fn new(plan: &Plan, programs: &[ProgramSpec], selection: FaultSelection) -> Usage {
-        let mut copies = Vec::new();
+        let (mut copies, ensemble) = (Vec::new(), &plan.ensemble);
+        let is_built_in = ensemble.real_servers.is_none();
+        // Without these conditions, nothing limits the loss of disks.
+        let is_redundant = ensemble.voters >= 3
+            && ensemble.groups.is_empty()
+            && ensemble.weights.is_empty()
+            && !ensemble.is_opaque()
+            && plan.heals_completely();
         for (program, spec) in programs.iter().enumerate() {
             let restarts = matches!(
                 spec.host.restart_on,
@@ -106,7 +122,12 @@ impl Usage {
                 plan.deployment.has_pods().then_some(Trait::Pods),
                 (spec.host.layers.has_pod() && spec.host.shared_with.is_none())
                     .then_some(Trait::Controlled),
-                plan.ensemble.has_pods().then_some(Trait::ServerPods),
+                ensemble.has_pods().then_some(Trait::ServerPods),
+                spec.host.security.tls.is_some().then_some(Trait::Tls),
+                is_built_in.then_some(Trait::BuiltIn),
+                is_redundant.then_some(Trait::Redundant),
+                (is_built_in && is_redundant && ensemble.reconfig_enabled)
+                    .then_some(Trait::Reconfigurable),
             ];
             let group = programs[..program]
                 .iter()
@@ -133,6 +154,10 @@ impl Usage {
         let servers = (1..=plan.ensemble.servers() as u8).map(ServerId);
         let is_allowed = |id: &ServerId| selection.targets.allows(&[ALL_SERVERS, &id.to_string()]);
         Usage {
+            has_all_servers: servers.clone().all(|it| is_allowed(&it)),
+            allows_preemptions: plan.has_random_preemptions,
+            load: Load::default(),
+            endings: BTreeMap::new(),
             copies,
             programs: Vec::from_iter(programs.iter().map(|it| (it.name.clone(), BTreeMap::new()))),
             servers: servers.filter(is_allowed).collect(),
@@ -153,6 +178,17 @@ impl Usage {
         let copy = &mut self.copies[copy];
         copy.familiar.clear();
         (copy.timeouts_us).extend((timeout_ms > 0).then_some(u64::from(timeout_ms) * 1_000));
+    }
+
+    /// Records a response of this size to `copy`.
+    pub(crate) fn observe_response(&mut self, now_us: u64, copy: usize, bytes: usize) {
+        let is_burst = self.load.add(now_us, bytes);
+        (self.copies[copy].traits).extend(is_burst.then_some(Trait::Load));
+    }
+
+    pub(crate) fn observe_threads(&mut self, copy: usize, threads: u32) {
+        let may_hold = threads > 1 && self.allows_preemptions;
+        (self.copies[copy].traits).extend(may_hold.then_some(Trait::Threads));
     }
 
     /// Records that two copies have exchanged data.
@@ -191,6 +227,16 @@ impl Usage {
         })
     }
 
+    /// Returns the paths of the application's nodes that the program of `copy` has named.
+    pub(super) fn paths(&self, copy: usize) -> Vec<&str> {
+        let sites = self.programs[self.copies[copy].program].1.iter();
+        let requests = sites.filter(|it| matches!(it.1.class, Class::Update | Class::Read));
+        let paths =
+            requests.filter_map(|(name, _)| Some(name.split_once(' ')?.1.trim_end_matches('/')));
+        let paths = BTreeSet::from_iter(paths.filter(|it| is_deletable(it)));
+        Vec::from_iter(paths)
+    }
+
     /// Whether `copy` updated ZooKeeper later than its program's other copies. Without claims, that
     /// is the best sign of a leader.
     pub(super) fn is_latest_writer(&self, copy: &CopyUsage) -> bool {
@@ -220,6 +266,8 @@ impl Usage {
                 Scope::Server | Scope::Follower | Scope::Leader | Scope::Quorum => {
                     !self.servers.is_empty()
                 }
+                Scope::Ensemble => self.has_all_servers,
+                Scope::Fault => false,
             };
             // The network drops the datagrams of all hosts alike.
             let is_global = kind.needs.contains(&Trait::Datagrams);
@@ -231,7 +279,25 @@ impl Usage {
             has_target
                 && !is_too_wide
                 && kind.weight(class) > 0
-                && kind.needs.iter().all(|need| own.traits.contains(need))
+                && kind.needs.iter().all(|need| match need {
+                    Trait::Destructive => self.selection.allows_destructive(kind.name),
+                    _ => own.traits.contains(need),
+                })
+                && self.selection.kinds.allows(&[kind.name])
+        })
+    }
+
+    /// Iterates over the allowed kinds that can end a fault at a step of `copy`.
+    pub(super) fn endings(
+        &self,
+        copy: usize,
+        class: Class,
+    ) -> impl Iterator<Item = &'static AimedKind> {
+        AIMED_KINDS.iter().filter(move |kind| {
+            // An ending that precedes the step delays it.
+            kind.scope == Scope::Fault
+                && kind.weight(class) > 0
+                && (self.is_target(copy) || !fires_before(kind.name))
                 && self.selection.kinds.allows(&[kind.name])
         })
     }
@@ -241,19 +307,25 @@ impl Usage {
         let mut coverage = FaultCoverage::default();
         for (index, copy) in self.copies.iter().enumerate() {
             let (program, sites) = &self.programs[copy.program];
+            let mut add = |name: &String, site: &SiteUsage, kind: &AimedKind| {
+                let row = coverage.0.entry(program.clone()).or_default();
+                let row = row.entry(name.clone()).or_insert(SiteCoverage {
+                    first_seed: seed,
+                    faults: BTreeMap::new(),
+                });
+                let trial = match site.tried.contains(&kind.name) {
+                    true => Trial::Tried(seed),
+                    false => Trial::Untried,
+                };
+                row.faults.insert(kind.name.into(), trial);
+            };
             for (name, site) in sites {
-                for kind in self.kinds(index, site.class) {
-                    let row = coverage.0.entry(program.clone()).or_default();
-                    let row = row.entry(name.clone()).or_insert(SiteCoverage {
-                        first_seed: seed,
-                        faults: BTreeMap::new(),
-                    });
-                    let trial = match site.tried.contains(&kind.name) {
-                        true => Trial::Tried(seed),
-                        false => Trial::Untried,
-                    };
-                    row.faults.insert(kind.name.into(), trial);
-                }
+                self.kinds(index, site.class)
+                    .for_each(|kind| add(name, site, kind));
+            }
+            for ((_, name), site) in self.endings.iter().filter(|it| it.0.0 == copy.program) {
+                self.endings(index, site.class)
+                    .for_each(|kind| add(name, site, kind));
             }
         }
         coverage

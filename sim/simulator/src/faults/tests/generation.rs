@@ -40,7 +40,7 @@ fn every_kind_occurs_in_a_hundred_seeds() {
     for fault in faults {
         *seen.entry(fault.kind()).or_default() += 1;
     }
-    // Only scripts and cloud platforms have these kinds.
+    // Only scripts, cloud platforms and aimed faults have these kinds.
     let scripted_only = [
         "restart",
         "upgrade",
@@ -55,6 +55,15 @@ fn every_kind_occurs_in_a_hundred_seeds() {
         "drop-idle",
         "rollout",
         "eviction",
+        "end",
+        "reject",
+        "fail-send",
+        "overload",
+        "reconfig",
+        "delete-node",
+        "rebuild",
+        "restore",
+        "expire-certificate",
     ];
     for (kind, _) in FAULT_KINDS {
         let times = seen.get(kind).copied().unwrap_or(0);

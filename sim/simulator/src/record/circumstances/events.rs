@@ -201,6 +201,7 @@ impl Events {
                 HostOrder::Crash(_) => (Kind::PowerLoss, "lost power"),
                 HostOrder::Pause => (Kind::Pause, "was paused"),
                 HostOrder::MoveClock(_) => (Kind::ClockJump, "had a clock jump"),
+                HostOrder::FailNextSend => (Kind::Disconnection, "had a failed send"),
                 HostOrder::SlowDisk { .. } => (Kind::OtherHostFault, "had a slow disk"),
                 HostOrder::NewAddress => (Kind::OtherHostFault, "got a new address"),
                 _ => continue,

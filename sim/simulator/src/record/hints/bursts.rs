@@ -76,7 +76,7 @@ fn bursts<'a, 'b>(usage: &'a Usage<'b>) -> Vec<&'a [&'b Call<'b>]> {
 }
 
 /// Returns a path of the shape that most of `calls` name.
-fn usual_path<'a>(calls: &[&Call<'a>]) -> &'a str {
+pub(super) fn usual_path<'a>(calls: &[&Call<'a>]) -> &'a str {
     let mut shapes = BTreeMap::new();
     for path in calls
         .iter()

@@ -10,6 +10,7 @@ mod ephemerals;
 mod growth;
 mod herd;
 mod leaks;
+mod overload;
 mod retried_create;
 mod series;
 mod usage;
@@ -25,10 +26,18 @@ use zabsim_model::{CommittedLog, InitialTree};
 use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{HistoryEvent, diagnosis};
+use zabsim_types::{HistoryEvent, Time, diagnosis};
 
 /// The page of the manual that has a section for each hint.
 const MANUAL: &str = "docs/reference/hints.md";
+
+/// The limits of the servers.
+#[derive(Clone, Copy)]
+pub(crate) struct Capacity<'a> {
+    pub(crate) frame_bytes_max: usize,
+    /// The periods in which an overload was the only active fault, up to its end.
+    pub(crate) overloads: &'a [(Time, Time)],
+}
 
 /// Returns the end of a hint's messages.
 pub(crate) fn reference(hint: Hint) -> String {
@@ -50,7 +59,7 @@ pub(crate) fn add_to_report(
     (tree, log): (Option<&InitialTree>, &CommittedLog),
     inputs: &RecordedInputs,
     (lanes, circumstances): (&[ProgramLane], &RunCircumstances),
-    frame_bytes_max: usize,
+    capacity: Capacity<'_>,
 ) -> BTreeSet<SuspectedLeak> {
     if lanes.iter().all(|lane| lane.clients.is_empty()) {
         return BTreeSet::new();
@@ -59,7 +68,7 @@ pub(crate) fn add_to_report(
     let usages = usage::measure(&activity, inputs);
     let mut raised = Vec::new();
     for &hint in HINTS {
-        let mut findings = detect(hint, &activity, &usages, frame_bytes_max);
+        let mut findings = detect(hint, &activity, &usages, capacity);
         // After faults, the recovery checks find these more precisely. The level `Error` also
         // requires a restoration within the hint's own deadline.
         if activity.infers && !report.faults.is_empty() && Signal::of(hint.name()).is_some() {
@@ -119,7 +128,7 @@ fn detect<'a>(
     hint: Hint,
     activity: &Activity<'a>,
     usages: &[Usage<'a>],
-    frame_bytes_max: usize,
+    capacity: Capacity<'_>,
 ) -> Findings<'a> {
     match hint {
         Hint::RetriedCreate => retried_create::detect(activity),
@@ -128,7 +137,8 @@ fn detect<'a>(
         Hint::LostWatch => watches::detect_lost(activity),
         Hint::Herd => herd::detect(activity),
         Hint::Leak => leaks::detect(activity, usages),
-        Hint::Growth => growth::detect(activity, usages, frame_bytes_max),
+        Hint::Growth => growth::detect(activity, usages, capacity.frame_bytes_max),
         Hint::Burst => bursts::detect(usages),
+        Hint::Overload => overload::detect(usages, capacity.overloads, activity.end),
     }
 }

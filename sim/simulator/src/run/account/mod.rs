@@ -153,12 +153,13 @@ impl Account {
             accepted.map(|(label, runs)| format!("Accepted   {}\n", describe_use(label, *runs)));
         let accepted = String::from_iter(accepted);
         Some(format!(
-            "Connected  {}\nFaults     {}\nExamined   {}\n{}{accepted}{}",
+            "Connected  {}\nFaults     {}\nExamined   {}\n{}{accepted}{}{}",
             list(self.connected.as_ref()?.iter().cloned()),
             counted(&self.faults),
             counted(&self.examined),
             inferred.map_or(String::new(), |it| format!("Inferred   {it}\n")),
-            coverage.map_or(String::new(), |it| format!("Coverage   {it}\n"))
+            coverage.map_or(String::new(), |it| format!("Coverage   {it}\n")),
+            (self.coverage.omission()).map_or(String::new(), |it| format!("Not tried  {it}\n"))
         ))
     }
 }

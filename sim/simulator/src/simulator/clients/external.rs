@@ -49,6 +49,8 @@ pub(crate) struct External {
     pub(super) programs: Vec<ProgramProcess>,
     /// The programs' connections that servers have accepted and the driver has not taken yet.
     pub(super) accepted: Vec<ConnectionId>,
+    /// The indexes of the programs whose sessions a leader has expired, until the driver takes them.
+    expiries: Vec<usize>,
     /// Pending instructions for the programs' processes.
     pub(super) orders: Vec<(ProgramId, HostOrder)>,
     /// All instructions so far, with their times.
@@ -124,6 +126,7 @@ impl External {
             end: Time::ZERO,
             programs: Vec::new(),
             accepted: Vec::new(),
+            expiries: Vec::new(),
             orders: Vec::new(),
             past_orders: Vec::new(),
         }
@@ -172,8 +175,22 @@ impl Clients {
     /// Whether frames, accepted connections or instructions are waiting for the driver.
     pub(in crate::simulator) fn have_pending_output(&self) -> bool {
         self.external.as_ref().is_some_and(|it| {
-            !(it.outputs.is_empty() && it.accepted.is_empty() && it.orders.is_empty())
+            it.outputs.len() + it.accepted.len() + it.orders.len() + it.expiries.len() > 0
         })
+    }
+
+    /// Notes that a leader expires `session`, if it belongs to a program.
+    pub(in crate::simulator) fn observe_expiry(&mut self, session: SessionId) -> Option<()> {
+        let external = self.external.as_mut()?;
+        let client = &self.processes[*external.by_session.get(&session)?];
+        let program = client.external.as_ref()?.program?;
+        external.expiries.push(program.0 as usize - 1);
+        Some(())
+    }
+
+    /// Takes the indexes of the programs whose sessions have expired since the last call.
+    pub(in crate::simulator) fn take_expiries(&mut self) -> Vec<usize> {
+        std::mem::take(&mut self.external_mut().expiries)
     }
 
     /// Takes the instructions that faults have issued for the programs' hosts.

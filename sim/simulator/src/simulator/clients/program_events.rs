@@ -69,6 +69,8 @@ pub(in crate::simulator) struct ActiveFaults {
     pub(in crate::simulator) pause_count: u16,
     /// Number of active stall faults.
     pub(in crate::simulator) stalls: u16,
+    /// Number of active faults that make its TLS handshakes fail.
+    pub(in crate::simulator) expired_certificates: u16,
     /// Whether a fault has expired a session and the program has not learned of it yet.
     pub(in crate::simulator) expired: bool,
     /// The faults on the program's paths to the servers. They also apply to its future clients.

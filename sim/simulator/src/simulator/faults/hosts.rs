@@ -304,6 +304,8 @@ impl Simulator {
             Impairment::Bandwidth(bytes_per_s) => {
                 self.net.limit(fault.injection, from, to, bytes_per_s)
             }
+            // The program's own socket fails, before its client connects.
+            Impairment::Reject { .. } => {}
         }
     }
 

@@ -11,11 +11,14 @@ mod cloud;
 mod disk;
 mod hosts;
 mod network;
+mod operator;
+mod overload;
 mod periods;
 mod pods;
 mod preemptions;
 mod process;
 mod programs;
+mod replacement;
 mod state;
 mod targets;
 #[cfg(test)]
@@ -92,6 +95,10 @@ enum Undo {
     ClearDrift(usize),
     /// Removes the delays from this server's pipeline stages.
     ClearStageDelays(usize),
+    /// Ends the service time that the injection gave to this server.
+    EndOverload(usize),
+    /// Starts a new ensemble from the injection's backup.
+    RestoreBackup,
 }
 
 /// Identifies the injection that a fault handler is performing.
@@ -470,6 +477,23 @@ impl Simulator {
             Action::Program { programs, fault } => {
                 self.inject_into_programs(context, programs, fault)
             }
+            Action::Reject {
+                from,
+                to,
+                unreachable,
+            } => self.reject(context, (from, to), *unreachable),
+            Action::FailSend { target } => self.fail_send(context, target),
+            Action::ExpireCertificate { target } => self.expire_certificate(context, target),
+            Action::Overload {
+                target,
+                request_us,
+                bytes_per_s,
+            } => self.overload(context, target, (*request_us, *bytes_per_s)),
+            Action::Reconfig { target } => return self.reconfigure(context, target),
+            Action::DeleteNode { path } => self.delete_node(context, path.clone()?),
+            Action::Rebuild => self.rebuild(context),
+            Action::Restore => self.take_backup(context),
+            Action::End { label } => return Some(self.end_fault(label.as_deref()?)),
             Action::Mark => Some("is reached".to_string()),
             Action::Heal => {
                 self.undo_all();
@@ -497,6 +521,14 @@ impl Simulator {
         if let Some(disruption) = self.faults.disruptions.remove(&injection) {
             return self.continue_disruption(injection, disruption);
         }
+        if let Some(replacement) = self.faults.replacements.remove(&injection) {
+            return self.replace_ensemble(injection, replacement);
+        }
+        if let Some(program) = self.faults.operators.remove(&injection) {
+            let client = self.new_client();
+            self.faults.add_client();
+            return self.start_program(client, program);
+        }
         if self.faults.injections[injection].is_undone {
             return;
         }
@@ -507,7 +539,29 @@ impl Simulator {
         }
     }
 
+    /// Schedules a call of [`Self::continue_injection`] after `delay_us`.
+    fn continue_after(&mut self, injection: usize, delay_us: u64) {
+        let (injection, step) = (injection as u32, 0);
+        (self.queue).push(
+            self.now.plus(delay_us),
+            Event::ContinueFault { injection, step },
+        );
+    }
+
     // Ending faults.
+
+    /// Undoes the fault with this label. The outcome is empty if that fault is not active.
+    fn end_fault(&mut self, label: &str) -> FaultOutcome {
+        let mut injections = self.faults.injections.iter();
+        let active = injections.position(|it| {
+            let lasts = !it.undo.is_empty() || it.flap.is_some();
+            lasts && self.plan.faults[it.fault].label == label
+        });
+        active.map_or_else(FaultOutcome::default, |injection| {
+            self.undo(injection);
+            FaultOutcome::applied(format!("ends {label}"))
+        })
+    }
 
     /// Registers a step to perform when the injection ends.
     fn undo_later(&mut self, context: FaultContext, undo: Undo) {
@@ -585,6 +639,8 @@ impl Simulator {
                 self.order_host(server, HostOrder::Restore { injection });
             }
             Undo::ClearStageDelays(server) => self.servers.clear_stage_delays(server, injection),
+            Undo::EndOverload(server) => self.end_overload(injection, server),
+            Undo::RestoreBackup => self.restore_backup(injection as usize),
         }
     }
 
@@ -619,6 +675,8 @@ impl Simulator {
         for client in self.clients.iter().filter(|client| client.pause_count > 0) {
             remaining.push(format!("c{} is paused", client.id.0));
         }
+        let overloaded = self.overloaded_servers();
+        remaining.extend(overloaded.map(|it| format!("{} is overloaded", self.servers[it].id)));
         remaining.extend(self.remaining_program_effects());
         remaining.extend(self.remaining_client_effects());
         remaining

@@ -4,7 +4,6 @@
 
 use super::targets::{format_range, paths_between, to_indexes};
 use super::{FaultContext, Undo};
-use crate::environment::event_queue::Event;
 use crate::environment::host_event::{CloudFault, Impairment, NetworkOrder};
 use crate::environment::network::Node;
 use crate::simulator::Simulator;
@@ -140,11 +139,7 @@ impl Simulator {
             }
         }
         let next = if flap.down { flap.down_us } else { flap.up_us };
-        let event = Event::ContinueFault {
-            injection: injection as u32,
-            step: 0,
-        };
-        self.queue.push(self.now.plus(next.max(1)), event);
+        self.continue_after(injection, next.max(1));
         self.faults.injections[injection].flap = Some(flap);
     }
 
@@ -181,6 +176,31 @@ impl Simulator {
             self.target_hosts(context, &to),
         );
         (broken > 0).then(|| format!("{verb} {broken} {links} {from} – {to}"))
+    }
+
+    /// Makes the connection attempts of programs and real servers in `from` fail immediately.
+    pub(super) fn reject(
+        &mut self,
+        context: FaultContext,
+        (from, to): (&Target, &Target),
+        is_unreachable: bool,
+    ) -> Option<String> {
+        let (mut from, to) = self.resolve_ends(context, from, to);
+        if self.plan.ensemble.real_servers.is_none() {
+            from.retain(|host| *host >= self.servers.len());
+        }
+        let paths = paths_between(&from, &to);
+        self.impair(context, &paths, Impairment::Reject { is_unreachable });
+        let (from, to) = (
+            self.target_hosts(context, &from),
+            self.target_hosts(context, &to),
+        );
+        let reason = if is_unreachable {
+            " as unreachable"
+        } else {
+            ""
+        };
+        (!paths.is_empty()).then(|| format!("rejects new connections {from} → {to}{reason}"))
     }
 
     /// Adds latency from the range `extra_us` in both directions between two targets.

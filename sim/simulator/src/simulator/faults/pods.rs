@@ -2,7 +2,6 @@
 //! fail the run if that lets them take the quorum away.
 
 use super::FaultContext;
-use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::faults::View;
 use crate::simulator::Simulator;
@@ -65,11 +64,7 @@ impl Simulator {
 
     fn check_disruption_after(&mut self, injection: usize, disruption: Disruption, delay_us: u64) {
         self.faults.disruptions.insert(injection, disruption);
-        let (injection, step) = (injection as u32, 0);
-        (self.queue).push(
-            self.now.plus(delay_us),
-            Event::ContinueFault { injection, step },
-        );
+        self.continue_after(injection, delay_us);
     }
 
     /// Returns the settings of the server's pod, or `None` if it is not in one.

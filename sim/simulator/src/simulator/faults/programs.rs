@@ -9,7 +9,7 @@ use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::simulator::Simulator;
 use crate::simulator::clients::Claimant;
-use crate::spec::{ProgramFault, Unsynced};
+use crate::spec::{ProgramFault, Target, Unsynced};
 use zabsim_types::text::duration;
 
 /// Ends one effect of a fault on a program.
@@ -21,6 +21,8 @@ pub(super) enum ProgramUndo {
     Resume,
     /// Releases the requests that a stall held back.
     Unstall,
+    /// Lets TLS handshakes succeed again.
+    RenewCertificate,
     /// Sends this instruction to the program's host.
     Order(HostOrder),
 }
@@ -130,6 +132,47 @@ impl Simulator {
         true
     }
 
+    /// Makes the next send of each target program fail.
+    pub(super) fn fail_send(&mut self, context: FaultContext, target: &Target) -> Option<String> {
+        self.apply_to_programs(context, target, "fails the next send of", |it, index| {
+            it.order_program(index, HostOrder::FailNextSend);
+        })
+    }
+
+    /// Makes the servers reject the TLS handshakes of the target programs.
+    pub(super) fn expire_certificate(
+        &mut self,
+        context: FaultContext,
+        target: &Target,
+    ) -> Option<String> {
+        self.apply_to_programs(
+            context,
+            target,
+            "expires the certificate of",
+            |it, index| {
+                it.program_faults(index).expired_certificates += 1;
+                let undo = Undo::EndProgramFault(index, ProgramUndo::RenewCertificate);
+                it.undo_later(context, undo);
+            },
+        )
+    }
+
+    /// Calls `act` for each target program that is up. Returns `what` followed by their names, or
+    /// `None` if there are none.
+    fn apply_to_programs(
+        &mut self,
+        context: FaultContext,
+        target: &Target,
+        what: &str,
+        act: impl Fn(&mut Simulator, usize),
+    ) -> Option<String> {
+        let mut programs = self.resolve_programs(context, target, &Default::default());
+        programs.retain(|index| self.programs()[*index].is_up());
+        programs.iter().for_each(|index| act(self, *index));
+        let hosts = Vec::from_iter(programs.iter().map(|index| self.servers.len() + index));
+        (!hosts.is_empty()).then(|| format!("{what} {}", self.target_hosts(context, &hosts)))
+    }
+
     /// Kills a program and keeps it down until the injection ends. Its machine crashes too, unless
     /// `unsynced` is `Kept`.
     pub(super) fn crash_program(
@@ -203,6 +246,7 @@ impl Simulator {
                     self.forward_held_frames(id);
                 }
             }
+            ProgramUndo::RenewCertificate => faults.expired_certificates -= 1,
             ProgramUndo::Order(order) => self.order_program(index, order),
         }
     }
@@ -213,7 +257,7 @@ impl Simulator {
         let faults = programs.filter(|program| {
             let faults = &program.faults;
             program.is_crashed()
-                || faults.pause_count + faults.stalls > 0
+                || faults.pause_count + faults.stalls + faults.expired_certificates > 0
                 || !faults.paths.is_empty()
         });
         faults

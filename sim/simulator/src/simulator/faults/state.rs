@@ -5,6 +5,8 @@ use super::clients::Disruption;
 use super::periods::{FaultPeriods, Period};
 use crate::environment::event_queue::{Event, Queue};
 use crate::environment::membership::non_members;
+use crate::environment::program::Program;
+use crate::environment::starting_tree::StartingTree;
 use crate::faults::Nemesis;
 use crate::faults::damage_budget::DamageBudget;
 use crate::simulator::servers::Servers;
@@ -37,6 +39,16 @@ pub(crate) struct Faults {
     pub(super) upgrades: std::collections::BTreeMap<usize, super::upgrade::ServerUpgrade>,
     /// The rollouts and evictions of servers that are in progress, by injection.
     pub(super) disruptions: BTreeMap<usize, super::pods::Disruption>,
+    /// The programs of the operators that are about to connect, by injection.
+    pub(super) operators: BTreeMap<usize, Program>,
+    /// The backups that wait for the end of their fault, by injection.
+    pub(super) backups: BTreeMap<usize, StartingTree>,
+    /// The new ensembles that wait for the end of a server's step, by injection.
+    pub(super) replacements: BTreeMap<usize, super::replacement::Replacement>,
+    /// The queue of each overloaded server, by its index.
+    pub(super) overloads: BTreeMap<usize, super::overload::Overload>,
+    /// The periods in which an overload was the only active fault, up to its end.
+    pub(crate) pure_overloads: Vec<(Time, Time)>,
     /// The time at which faults stopped firing, or `None` during the safety phase.
     healed_at: Option<Time>,
 }
@@ -60,6 +72,11 @@ impl Faults {
             replaced_pods: LookupSet::new(),
             upgrades: Default::default(),
             disruptions: BTreeMap::new(),
+            operators: BTreeMap::new(),
+            backups: BTreeMap::new(),
+            replacements: BTreeMap::new(),
+            overloads: BTreeMap::new(),
+            pure_overloads: Vec::new(),
             healed_at: None,
         }
     }

@@ -2,7 +2,6 @@
 //! clients again. Built-in servers have only one version, so they just restart.
 
 use super::FaultContext;
-use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::simulator::Simulator;
 use crate::spec::Target;
@@ -36,16 +35,8 @@ impl Simulator {
             },
         );
         // The fault may have fired in the middle of a server's step.
-        self.check_upgrade_after(context.injection, 0);
+        self.continue_after(context.injection, 0);
         Some(description)
-    }
-
-    fn check_upgrade_after(&mut self, injection: usize, delay_us: u64) {
-        let event = Event::ContinueFault {
-            injection: injection as u32,
-            step: 0,
-        };
-        self.queue.push(self.now.plus(delay_us), event);
     }
 
     /// Stops the next server if the previous one has recovered.
@@ -77,7 +68,7 @@ impl Simulator {
         }
         if !upgrade.remaining.is_empty() {
             self.faults.upgrades.insert(injection, upgrade);
-            self.check_upgrade_after(injection, CHECK_US);
+            self.continue_after(injection, CHECK_US);
         }
     }
 }

@@ -5,9 +5,10 @@ use crate::environment::external::ExternalOutput;
 use crate::faults::aimed::{Aimer, CopyState, Site, Trait, Usage};
 use crate::spec::limits::Capture;
 use crate::spec::{FaultSelection, Plan};
-use zabsim_machine::internal::HostId;
+use zabsim_client::internal::reply_len;
+use zabsim_machine::internal::{HostId, is_incoming};
 use zabsim_programs::{Event as GuestEvent, Output};
-use zabsim_types::ServerFrame;
+use zabsim_types::{ServerFrame, Time};
 
 impl Hosts {
     /// Makes the run choose random faults for the programs that have been added.
@@ -40,11 +41,26 @@ impl Hosts {
         });
     }
 
+    pub(super) fn observe_thread_count(&mut self, host: HostId) {
+        let threads = self.machines[host].as_ref().map_or(0, |it| it.resources.0);
+        self.observe_usage(host, |usage, copy| usage.observe_threads(copy, threads));
+    }
+
     /// Learns from a server's frame for the program on `host`, and returns its site if it has one.
-    pub(super) fn site_of_frame(&mut self, host: HostId, output: &ExternalOutput) -> Option<Site> {
+    pub(super) fn site_of_frame(
+        &mut self,
+        now: Time,
+        host: HostId,
+        output: &ExternalOutput,
+    ) -> Option<Site> {
         match output {
             ExternalOutput::Frame(_, ServerFrame::Event { event, .. }) => {
                 return Some(Site::of_notification(&event.path));
+            }
+            ExternalOutput::Frame(_, ServerFrame::Reply { result, .. }) => {
+                self.observe_usage(host, |it, copy| {
+                    it.observe_response(now.0, copy, reply_len(result))
+                });
             }
             ExternalOutput::Frame(_, ServerFrame::Connected(reply)) => {
                 self.observe_usage(host, |it, copy| {
@@ -56,32 +72,48 @@ impl Hosts {
         None
     }
 
-    /// Learns from a program's effect, and returns its site if it is a TCP send to another program.
+    /// Learns from a program's effect, and returns its site if it has one.
     pub(super) fn site_of_effect(&mut self, host: HostId, effect: &Effect) -> Option<Site> {
         if let Effect::Output(Output::Connect { .. }) | Effect::Event(GuestEvent::Datagram { .. }) =
             effect
         {
             self.observe_trait(host, Trait::Network);
         }
-        let network = &self.network;
-        let (peer, is_datagram) = match effect {
-            Effect::Output(Output::Send { connection, .. }) => {
-                (network.flow(host, *connection)?.peer, false)
+        let peer_of = |hosts: &Hosts, peer: HostId| {
+            let copy = (peer.checked_sub(hosts.servers)).filter(|_| peer != host)?;
+            let programs = &hosts.programs;
+            Some((
+                copy,
+                programs.specs[programs.instances[copy].spec].name.clone(),
+            ))
+        };
+        match effect {
+            Effect::Output(Output::Connect { to, .. }) => {
+                let peer = self.network.host_at(*to.ip())?;
+                match peer < self.servers {
+                    true => Some(Site::of_dial(None)),
+                    false => peer_of(self, peer).map(|it| Site::of_dial(Some((it.0, &it.1)))),
+                }
+            }
+            Effect::Output(Output::Send { connection, bytes }) => {
+                let (other, name) = peer_of(self, self.network.flow(host, *connection)?.peer)?;
+                self.observe_usage(host, |usage, copy| usage.observe_peers(copy, other));
+                let request = Some(&bytes[..]).filter(|_| !is_incoming(*connection));
+                Some(Site::of_send(other, &name, request))
             }
             Effect::Event(
                 GuestEvent::Datagram { to, .. } | GuestEvent::Ipv6Datagram { to, .. },
-            ) => (network.host_at(*to.ip())?, true),
-            _ => return None,
-        };
-        let other = (peer.checked_sub(self.servers)).filter(|_| peer != host)?;
-        self.observe_usage(host, |usage, copy| usage.observe_peers(copy, other));
-        if is_datagram {
-            self.observe_trait(host, Trait::Datagrams);
-            return None;
+            ) => {
+                let (other, _) = peer_of(self, self.network.host_at(*to.ip())?)?;
+                self.observe_usage(host, |usage, copy| usage.observe_peers(copy, other));
+                self.observe_trait(host, Trait::Datagrams);
+                None
+            }
+            Effect::Event(GuestEvent::Locked { path, is_acquired }) => {
+                Some(Site::of_lock(path, *is_acquired))
+            }
+            _ => None,
         }
-        let programs = &self.programs;
-        let receiver = &programs.specs[programs.instances[other].spec];
-        Some(Site::of_send(other, &receiver.name))
     }
 
     /// Describes the program on `host`, which holds `claims`. `may_run` is whether the faults

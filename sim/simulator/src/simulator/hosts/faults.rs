@@ -1,6 +1,6 @@
 //! Applies faults to the hosts and their network. A host without real processes ignores them.
 
-use super::{Host, Hosts};
+use super::Hosts;
 use crate::environment::event_queue::Queue;
 use crate::environment::host_event::{CloudFault, HostOrder, NetworkOrder};
 use crate::environment::server_process::ServerProcess;
@@ -81,10 +81,13 @@ impl Hosts {
         Some(0)
     }
 
-    /// Records that all faults have ended, and cancels the pending fsync errors.
+    /// Records that all faults have ended, and cancels the pending fsync and send errors.
     pub(super) fn heal(&mut self) {
         self.are_healed = true;
-        self.machines_mut().for_each(Host::cancel_sync_error);
+        for machine in self.machines_mut() {
+            machine.cancel_sync_error();
+            machine.fail_next_send(false);
+        }
     }
 
     /// Limits the total duration of each host's random preemptions in a second. 0 turns them off.

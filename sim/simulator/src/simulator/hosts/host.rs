@@ -115,6 +115,8 @@ pub(crate) struct Host {
     /// Whether the next fsync must fail. The flag stays set across restarts until an fsync fails
     /// or the faults end.
     pub(super) fails_next_sync: bool,
+    /// Whether the processes were told to fail a send, which they may not have done yet.
+    may_fail_send: bool,
     /// Whether a read after the next start must return wrong data. The flag stays set until one
     /// has.
     has_bad_read: bool,
@@ -204,6 +206,7 @@ impl Host {
             slow_disk_faults: Vec::new(),
             disk_full_faults: Vec::new(),
             fails_next_sync: false,
+            may_fail_send: false,
             has_bad_read: false,
             preemptions: Default::default(),
             pause_count: 0,
@@ -339,6 +342,7 @@ impl Host {
             HostOrder::SelectVersion { is_upgraded } => self.wants_upgrade = is_upgraded,
             HostOrder::BadRead => self.has_bad_read = true,
             HostOrder::FailNextSync => self.fails_next_sync = true,
+            HostOrder::FailNextSend => return self.fail_next_send(true),
             _ => unreachable!("expected a pause, clock or disk order, got {order:?}"),
         }
         self.send_disk_faults(order == HostOrder::FailNextSync);
@@ -361,6 +365,13 @@ impl Host {
                 }
             }
             self.guest.control(Control::CancelSyncError {});
+        }
+    }
+
+    /// Makes the next send to another host fail, or cancels that.
+    pub(super) fn fail_next_send(&mut self, is_wanted: bool) {
+        if std::mem::replace(&mut self.may_fail_send, is_wanted) || is_wanted {
+            self.send_to_processes(Control::FailNextSend { is_wanted });
         }
     }
 

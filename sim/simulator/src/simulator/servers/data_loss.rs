@@ -1,4 +1,5 @@
-//! Total data loss: when faults have wiped every disk, the servers form a new ensemble.
+//! Total data loss: when faults have wiped every disk, or an operator has replaced them, the servers
+//! form a new ensemble.
 //!
 //! A built-in server with a blank disk does not vote, so blank servers alone would never elect a
 //! leader. Real servers in that situation start again with an empty tree and epoch 1. The simulator
@@ -9,6 +10,7 @@
 //! to each ensemble separately. None of this applies while any server still has its data.
 
 use crate::environment::membership::MembershipHistory;
+use crate::environment::starting_tree::StartingTree;
 use crate::record::committed_log::LostEnsemble;
 use crate::simulator::Simulator;
 use crate::spec::{Unsynced, quorum_config};
@@ -29,9 +31,13 @@ impl Simulator {
                 .all(|server| !server.disk.durable().contains_key(&marker))
     }
 
-    /// Formats all disks and starts the checks and the committed log from the beginning.
-    pub(super) fn form_new_ensemble(&mut self) {
-        let what = "all data is lost: the servers form a new, empty ensemble";
+    /// Formats all disks and starts the checks and the committed log from the beginning. The servers
+    /// get the nodes of `backup`, or else those with which the run began.
+    pub(in crate::simulator) fn form_new_ensemble(&mut self, backup: Option<StartingTree>) {
+        let what = match backup {
+            Some(_) => "a backup is restored: the servers lose all sessions and later changes",
+            None => "all data is lost: the servers form a new, empty ensemble",
+        };
         self.log_text(Topic::Recovery, "", what.to_string());
         // Restart the running servers too. They started with a blank disk while other servers still
         // had data, so they are waiting for a leader.
@@ -46,6 +52,7 @@ impl Simulator {
             return;
         }
         let lost = LostEnsemble {
+            start: self.servers.starting_tree.clone(),
             history_len: self.recorder.history().len(),
             log: self.close_log(),
             checks: check_reports(self.checks.invariants()),
@@ -56,9 +63,17 @@ impl Simulator {
         self.servers.memberships = MembershipHistory::new(quorum.clone());
         self.servers.update_voters();
         self.faults.reset_damage(&self.plan);
-        self.checks.reset(&self.plan);
+        let mut plan = self.plan.clone();
+        if let Some(backup) = &backup {
+            plan.ensemble.first_epoch = backup.tree().zxid().epoch() + 1;
+        }
+        self.checks.reset(&plan);
+        let start = backup.or_else(|| self.servers.log.lost[0].start.clone());
+        if self.servers.starting_tree.is_some() || start.is_some() {
+            self.servers.set_starting_tree(start);
+        }
         self.expect_starting_tree();
-        let accepted = zab::Epoch(self.plan.ensemble.first_epoch - 1);
+        let accepted = zab::Epoch(plan.ensemble.first_epoch - 1);
         for server in 0..self.servers.len() {
             let process = &mut self.servers.processes[server];
             process.damaged = false;

@@ -151,6 +151,9 @@ impl Simulator {
             }
             zabsim_server::Note::SessionExpiring { session } => {
                 self.recorder.count_mark("session-expired");
+                if self.hosts.is_some() {
+                    self.clients.observe_expiry(*session);
+                }
                 let event = TimelineEvent::LeaderExpiredSession {
                     session: *session,
                     owner: None,

@@ -1,10 +1,11 @@
 //! Builds the initial servers from a plan, and sets their starting tree and clocks.
 
+use super::Servers;
 use crate::environment::clock::Clock;
 use crate::environment::disk::Disk;
 use crate::environment::external::ExternalSettings;
 use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Software, StageSlot};
-use crate::environment::software::PreloadedSoftware;
+use crate::environment::software::{BuiltInSoftware, PreloadedSoftware};
 use crate::environment::starting_tree::StartingTree;
 use crate::simulator::Simulator;
 use crate::spec::Plan;
@@ -17,11 +18,21 @@ use zabsim_model::InitialTree;
 use zabsim_model::checks::Pieces;
 use zabsim_types::ServerId;
 
+impl Servers {
+    /// Makes built-in servers with blank disks start from `start`, or from an empty tree.
+    pub(super) fn set_starting_tree(&mut self, start: Option<StartingTree>) {
+        self.software = match &start {
+            Some(start) => Box::new(PreloadedSoftware(start.state.clone())),
+            None => Box::new(BuiltInSoftware),
+        };
+        self.starting_tree = start;
+    }
+}
+
 impl Simulator {
     /// Makes the servers start from `start`. Call this before any server starts.
     pub(crate) fn start_from(&mut self, start: StartingTree) {
-        self.servers.software = Box::new(PreloadedSoftware(start.state.clone()));
-        self.servers.starting_tree = Some(start);
+        self.servers.set_starting_tree(Some(start));
         let clock_start_us = self.clock_start_us();
         for server in &mut self.servers.processes {
             server
@@ -49,7 +60,12 @@ impl Simulator {
 
     /// Returns an incremental checker for a history that begins when the servers first start.
     pub(crate) fn new_pieces(&self) -> Pieces {
-        let pieces = Pieces::starting_from(self.initial_tree().cloned());
+        self.pieces_from(self.servers.starting_tree.as_ref())
+    }
+
+    /// Like [`Self::new_pieces`], for an ensemble that started from `start`.
+    pub(crate) fn pieces_from(&self, start: Option<&StartingTree>) -> Pieces {
+        let pieces = Pieces::starting_from(start.map(|it| it.tree().clone()));
         pieces.with_access(self.plan.ensemble.access_control())
     }
 

@@ -26,7 +26,7 @@ impl Simulator {
     /// Starts a server that is down.
     pub(crate) fn start_server(&mut self, server: usize) {
         if self.has_lost_all_data() {
-            self.form_new_ensemble();
+            self.form_new_ensemble(None);
         }
         self.end_outage(server);
         let process = &mut self.servers.processes[server];

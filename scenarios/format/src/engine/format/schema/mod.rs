@@ -137,7 +137,7 @@ fn random() -> Value {
             "profile",
             one_of(PROFILES.iter().map(|(name, _)| *name).chain(["none"])),
         ),
-        ("generate_all whole", flag()),
+        ("generate_all whole destructive", flag()),
         ("kinds exclude_kinds", list(kind())),
         ("targets exclude_targets", list(text())),
         ("max_failures", integer()),

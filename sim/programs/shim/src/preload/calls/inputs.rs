@@ -60,6 +60,7 @@ impl Task {
             Control::RandomPreemptions { budget_ns } => self.set_preemption_budget(budget_ns),
             Control::Preempt { script } => self.script_preemption(script),
             Control::EndPreemptions {} => self.end_preemptions(),
+            Control::FailNextSend { is_wanted } => self.network.fails_next_send = is_wanted,
             Control::CancelSyncError {} => self.fs.disk.next_sync_fails = false,
         }
     }

@@ -50,6 +50,9 @@ impl Simulator {
         for id in self.take_accepted() {
             present(&mut self.hosts).accept_ensemble_connection(self.now, id);
         }
+        for copy in self.clients.take_expiries() {
+            self.at_site(self.servers.len() + copy, Some(Site::of_expiry()), |_| ());
+        }
         let mut outputs = Vec::new();
         self.take_external_outputs(&mut outputs);
         for output in outputs {
@@ -77,9 +80,14 @@ impl Simulator {
             && !id.is_some_and(|id| self.is_stalled(id))
             && self.hosts().network.is_reachable((index, host));
         let (now, wall_us) = (self.now, self.servers[index].clock.read(self.now));
+        let is_expired = self.programs()[host - self.servers.len()]
+            .faults
+            .expired_certificates
+            > 0;
         let Some(connection) = self.instance(host).connections.get_mut(&number) else {
             return;
         };
+        connection.wire.set_expired(is_expired);
         // The server verifies certificates against its wall clock.
         connection.wire.set_time(Duration::from_micros(wall_us));
         let (outputs, requests) = connection.pump(can_respond);

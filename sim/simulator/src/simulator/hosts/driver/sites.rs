@@ -1,6 +1,7 @@
 //! Reports the sites that programs reach (`faults/aimed/site.rs`), and fires the scripted and aimed
 //! faults there. A replay gets both as recorded inputs.
 
+use super::present;
 use crate::environment::external::ExternalInput;
 use crate::environment::host_event::HostEvent;
 use crate::faults::aimed::{Aimer, Site, Situation};
@@ -71,8 +72,7 @@ impl Simulator {
 
     /// Returns the inputs that fire the faults at `site`, each with whether it precedes the step.
     fn faults_at(&mut self, copy: usize, site: &Site) -> Vec<(bool, HostEvent)> {
-        let matches =
-            |it: &_| matches!(it, EventPattern::Site { site: name, .. } if *name == site.name);
+        let matches = |it: &_| matches!(it, EventPattern::Site { site: name, .. } if site.names().any(|it| it == name));
         let scripted = self.count_program_event(copy, matches).into_iter();
         let mut due = Vec::from_iter(scripted.map(|index| {
             let fault = &self.plan.faults[index];
@@ -84,18 +84,12 @@ impl Simulator {
             self.hosts().is_aiming() && !self.claims_of(self.programs()[copy].name()).is_empty();
         let (faults, origin) = (&self.faults, self.faults.origin());
         let now_us = origin.map_or(0, |origin| self.now.since(origin));
-        if let Some(aimer) = self.hosts.as_mut().and_then(|it| it.aimer.as_mut())
-            && let may_fire = aimer.previous().is_none_or(|label| faults.has_fired(label))
-            && aimer.observe(
-                now_us,
-                (copy, is_holder),
-                site,
-                may_fire && origin.is_some(),
-            )
-            && let Some(aim) = self.with_situation(|aimer, situation| {
-                situation.copies[copy].is_running.then_some(())?;
-                aimer.aim(now_us, copy, Some(site), situation)
-            })
+        let hosts = present(&mut self.hosts);
+        hosts.observe_thread_count(self.servers.len() + copy);
+        if let Some(aimer) = &mut hosts.aimer
+            && aimer.observe(now_us, (copy, is_holder), site, |it| faults.has_fired(it))
+            && let Some(aim) =
+                self.with_situation(|aimer, it| aimer.aim(now_us, copy, Some(site), it))
         {
             due.push((aim.fires_before(), HostEvent::Aimed(Box::new(aim))));
         }

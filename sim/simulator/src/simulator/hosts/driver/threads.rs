@@ -2,6 +2,7 @@
 
 use super::present;
 use crate::environment::host_event::HostEvent;
+use crate::faults::aimed::aimed_kind;
 use crate::simulator::Simulator;
 use zabsim_machine::internal::HostId;
 use zabsim_programs::Event;
@@ -16,6 +17,9 @@ impl Simulator {
         let hosts = present(&mut self.hosts);
         for (host, fault) in hosts.end_preemptions(&mut self.queue, self.now, &self.plan) {
             let fault = &self.plan.faults[fault];
+            if aimed_kind(fault).is_some() {
+                continue;
+            }
             let summary = format!(
                 "{} stopped no thread, because none reached its site; check `site` and `thread`",
                 fault.label

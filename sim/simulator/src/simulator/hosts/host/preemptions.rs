@@ -35,7 +35,7 @@ impl Host {
         }
     }
 
-    fn send_to_processes(&mut self, control: Control) {
+    pub(super) fn send_to_processes(&mut self, control: Control) {
         if self.processes.is_some() {
             self.guest.control(control);
         }

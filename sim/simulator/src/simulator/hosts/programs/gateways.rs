@@ -101,7 +101,7 @@ impl Hosts {
         if let ExternalOutput::Frame(_, ServerFrame::Connected(_)) = output {
             reports.push(self.resources(now, host).into());
         }
-        reports.extend(self.site_of_frame(host, &output).map(Report::Site));
+        reports.extend(self.site_of_frame(now, host, &output).map(Report::Site));
         if let Some((requested, granted)) = connection.clamped_timeout(&output) {
             let [requested, granted] =
                 [requested, granted].map(|ms| duration(u64::from(ms) * 1_000));

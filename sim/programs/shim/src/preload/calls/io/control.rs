@@ -1,6 +1,7 @@
 //! Implements `fcntl`, `ioctl` and file locks. Locks are the kernel's own, so they also exclude
 //! other simulated hosts that share a file.
 
+use crate::preload::kernel::fs::inodes::Area;
 use crate::preload::kernel::io::pipe::DEFAULT_CAPACITY;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;
@@ -36,14 +37,13 @@ impl Task {
             (F_SETPIPE_SZ, Kind::Pipe(end)) => end.pipe.borrow_mut().resize(argument),
             (F_GETPIPE_SZ | F_SETPIPE_SZ, Kind::Console(_)) => Ok(DEFAULT_CAPACITY),
             (F_SETOWN | F_GETOWN | F_SETSIG | F_GETSIG, _) => Ok(0),
-            (F_SETLK | F_OFD_SETLK | F_ADD_SEALS | F_GET_SEALS, Kind::Native(_)) => {
-                native!(fcntl, fd, command, argument)
-            }
+            (F_ADD_SEALS | F_GET_SEALS, Kind::Native(_)) => native!(fcntl, fd, command, argument),
+            (F_SETLK | F_OFD_SETLK, Kind::Native(_)) => self.try_lock(fd, command, argument),
             (F_SETLKW, Kind::Native(_)) => {
-                self.wait_for_lock(|_| native!(fcntl, fd, F_SETLK, argument))
+                self.wait_for_lock(|task| task.try_lock(fd, F_SETLK, argument))
             }
             (F_OFD_SETLKW, Kind::Native(_)) => {
-                self.wait_for_lock(|_| native!(fcntl, fd, F_OFD_SETLK, argument))
+                self.wait_for_lock(|task| task.try_lock(fd, F_OFD_SETLK, argument))
             }
             (F_GETLK | F_OFD_GETLK, Kind::Native(_)) => self.find_lock(fd, command, argument),
             (F_NOTIFY | F_SETLEASE, _) => {
@@ -51,6 +51,22 @@ impl Task {
             }
             _ => Err(EINVAL),
         }
+    }
+
+    /// Implements `F_SETLK` and `F_OFD_SETLK`.
+    fn try_lock(&mut self, fd: i32, command: usize, lock: usize) -> SysResult {
+        native!(fcntl, fd, command, lock)?;
+        self.report_lock(fd, usize::from(user::read::<u16>(lock)?) != F_UNLCK)
+    }
+
+    /// Reports a change of a lock that may coordinate hosts, because a fault can be aimed at it.
+    fn report_lock(&mut self, fd: i32, is_acquired: bool) -> SysResult {
+        let file = self.native_file(fd, EINVAL)?;
+        if file.area == Area::Shared || self.is_in_volume(&file.path) {
+            let path = file.path;
+            self.queue_event(Event::Locked { path, is_acquired });
+        }
+        Ok(0)
     }
 
     /// Implements `F_GETLK` and `F_OFD_GETLK`. Replaces the native process ID of the lock's owner
@@ -66,7 +82,10 @@ impl Task {
     }
 
     pub fn flock(&mut self, fd: i32, operation: usize) -> SysResult {
-        let attempt = |task: &mut Self| task.try_flock(fd, operation);
+        let attempt = |task: &mut Self| {
+            task.try_flock(fd, operation)?;
+            task.report_lock(fd, operation & LOCK_UN == 0)
+        };
         if operation & LOCK_NB != 0 {
             attempt(self)
         } else {

@@ -76,6 +76,7 @@ impl Task {
         done: usize,
         packet: &mut Packet,
     ) -> SysResult {
+        self.inject_send_error(id)?;
         let (used, total) = self.send_window(self.socket_ref(id)?);
         let socket = self.socket(id)?;
         // Do not consume a pending error after a partial write, so that the next call reports it.

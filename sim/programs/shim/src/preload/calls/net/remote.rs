@@ -192,6 +192,19 @@ impl Task {
         }
     }
 
+    /// Resets the connection of a socket that is about to send, if a fault waits for that.
+    pub(super) fn inject_send_error(&mut self, id: FileId) -> SysResult<()> {
+        let socket = self.socket_ref(id)?;
+        if let (Peer::Remote(connection), State::Connected) = (socket.peer, socket.state)
+            && std::mem::take(&mut self.network.fails_next_send)
+        {
+            self.fail_connection(connection, ECONNRESET);
+            self.queue_event(Event::Aborted { connection });
+            self.queue_output(Output::Close { connection });
+        }
+        Ok(())
+    }
+
     /// Ends a connection or connection attempt. The socket's next call fails with `error`.
     pub fn fail_connection(&mut self, connection: u32, error: Errno) {
         if let Some(socket) = self.connection(connection) {

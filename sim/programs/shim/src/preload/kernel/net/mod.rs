@@ -18,4 +18,6 @@ pub struct Network {
     /// The time at which `TIME_WAIT` ends, by local address and by whether the closed socket had
     /// `SO_REUSEADDR` or `SO_REUSEPORT`.
     pub time_wait: BTreeMap<(SocketAddr, bool), u64>,
+    /// Whether a reset arrives just before the next send to another host.
+    pub fails_next_send: bool,
 }

@@ -78,15 +78,19 @@ impl Task {
         Ok(())
     }
 
+    /// Whether the program sees a file of a volume at `path`.
+    pub fn is_in_volume(&self, path: &[u8]) -> bool {
+        self.setup.mounts.iter().any(|it| {
+            strip_directory(path, &it.visible).is_some()
+                && matches!(self.storage_of(&it.native), Storage::Volume(_))
+        })
+    }
+
     /// Attempts `flock` without blocking. Linux cannot hold the lock of a file in a copy-on-write
     /// root, because the file may be shared with other runs, and may be copied later.
     pub fn try_flock(&mut self, fd: i32, operation: usize) -> SysResult {
         let (id, file) = (self.file_id(fd)?, self.native_file(fd, EINVAL)?);
-        let is_in_volume = self.setup.mounts.iter().any(|it| {
-            strip_directory(&file.path, &it.visible).is_some()
-                && matches!(self.storage_of(&it.native), Storage::Volume(_))
-        });
-        if self.setup.root.is_none() || is_in_volume {
+        if self.setup.root.is_none() || self.is_in_volume(&file.path) {
             if self.has_copies() && self.is_lower(file.area) {
                 self.copy_up(&file.path)?;
             }

@@ -1,0 +1,150 @@
+"""An operator's actions, scripted and random."""
+
+import pytest
+from images import fault
+from raw_scenarios import run_app, script, servers, slow
+
+STANDARD = {"profile": "standard"}
+# Opens a new session for each step, so that it survives every action.
+VISITOR = """
+import random
+socket.setdefaulttimeout(3)
+def visit(step):
+    while True:
+        try:
+            session = Session(random.choice(sys.argv[1].split(",")), tls)
+            result = step(session)
+            session.call(-11)
+            return result
+        except (OSError, EOFError):
+            time.sleep(0.2)
+def create(path, flags=0):
+    visit(lambda it: it.call(CREATE, path, "", OPEN_ACL, flags))
+def existing(*paths):
+    return [path for path in paths if visit(lambda it: it.call(EXISTS, path, False)) == 0]
+def sleep_until(second):
+    time.sleep(max(0, second - time.time() % 3600))
+tls = None
+"""
+USE_TLS = """
+import ssl
+tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+tls.load_verify_locations("{here}/ca.pem")
+tls.load_cert_chain("{here}/app.pem")
+tls.check_hostname = False
+"""
+WRITER = 'while not time.sleep(1): create("/items"); create("/items/n", 2)'
+
+
+@pytest.mark.parametrize("release", ["built-in", slow("3.9.5")])
+def test_the_oldest_matching_node_is_deleted_with_its_descendants(project, release):
+    program = script(VISITOR + """
+nodes = ["/a", "/a/n0000000000", "/a/n0000000000/child", "/a/n0000000001"]
+list(map(create, nodes))
+sleep_until(9)
+print(*existing(*nodes))
+""")
+    faults = [fault({"delete_node": "/a/*"}, 6)]
+    assert run_app(project, program, fault=faults, **servers(release)) == ["/a /a/n0000000001"]
+    project.zabsim("replay", "saved")
+
+
+@pytest.mark.parametrize(("action", "kept"), [("rebuild", ""), ("restore", "/before")])
+def test_a_new_ensemble_has_only_the_backup(project, action, kept):
+    program = script(VISITOR + """
+create("/before")
+sleep_until(4)
+create("/during")
+sleep_until(15)
+create("/after")
+print(*existing("/before", "/during", "/after"))
+""")
+    faults = [fault({action: True}, *((3, 3) if kept else (6, 2)))]
+    assert project.run(program, servers=3, fault=faults) == [f"{kept} /after".strip()]
+    project.zabsim("replay", "saved")
+
+
+def test_a_server_leaves_and_returns(project):
+    program = script(VISITOR + """
+def members(session):
+    session.call(SYNC, "/")
+    session.send(GET, "/zookeeper/config", False)
+    session.pending = 0
+    return session.read().count(b"server.")
+for second in 2, 5, 12:
+    sleep_until(second)
+    print(visit(members))
+""")
+    assert project.run(program, servers=3, fault=[fault({"reconfig": "s1"}, 3, 4)]) == list("323")
+
+
+def test_handshakes_fail_until_the_certificate_is_renewed(project):
+    project.zabsim("certs", ".", "--client", "app")
+    program = script(VISITOR + USE_TLS + """
+for second in 1, 4, 8:
+    sleep_until(second)
+    try:
+        Session(server, tls).detach()
+        print("accepted")
+    except ssl.SSLError as error:
+        print(error.reason)
+""", tls=".")
+    lines = project.run(program, servers=1, fault=[fault({"expire_certificate": "app"}, 3, 3)])
+    assert lines == ["accepted", "SSLV3_ALERT_CERTIFICATE_EXPIRED", "accepted"]
+
+
+@pytest.mark.parametrize("kind", [
+    "server-restarts", "server-replace", "server-reconfig", "delete-node", "rebuild", "restore",
+    "expire-certificate",
+])
+def test_a_correct_program_survives_each_kind(project, kind):
+    project.zabsim("certs", ".", "--client", "app")
+    program = script(VISITOR + USE_TLS + WRITER, kind="service", tls=".")
+    random = STANDARD | {"kinds": [kind]}
+    project.scenario(program, servers=3, reconfig_enabled=True, random=random)
+    project.run_file("app.toml")
+    assert "Injected faults" in project.zabsim("explain", "saved")
+    project.zabsim("replay", "saved")
+
+
+@pytest.mark.parametrize("is_destructive", [False, True])
+def test_destructive_kinds_need_the_setting(project, is_destructive):
+    program = script(VISITOR + WRITER, kind="service")
+    project.scenario(program, servers=3, random=STANDARD | {"destructive": is_destructive})
+    summary = project.zabsim("campaign", "app.toml", "--seeds", "1..2", "--out", "night")
+    assert ("Not tried" in summary) != is_destructive
+    coverage = (project.directory / "night/coverage.json").read_text()
+    assert ('"rebuild"' in coverage) == is_destructive
+
+
+def test_a_client_that_never_abandons_its_session_fails_and_shrinks_to_the_rebuild(project):
+    program = script("""
+        session = Session(server)
+        while not time.sleep(1):
+            try:
+                session.call(CREATE, "/n", "", OPEN_ACL, 2)
+                print("answered")
+            except (OSError, EOFError):
+                try:
+                    session.attach(server)
+                except (OSError, EOFError):
+                    pass
+    """, kind="service", expect=[{"prints": "answered", "every": "10s"}])
+    project.scenario(program, servers=1, random=STANDARD | {"kinds": ["rebuild", "delay"]})
+    project.zabsim("campaign", "app.toml", "--seeds", "1..4", "--no-shrink", "--out", "n", code=1)
+    saved = str(min((project.directory / "n/failures").iterdir()))
+    assert "rebuilds the ensemble" in project.zabsim("explain", saved)
+    project.zabsim("shrink", saved, "--out", "small.toml", "--budget", "20")
+    small = (project.directory / "small.toml").read_text()
+    assert small.count("[[fault]]") == 1 and "rebuild = true" in small
+
+
+@pytest.mark.parametrize(("action", "message"), [
+    ({"delete_node": "/zookeeper/config"}, "name a node of the application"),
+    ({"delete_node": "locks"}, "name a node of the application"),
+    ({"reconfig": "app"}, "only to ZooKeeper servers"),
+    ({"expire_certificate": "s1"}, "only to programs"),
+    ({"end": "missing"}, "missing"),
+])
+def test_invalid_actions(project, action, message):
+    assert message in project.error(script("pass"), servers=3, fault=[fault(action)])
