@@ -1,5 +1,7 @@
 """An operator's actions, scripted and random."""
 
+import json
+
 import pytest
 from images import fault
 from raw_scenarios import run_app, script, servers, slow
@@ -148,3 +150,53 @@ def test_a_client_that_never_abandons_its_session_fails_and_shrinks_to_the_rebui
 ])
 def test_invalid_actions(project, action, message):
     assert message in project.error(script("pass"), servers=3, fault=[fault(action)])
+
+
+def test_end_returns_a_removed_server(project):
+    removal = fault({"reconfig": "s1"}, 2, 7) | {"label": "removal"}
+    project.scenario(servers=3, clients=1, fault=[removal, fault({"end": "removal"}, 4)])
+    assert "ends removal" in project.zabsim("run", "app.toml")
+
+
+def test_a_name_does_not_match_a_longer_one(project):
+    program = script(VISITOR + 'create("/job1"); sleep_until(5); print(*existing("/job1"))')
+    assert project.run(program, servers=1, fault=[fault({"delete_node": "/job"})]) == ["/job1"]
+
+
+def test_a_restored_container_is_still_removed(project):
+    program = script(VISITOR + """
+visit(lambda it: it.call(19, "/box", "", OPEN_ACL, 4))
+create("/box/item")
+sleep_until(10)
+visit(lambda it: it.call(DELETE, "/box/item", -1))
+sleep_until(80)
+print("left:", *existing("/box"))
+""")
+    faults = [fault({"restore": True}, 2, 2)]
+    assert project.run(program, servers=1, duration="90s", fault=faults) == ["left:"]
+
+
+def test_clients_keep_their_credentials_in_a_new_ensemble(project):
+    rebuild = fault({"rebuild": True}, 8, 1)
+    keys = {"workload": [{"kind": "mixed"}], "duration": "20s"}
+    project.scenario(servers=1, clients=1, fault=[rebuild], **keys)
+    project.zabsim("run", "app.toml", "--seeds", "1..10")
+
+
+def test_a_random_rolling_restart_keeps_the_quorum(project):
+    random = STANDARD | {"kinds": ["server-restarts"]}
+    program = script("Session(server); time.sleep(999)", kind="service")
+    project.scenario(program, servers=3, duration="30s", random=random)
+    for seed in "123":
+        report = json.loads(project.zabsim("run", "app.toml", "--seed", seed, "--json"))
+        assert 0 < report["downtime"]["ensemble"]["longest_ms"] < 1500
+
+
+def test_excluding_a_kind_excludes_those_with_its_effect(project):
+    program = script(VISITOR + WRITER, kind="service")
+    random = STANDARD | {"exclude_kinds": ["disconnect", "server-crash"]}
+    project.scenario(program, servers=3, random=random)
+    project.zabsim("campaign", "app.toml", "--seeds", "1..1", "--out", "night")
+    coverage = (project.directory / "night/coverage.json").read_text()
+    assert '"pause"' in coverage
+    assert not [it for it in ("fail-send", "refuse", "server-restarts") if it in coverage]

@@ -2,7 +2,7 @@
 
 use super::{
     ClaimKeys, ClientSettings, ExternalResources, Hold, HoldRecord, Recipe, Script, Workload,
-    WorkloadKind, claims, holds, run_client,
+    WorkloadKind, claims, holds, reconfiguration, run_client,
 };
 use claims::ClaimingOp;
 use holds::{HoldSlots, ScriptedHold};
@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use zabsim_client::join;
 use zabsim_client::recipes::fenced::FencedResource;
 use zabsim_simulator::internal::Program;
-use zabsim_simulator::internal::spec::OPERATOR_LOGIN;
 use zabsim_simulator::internal::spec::Plan;
 
 /// Enables reconfiguration in the plan if one of the workloads needs it.
@@ -25,7 +24,7 @@ pub fn allowed(workloads: &[Workload], plan: Plan) -> Plan {
 /// no super user yet.
 pub fn with_operator(workloads: &[Workload], mut plan: Plan) -> Plan {
     if has_operator(workloads) {
-        let operator = || zabsim_model::reference::digest(OPERATOR_LOGIN).into();
+        let operator = || zabsim_model::reference::digest(reconfiguration::OPERATOR).into();
         plan.ensemble
             .rules
             .super_digest

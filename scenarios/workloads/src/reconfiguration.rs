@@ -7,12 +7,14 @@
 use super::invalid_reconfigs::invalid_reconfig;
 use super::{Actor, SessionOver};
 use zabsim_client::Reconfig;
-use zabsim_simulator::internal::spec::OPERATOR_LOGIN;
 use zabsim_types::Data;
+
+/// The credentials of the super user, who may reconfigure the ensemble.
+pub(super) const OPERATOR: &str = "super:test";
 
 /// Issues random reconfigurations as the super user until the stop signal.
 pub(super) async fn members(actor: &mut Actor) -> Result<(), SessionOver> {
-    let outcome = actor.client.add_auth("digest", OPERATOR_LOGIN).await;
+    let outcome = actor.client.add_auth("digest", OPERATOR).await;
     actor.unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
         actor.think().await;

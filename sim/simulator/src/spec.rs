@@ -65,8 +65,8 @@ use zabsim_types::{CallId, Op, ServerId, Time};
 /// version 0 with the first zxid of its epoch, which is this value.
 pub(crate) const FIRST_REAL_VERSION: i64 = 1 << 32;
 
-/// The login of the superuser, unless the scenario has its own.
-pub const OPERATOR_LOGIN: &str = "super:test";
+/// The digest of an operator, unless the scenario has a superuser. No password has this digest.
+const OPERATOR_DIGEST: &str = "operator:-";
 
 /// The kubelet's first and longest restart delay, in microseconds. Source: Kubernetes' "Pod
 /// Lifecycle", under "Container restart policy".
@@ -516,8 +516,7 @@ impl Plan {
         let has_operator = self.ensemble.real_servers.is_none()
             && (self.ensemble.reconfig_enabled || self.faults.iter().any(reconfigures));
         if has_operator {
-            let digest = || zabsim_model::reference::digest(OPERATOR_LOGIN).into();
-            self.ensemble.rules.super_digest.get_or_insert_with(digest);
+            (self.ensemble.rules.super_digest).get_or_insert_with(|| OPERATOR_DIGEST.into());
         }
         let has_reconfig_op = self
             .ops

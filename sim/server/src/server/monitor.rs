@@ -53,6 +53,9 @@ pub struct NodeState {
     pub next_sequence: i32,
     /// `false` for ephemeral, container and TTL nodes.
     pub is_persistent: bool,
+    /// The session or rule that ends the node's life.
+    #[doc(hidden)]
+    pub owner: Owner,
 }
 
 impl Server {
@@ -80,6 +83,7 @@ impl Server {
             stat: node.stat(),
             next_sequence: node.creates,
             is_persistent: node.owner == Owner::Nobody,
+            owner: node.owner,
         })
     }
 

@@ -6,11 +6,12 @@
 
 use crate::record::committed_log::LostEnsemble;
 use crate::simulator::Simulator;
+use std::cmp::Ordering;
 use zabsim_collections::Lookup;
 use zabsim_model::checks::Diagnosed;
 use zabsim_model::{CommittedLog, Options, TxnKind};
 use zabsim_types::internal::run::CheckReport;
-use zabsim_types::{HistoryEvent, HistoryKind, SessionId, Time};
+use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, Op, SessionId, Time};
 
 /// Runs every history check on each ensemble of the run, and returns one merged report for each
 /// check. `log` is the current ensemble's log. Only violations at or after `since` count.
@@ -26,10 +27,15 @@ pub(super) fn check(
     let mut merged: Vec<Diagnosed> = Vec::new();
     let logs = lost.iter().map(|lost| &lost.log).chain([log]);
     for (ensemble, log) in logs.enumerate() {
-        let indexes: Vec<usize> = (0..history.len())
-            .filter(|at| ensembles[*at] == ensemble)
-            .collect();
-        let events: Vec<HistoryEvent> = indexes.iter().map(|at| history[*at].clone()).collect();
+        let (mut indexes, mut events) = (Vec::new(), Vec::new());
+        for (at, event) in history.iter().enumerate() {
+            match ensembles[at].cmp(&ensemble) {
+                Ordering::Less => events.extend(repeated_login(event).into_iter().flatten()),
+                Ordering::Equal => events.push(event.clone()),
+                Ordering::Greater => {}
+            }
+            indexes.resize(events.len(), at);
+        }
         let options = Options {
             quiet_end: options.quiet_end && ensemble == lost.len(),
             ..options.clone()
@@ -60,6 +66,29 @@ pub(super) fn check(
         }
     }
     merged
+}
+
+/// Returns a call with an unknown outcome if `event` begins an `addAuth`, because a client presents
+/// its credentials to the next ensemble too.
+fn repeated_login(event: &HistoryEvent) -> Option<[HistoryEvent; 2]> {
+    let HistoryKind::Invoke {
+        id,
+        request: Op::AddAuth { .. },
+    } = event.kind
+    else {
+        return None;
+    };
+    let mut events = [event.clone(), event.clone()];
+    events
+        .iter_mut()
+        .for_each(|it| it.session = SessionId::NONE);
+    events[1].kind = HistoryKind::Info {
+        id,
+        error: ErrorCode::ConnectionLoss,
+        sent: true,
+        xid: None,
+    };
+    Some(events)
 }
 
 /// Adds the `examined` counts of the lost ensembles' invariant checks to `checks`. Those checks all

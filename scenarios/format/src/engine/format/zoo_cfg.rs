@@ -289,7 +289,7 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
     ensemble.local_sessions = strict_flag("localSessionsEnabled")?;
     ensemble.upgrade_local_sessions =
         strict_flag("localSessionsUpgradingEnabled")? || !ensemble.local_sessions;
-    ensemble.reconfig_enabled = strict_flag("reconfigEnabled")?;
+    ensemble.reconfig_enabled = flag("reconfigEnabled");
     ensemble.read_only_mode = flag("readonlymode.enabled");
     let mut access = AccessControl::ZOOKEEPER;
     for (key, (_, value)) in settings {

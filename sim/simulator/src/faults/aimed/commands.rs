@@ -1,8 +1,6 @@
 //! Names the request in a program's TCP send, so that each command of another service is a site. A
 //! name has only the command, because the rest may be generated or secret.
 
-use super::site::template;
-
 const HTTP_METHODS: [&str; 6] = ["GET", "PUT", "POST", "DELETE", "PATCH", "HEAD"];
 
 /// The number of leading bytes in which a command must end.
@@ -50,7 +48,11 @@ fn name_of_http_request(head: &[u8]) -> Option<String> {
     let first = str::from_utf8(first)
         .ok()
         .filter(|it| it.len() <= COMMAND_BYTES_MAX);
-    Some(format!("{method} /{}", first.map_or("*".into(), template)))
+    let is_generated = |it: &&str| it.contains(|c: char| c.is_ascii_digit());
+    Some(format!(
+        "{method} /{}",
+        first.filter(|it| !is_generated(it)).unwrap_or("*")
+    ))
 }
 
 #[cfg(test)]

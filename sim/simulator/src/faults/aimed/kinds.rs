@@ -2,6 +2,7 @@
 //! `script.rs` defines their effects. Changing a row changes the runs of seeds, but no saved run.
 
 use super::site::Class;
+use crate::spec::NameFilter;
 
 /// The most that a fault can destroy. A severe fault can hide the damage of a milder one: a restart
 /// ends a deadlock, and an expiry deletes an orphaned node. Each seed therefore has a limit.
@@ -155,6 +156,22 @@ impl AimedKind {
             .iter()
             .take_while(|it| it.name != self.name)
             .count()
+    }
+
+    /// Whether `filter` allows the kind. Excluding a kind also excludes those that have its effect,
+    /// unless the filter names them.
+    pub(super) fn is_allowed(&self, filter: &NameFilter) -> bool {
+        let effects: &[&str] = match self.name {
+            "fail-send" | "hold-disconnect" => &["disconnect", "reset"],
+            "hold-expire" => &["disconnect", "expire"],
+            "refuse" => &["disconnect", "reset", "cut", "isolate"],
+            "overload" => &["disconnect", "stall"],
+            "server-replace" => &["server-crash"],
+            "server-restarts" | "server-reconfig" => &["server-crash", "failover"],
+            _ => &[],
+        };
+        let is_excluded = filter.excluded.iter().any(|it| effects.contains(&&**it));
+        filter.allows(&[self.name]) && (!is_excluded || !filter.included.is_empty())
     }
 
     /// Whether the kind has a lasting effect on a program, which another step can end.

@@ -24,17 +24,34 @@ impl Load {
         self.0[second] >= BURST_MIN
     }
 
-    /// Samples a service time in microseconds. The usual load takes at most half of a server's time,
+    /// Samples a service time in microseconds. The mean load takes at most half of a server's time,
     /// so that a queue drains unless the programs send more than usual. `now_us` counts from the start
     /// of the faults.
     pub(super) fn sample_request_us(&self, now_us: u64, stream: &mut Stream) -> u64 {
-        let first = self.0.iter().take_while(|it| **it == 0).count();
-        let mut seconds = self.0[first..].to_vec();
+        let seconds = self.0.iter().skip_while(|it| **it == 0).count() as u64;
         // The programs have run at least since the faults began, and may have been idle.
-        seconds.resize(seconds.len().max((now_us / 1_000_000) as usize), 0);
-        seconds.sort_unstable();
-        let usual = seconds.get(seconds.len().saturating_sub(1) / 2).copied();
-        let limit_us = 500_000 / usual.unwrap_or(0).max(1);
+        let seconds = seconds.max(now_us / 1_000_000);
+        let limit_us = 500_000 * seconds / self.0.iter().sum::<u64>().max(1);
         limit_us.clamp(1, *stream.pick(&REQUEST_US))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_periodic_burst_does_not_saturate_the_server() {
+        let mut load = Load::default();
+        for second in [0, 3, 6] {
+            (0..400).for_each(|_| _ = load.add(second * 1_000_000, 0));
+        }
+        for seed in 0..20 {
+            let request_us = load.sample_request_us(8_000_000, &mut Stream::new(seed, "load", 0));
+            assert!(
+                (1_000..=3_000_000 / 800).contains(&request_us),
+                "{request_us}"
+            );
+        }
     }
 }

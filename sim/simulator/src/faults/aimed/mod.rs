@@ -431,7 +431,13 @@ impl Aimer {
         let restarting = situation.copies.iter().enumerate();
         let restarting =
             restarting.filter_map(|(at, it)| (it.is_restarting || it.will_fail).then_some(at));
+        let down = self
+            .usage
+            .servers
+            .iter()
+            .filter(|it| !situation.servers.contains(it));
         let faulty = self.faulty_until_us.keys().copied();
+        let faulty = faulty.chain(down.copied().map(Victim::Server));
         Chooser {
             usage: &self.usage,
             situation,

@@ -189,7 +189,9 @@ pub fn check_site(name: &str, is_before: bool) -> Result<(), String> {
 /// Whether the `name` of a node matches one component of a site's path.
 pub(crate) fn matches_name(pattern: &str, name: &str) -> bool {
     let sequence = name.strip_prefix(pattern);
-    sequence.is_some_and(|it| it.bytes().all(|it| it.is_ascii_digit())) || template(name) == pattern
+    let is_sequence =
+        |it: &str| matches!(it.len(), 0 | 10) && it.bytes().all(|it| it.is_ascii_digit());
+    sequence.is_some_and(is_sequence) || template(name) == pattern
 }
 
 /// Replaces each name that contains a digit with `*`, because it is usually generated. Slashes and

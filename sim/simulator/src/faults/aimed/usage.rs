@@ -283,7 +283,7 @@ impl Usage {
                     Trait::Destructive => self.selection.allows_destructive(kind.name),
                     _ => own.traits.contains(need),
                 })
-                && self.selection.kinds.allows(&[kind.name])
+                && kind.is_allowed(&self.selection.kinds)
         })
     }
 
@@ -298,7 +298,7 @@ impl Usage {
             kind.scope == Scope::Fault
                 && kind.weight(class) > 0
                 && (self.is_target(copy) || !fires_before(kind.name))
-                && self.selection.kinds.allows(&[kind.name])
+                && kind.is_allowed(&self.selection.kinds)
         })
     }
 

@@ -99,6 +99,8 @@ enum Undo {
     EndOverload(usize),
     /// Starts a new ensemble from the injection's backup.
     RestoreBackup,
+    /// Lets the injection's operator add the servers again.
+    EndReconfiguration,
 }
 
 /// Identifies the injection that a fault handler is performing.
@@ -640,6 +642,7 @@ impl Simulator {
             }
             Undo::ClearStageDelays(server) => self.servers.clear_stage_delays(server, injection),
             Undo::EndOverload(server) => self.end_overload(injection, server),
+            Undo::EndReconfiguration => self.faults.reconfigurations[&(injection as usize)].set(),
             Undo::RestoreBackup => self.restore_backup(injection as usize),
         }
     }

@@ -2,16 +2,16 @@
 //! a built-in client, so its requests are in the history. It is the superuser of built-in servers, if
 //! they have one.
 
-use super::{FaultContext, FaultOutcome};
-use crate::environment::program::{Program, ProgramContext};
+use super::{FaultContext, FaultOutcome, Undo};
+use crate::environment::program::{Program, ProgramContext, Stopping};
 use crate::faults::aimed::matches_name;
 use crate::simulator::Simulator;
 use crate::spec::Target;
 use std::sync::Arc;
 use std::time::Duration;
 use zabsim_client::{Client, ClientError, Reconfig};
+use zabsim_types::ErrorCode;
 use zabsim_types::authentication::VERIFIED_DIGEST;
-use zabsim_types::{ErrorCode, Time};
 
 /// The time before an operator repeats a failed request, or looks whether the faults have ended.
 const RETRY: Duration = Duration::from_millis(200);
@@ -70,13 +70,12 @@ impl Simulator {
         let removal = leaving.fold(Reconfig::new(), |change, id| change.leave(&id));
         let members = all.lines().filter(|it| !it.starts_with("version="));
         let addition = members.fold(Reconfig::new(), Reconfig::member);
-        let lasts_us = self.plan.faults[context.fault].lasts_us;
-        let end = self.now.plus(lasts_us.unwrap_or(self.plan.safety_us));
-        let heal = (self.faults.origin().unwrap_or_default()).plus(self.plan.safety_us);
-        (self.faults.periods).record_span(self.now, end.min(heal).max(self.now));
+        let end = Stopping::default();
+        (self.faults.reconfigurations).insert(context.injection, end.clone());
+        self.undo_later(context, Undo::EndReconfiguration);
         self.start_operator(context, move |operator| async move {
-            operator.reconfigure(&removal, Some(end)).await;
-            while operator.is_before(end) {
+            operator.reconfigure(&removal, Some(&end)).await;
+            while !end.is_set() {
                 operator.context.client.sleep(RETRY).await;
             }
             operator.reconfigure(&addition, None).await;
@@ -119,14 +118,9 @@ impl Operator {
         Ok(client)
     }
 
-    /// Whether neither `end` nor the end of all faults has come.
-    fn is_before(&self, end: Time) -> bool {
-        self.context.client.now() < end && !self.context.stopping()
-    }
-
     /// Repeats a reconfiguration until it has a final result, or until `end` if there is one.
-    async fn reconfigure(&self, change: &Reconfig, end: Option<Time>) {
-        while end.is_none_or(|it| self.is_before(it)) {
+    async fn reconfigure(&self, change: &Reconfig, end: Option<&Stopping>) {
+        while !end.is_some_and(Stopping::is_set) {
             let attempt = async { self.log_in().await?.reconfig(change.clone()).await };
             if !self.should_retry(attempt.await.map(drop)).await {
                 return;

@@ -5,6 +5,7 @@ use super::{FaultContext, Period, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::{HostOrder, NetworkOrder};
 use crate::environment::server_process::{PendingCrash, STAGES};
+use crate::faults::aimed::aimed_kind;
 use crate::simulator::Simulator;
 use crate::spec::{Action, Target, Unsynced, streams};
 
@@ -132,10 +133,15 @@ impl Simulator {
         else {
             unreachable!("the fault is not a rolling restart");
         };
-        let server = step as usize;
-        self.restart_gracefully(server);
-        if server + 1 < self.servers.len() {
-            let (injection, step) = (injection as u32, step + 1);
+        // A script has its own pace, but a default fault must not take the quorum away.
+        let is_aimed = aimed_kind(&self.plan.faults[self.faults.injections[injection].fault]);
+        let is_recovering = |server: usize| !self.servers[server].serves();
+        let waits = is_aimed.is_some() && step > 0 && (0..self.servers.len()).any(is_recovering);
+        if !waits {
+            self.restart_gracefully(step as usize);
+        }
+        let (injection, step) = (injection as u32, step + u32::from(!waits));
+        if (step as usize) < self.servers.len() {
             self.queue.push(
                 self.now.plus(gap_us),
                 Event::ContinueFault { injection, step },

@@ -5,7 +5,8 @@ use super::{FaultContext, Period, Undo};
 use crate::environment::starting_tree::StartingTree;
 use crate::simulator::Simulator;
 use crate::spec::Unsynced;
-use zabsim_model::{InitialNode, InitialTree};
+use zabsim_model::{InitialNode, InitialTree, Life};
+use zabsim_server::Owner;
 use zabsim_types::recording::Lane;
 use zabsim_types::{CONFIG_NODE, SessionId};
 
@@ -37,6 +38,11 @@ impl Simulator {
         let nodes = nodes.map(|it| {
             let mut node = InitialNode::new(it.path, it.data, it.acl, &it.stat);
             node.next_sequence = it.next_sequence;
+            node.life = match it.owner {
+                Owner::Container => Life::Container,
+                Owner::Ttl { ttl_ms } => Life::Ttl(ttl_ms),
+                Owner::Nobody | Owner::Session(_) => Life::Unbound,
+            };
             node
         });
         let zxid = self.servers[usize::from(id.0) - 1].applied;

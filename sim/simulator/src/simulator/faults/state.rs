@@ -41,6 +41,8 @@ pub(crate) struct Faults {
     pub(super) disruptions: BTreeMap<usize, super::pods::Disruption>,
     /// The programs of the operators that are about to connect, by injection.
     pub(super) operators: BTreeMap<usize, Program>,
+    /// The flags that make an operator add the removed servers again, by injection.
+    pub(super) reconfigurations: BTreeMap<usize, crate::environment::program::Stopping>,
     /// The backups that wait for the end of their fault, by injection.
     pub(super) backups: BTreeMap<usize, StartingTree>,
     /// The new ensembles that wait for the end of a server's step, by injection.
@@ -73,6 +75,7 @@ impl Faults {
             upgrades: Default::default(),
             disruptions: BTreeMap::new(),
             operators: BTreeMap::new(),
+            reconfigurations: BTreeMap::new(),
             backups: BTreeMap::new(),
             replacements: BTreeMap::new(),
             overloads: BTreeMap::new(),
