@@ -4,7 +4,7 @@ import re
 
 import pytest
 from images import fault
-from raw_scenarios import script
+from raw_scenarios import script, slow
 
 STANDARD = {"profile": "standard"}
 # A counter with a lease. A holder reads it, works, and then writes its successor.
@@ -49,7 +49,7 @@ def test_a_pause_ends_at_another_programs_step(project):
     assert 6 < seconds < 7
 
 
-@pytest.mark.parametrize("read_fences", [False, True])
+@pytest.mark.parametrize("read_fences", [False, slow(True)])
 def test_a_paused_holder_resumes_between_the_steps_of_its_successor(project, read_fences):
     issued = "^issued (?<item>.*)"
     once = {"submitted": issued, "processed": issued, "exactly_once": True}

@@ -95,6 +95,7 @@ for second in 1, 4, 8:
     assert lines == ["accepted", "SSLV3_ALERT_CERTIFICATE_EXPIRED", "accepted"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [
     "server-restarts", "server-replace", "server-reconfig", "delete-node", "rebuild", "restore",
     "expire-certificate",
