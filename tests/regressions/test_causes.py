@@ -267,6 +267,16 @@ def test_explain_quotes_the_log_file_and_names_the_damaged_file(project):
     assert "emptied /data/layout" in explanation and "ERROR empty layout" in explanation
 
 
+def test_a_long_crash_loop_is_traced_back_to_the_power_loss(project):
+    script = "[ -e /data/v ] || echo 3 >/data/v; read v </data/v && exec sleep 999; exit 70"
+    store = {"image": "./app.tar", "volumes": ["/data"], "command": ["sh", "-c", script]}
+    keys = {"duration": "20s", "fault": [fault(POWER_LOSS, at=10, lasts=1)]}
+    project.write("compose.yaml", json.dumps({"services": {"app": store}, "x-zabsim": keys}))
+    project.zabsim("run", "compose.yaml", "--out", "saved", code=5)
+    explanation = project.zabsim("explain", "saved")
+    assert "emptied /data/v" in explanation and 'when = "app lost power"' in explanation
+
+
 def test_explain_follows_a_lost_item_to_a_host_that_crashed(project):
     items = {"submitted": r"put (?<item>\d)", "processed": r"got (?<item>\d)"}
     writer = service("echo put 1", name="writer", expect=[items])
@@ -386,7 +396,8 @@ def test_verify_rejects_a_fix_that_covers_only_the_faults_of_one_run(project):
     project.scenario(program(False), servers=1, random=random)
     lines = project.zabsim("run", "app.toml", "--seeds", "1..8", "--json", code=1).splitlines()
     reports = [json.loads(it) for it in lines if it.startswith("{")]
-    seed = next(it["seed"] for it in reports if "app was killed" in str(it.get("circumstances")))
+    events = {it["seed"]: str(it.get("circumstances")) for it in reports}
+    seed = next(seed for seed, it in events.items() if "killed" in it and "session" not in it)
     project.zabsim("run", "app.toml", "--seed", seed, "--out", "saved", code=1)
     project.zabsim("shrink", "saved", "--budget", "20")
     program(True)

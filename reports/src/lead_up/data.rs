@@ -32,7 +32,9 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
         facts.event(Rank::Key, line.at, describe(line));
     }
     let has_peers = |it: &Subject<'_>| !run.hosts[it.host].links.is_empty();
-    if run.is_about_data() || subjects.first().is_some_and(has_peers) {
+    // A program can keep failing on a damaged file long after the loss.
+    let has_failed = run.violation.check == crate::text::PROGRAM;
+    if run.is_about_data() || has_failed || subjects.first().is_some_and(has_peers) {
         add_power_losses(run, subjects, facts);
     }
 }

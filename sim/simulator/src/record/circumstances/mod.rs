@@ -144,8 +144,11 @@ impl RunCircumstances {
             _ => None,
         };
         let mut ranked = self.ranked(check, at, cause, lookback_us);
-        // The program may only have noticed earlier damage, as a check command does.
-        if !ranked.iter().any(|it| it.0 < Kind::Fault) {
+        // The program may only have noticed earlier damage, as a check command or a crash loop does.
+        if !ranked
+            .iter()
+            .any(|it| it.0 < Kind::Fault && it.0 != Kind::Restart)
+        {
             let mut earlier = self.ranked(check, at, cause, None);
             earlier.retain(|it| it.0 <= Kind::Fault);
             ranked.splice(..0, earlier);
