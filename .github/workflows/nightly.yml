@@ -72,7 +72,7 @@ jobs:
           SHARD: ${{ matrix.shard }}
         run: |
           code=0
-          target/night/zabsim campaign swarm standard tests/clients/recipes/kazoo-model.toml \
+          target/night/zabsim campaign swarm standard tests/clients/model.toml \
             --seeds "$((GITHUB_RUN_NUMBER * 1000000000)).." --for "$FOR" \
             --shard "$SHARD/4" --recheck 1% --shrink-for 20m --corpus corpus --out night || code=$?
           case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
