@@ -10,7 +10,7 @@ use zab::DiskOp;
 /// The budget that a run starts with and keeps for rare operations, in bytes to read.
 const RESERVE_BYTES: u64 = 100_000;
 
-/// The budget that each observation of the step checks adds. The checks then take about 3% of a run.
+/// The budget that each observation of the step checks adds.
 const BYTES_PER_OBSERVATION: u64 = 2;
 
 /// The fixed cost of one check, as a number of bytes.
