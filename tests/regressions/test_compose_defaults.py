@@ -153,6 +153,7 @@ def test_a_durable_redis_keeps_every_write(project, redis):
         ("--appendonly yes --appendfsync no", "lost", "appendfsync always"),
     ],
 )
+@pytest.mark.slow
 def test_a_documented_loss_is_reported_with_its_setting(project, redis, options, unsynced, setting):
     redis(options, fault=crash(unsynced))
     [line] = [it for it in run(project).splitlines() if it.startswith("Accepted")]

@@ -1,5 +1,6 @@
 """A deployment runs as its owners describe it: with its Compose file, ports and roles."""
 
+import pytest
 from images import fault, job, service
 
 COMPOSE = """
@@ -30,6 +31,7 @@ done
 FLAWED, FIXED = (STORE.replace("RECOVER", it) for it in ("echo corrupt", "echo $VALUE > a"))
 
 
+@pytest.mark.slow
 def test_a_bug_in_a_compose_project_is_found_shrunk_and_fixed(project, tmp_path):
     project.write("compose.yaml", COMPOSE)
     project.write(".env", "GREETING=hello")

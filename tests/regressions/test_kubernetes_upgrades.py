@@ -82,6 +82,7 @@ def test_a_service_follows_added_and_removed_pods(project):
     assert project.printed("app-0") == ["old-0", "failed", "failed", "new-0"]
 
 
+@pytest.mark.slow
 def test_a_rollout_stops_at_a_pod_that_never_becomes_ready(project):
     """ "Forced rollback"."""
     write_upgrade(project, [app(2)], [app(2, probe="echo wrong port; false")])

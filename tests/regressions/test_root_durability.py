@@ -88,6 +88,7 @@ def test_owners(project, app, action, change, owners):
     assert lines == ["70:71 70:50 0:0", owners]
 
 
+@pytest.mark.slow
 def test_checkpoints_do_not_change_runs(project, app):
     script = """exec 3<a 4>>log; mv sub top || true; chown 5:6 log || true; echo ready
         for it in 1 2 3; do sleep 1; echo $it$RANDOM >> a; cat <&3 >&4; ls -lniR; cat log; done"""

@@ -44,6 +44,7 @@ def test_a_missed_tree_expectation_fails_and_shrinks(tmp_path):
 
 
 @pytest.mark.parametrize("version, verdict, code", [("3.9.3", "fail", 1), ("3.9.5", "pass", 0)])
+@pytest.mark.slow
 def test_zookeeper_4925_shows_only_before_its_fix(version, verdict, code):
     done = run_on_release("hole-handed-on.toml", version)
     assert done.returncode == code, done.stdout + done.stderr
@@ -65,6 +66,7 @@ def test_a_real_leader_is_established_only_if_it_serves(scenario, is_established
 
 
 @pytest.mark.parametrize("scenario", ["history-from-a-snapshot.toml", "idle-epochs.toml"])
+@pytest.mark.slow
 def test_a_snapshot_from_a_new_leader_causes_no_false_alarm(scenario):
     done = run_on_release(scenario, "3.9.3")
     assert done.returncode == 0, done.stdout + done.stderr

@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 
+import pytest
 from images import fault, job, without_image
 
 SOURCE = """
@@ -31,6 +32,7 @@ def java(*options, **keys):
     return without_image(job(run=[shutil.which("java"), "-XX:+UseZGC", *options], **keys))
 
 
+@pytest.mark.slow
 def test_collections_reproduce_across_restarts_and_checkpoints(project):
     subprocess.run(["javac", project.write("Churn.java", SOURCE)], check=True)
     options = ["-Xmx2g", "-Xms8m", "-XX:ZUncommitDelay=1", "-Xlog:gc,gc+heap", "-cp", "{here}"]
