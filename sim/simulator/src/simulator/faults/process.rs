@@ -133,10 +133,12 @@ impl Simulator {
         else {
             unreachable!("the fault is not a rolling restart");
         };
-        // A script has its own pace, but a default fault must not take the quorum away.
-        let is_aimed = aimed_kind(&self.plan.faults[self.faults.injections[injection].fault]);
+        // Other restarts have their own pace, but an operator's must not take the quorum away.
+        let kind = aimed_kind(&self.plan.faults[self.faults.injections[injection].fault]);
         let is_recovering = |server: usize| !self.servers[server].serves();
-        let waits = is_aimed.is_some() && step > 0 && (0..self.servers.len()).any(is_recovering);
+        let waits = kind == Some("server-restarts")
+            && step > 0
+            && (0..self.servers.len()).any(is_recovering);
         if !waits {
             self.restart_gracefully(step as usize);
         }
