@@ -22,7 +22,7 @@ use zabsim_types::{Acl, AddWatchMode, CreateMode, Op, Time, ZPath};
 pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
     let mut scenario = focused::generate(subject, seed);
     let mut stream = Stream::new(seed, streams::SWARM_BURSTY, 0);
-    mix_with_general(&mut scenario, generate_scenario(subject, seed), &mut stream);
+    mix_with_general(&mut scenario, (subject, seed), &mut stream);
     let plan = &mut scenario.plan;
     let session_us = u64::from(plan.session_timeout_ms) * 1_000;
     plan.ensemble.sweep_interval_ms = *stream.pick(&[20, 200, 2_000]);
@@ -101,8 +101,12 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
     scenario
 }
 
-/// Replaces some parts of a focused `scenario` with those of a `general` one, or removes them.
-fn mix_with_general(scenario: &mut Scenario, general: Scenario, stream: &mut Stream) {
+/// Replaces some parts of a focused `scenario` with those of the seed's general one, or removes them.
+fn mix_with_general(
+    scenario: &mut Scenario,
+    (subject, seed): (&Scenario, u64),
+    stream: &mut Stream,
+) {
     let plan = &mut scenario.plan;
     if stream.per_mille(250) {
         // The general scenario's own operations would have to add its joiners.
@@ -110,7 +114,7 @@ fn mix_with_general(scenario: &mut Scenario, general: Scenario, stream: &mut Str
             tick_ms: plan.ensemble.tick_ms,
             joiners: 0,
             upgrade_local_sessions: true,
-            ..general.plan.ensemble
+            ..generate_scenario(subject, seed).plan.ensemble
         };
     }
     if stream.per_mille(100) {
