@@ -196,7 +196,7 @@ pub(crate) fn matches_name(pattern: &str, name: &str) -> bool {
 
 /// Replaces each name that contains a digit with `*`, because it is usually generated. Slashes and
 /// dots separate names, so a file keeps its extension.
-pub(super) fn template(path: &str) -> String {
+fn template(path: &str) -> String {
     let mut template = String::new();
     let components = path.split_inclusive('/').take(1 + DEPTH_MAX);
     for part in components.flat_map(|component| component.split_inclusive('.')) {

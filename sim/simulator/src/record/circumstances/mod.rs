@@ -239,9 +239,9 @@ impl RunCircumstances {
             .min();
         // The damage of a power loss can show much later.
         let is_distant = |event: &Event| {
-            let mut both = onset.zip(nearest_us).into_iter();
             event.kind > Kind::PowerLoss
-                && both.any(|(at, us)| event.distance_us(at) > us + NEARBY_US)
+                && (onset.zip(nearest_us))
+                    .is_some_and(|(at, us)| event.distance_us(at) > us + NEARBY_US)
         };
         let routine = self.routine(at);
         let mut ranked = Vec::new();

@@ -72,6 +72,11 @@ impl Hosts {
         None
     }
 
+    /// Returns the name of the program that `copy` runs.
+    fn program_of(&self, copy: usize) -> &str {
+        &self.programs.specs[self.programs.instances[copy].spec].name
+    }
+
     /// Learns from a program's effect, and returns its site if it has one.
     pub(super) fn site_of_effect(&mut self, host: HostId, effect: &Effect) -> Option<Site> {
         if let Effect::Output(Output::Connect { .. }) | Effect::Event(GuestEvent::Datagram { .. }) =
@@ -79,32 +84,26 @@ impl Hosts {
         {
             self.observe_trait(host, Trait::Network);
         }
-        let peer_of = |hosts: &Hosts, peer: HostId| {
-            let copy = (peer.checked_sub(hosts.servers)).filter(|_| peer != host)?;
-            let programs = &hosts.programs;
-            Some((
-                copy,
-                programs.specs[programs.instances[copy].spec].name.clone(),
-            ))
-        };
+        let servers = self.servers;
+        let copy_on = |peer: HostId| peer.checked_sub(servers).filter(|_| peer != host);
         match effect {
             Effect::Output(Output::Connect { to, .. }) => {
                 let peer = self.network.host_at(*to.ip())?;
                 match peer < self.servers {
                     true => Some(Site::of_dial(None)),
-                    false => peer_of(self, peer).map(|it| Site::of_dial(Some((it.0, &it.1)))),
+                    false => copy_on(peer).map(|it| Site::of_dial(Some((it, self.program_of(it))))),
                 }
             }
             Effect::Output(Output::Send { connection, bytes }) => {
-                let (other, name) = peer_of(self, self.network.flow(host, *connection)?.peer)?;
+                let other = copy_on(self.network.flow(host, *connection)?.peer)?;
                 self.observe_usage(host, |usage, copy| usage.observe_peers(copy, other));
                 let request = Some(&bytes[..]).filter(|_| !is_incoming(*connection));
-                Some(Site::of_send(other, &name, request))
+                Some(Site::of_send(other, self.program_of(other), request))
             }
             Effect::Event(
                 GuestEvent::Datagram { to, .. } | GuestEvent::Ipv6Datagram { to, .. },
             ) => {
-                let (other, _) = peer_of(self, self.network.host_at(*to.ip())?)?;
+                let other = copy_on(self.network.host_at(*to.ip())?)?;
                 self.observe_usage(host, |usage, copy| usage.observe_peers(copy, other));
                 self.observe_trait(host, Trait::Datagrams);
                 None
