@@ -67,7 +67,7 @@ pub(super) struct Server {
     pub(super) id: ServerId,
     /// Whether the server's process is running.
     pub(super) up: bool,
-    /// Whether the process is paused.
+    /// Whether the machine is paused. A pause outlasts a crash, and then holds up the restart.
     pub(super) paused: bool,
     /// The server's own clock at its last step.
     pub(super) clock: zab::Time,
@@ -241,7 +241,6 @@ impl Server {
     /// Resets the state that does not survive a restart.
     fn reset_volatile_state(&mut self) {
         self.role = None;
-        self.paused = false;
         self.established = None;
         self.committed = Zxid::ZERO;
         self.applied = Zxid::ZERO;
