@@ -88,7 +88,11 @@ impl SessionExpiry {
     /// Tracks a newly committed createSession or closeSession.
     pub(super) fn on_commit(&mut self, txn: &Txn) {
         match txn.body {
-            TxnBody::CreateSession { timeout_ms } => self.open(txn.session, timeout_ms),
+            TxnBody::CreateSession { timeout_ms } => {
+                self.open(txn.session, timeout_ms);
+                // An idle tick forgets the frames of a local session, even the one that upgrades it.
+                self.on_frame(ServerId((txn.session.0 >> 56) as u8), txn.session);
+            }
             TxnBody::CloseSession { .. } => {
                 self.sessions.remove(&txn.session);
                 self.requested_ms.remove(&txn.session);
