@@ -18,6 +18,7 @@ use crate::visible;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::fingerprint::EnsemblePhase;
+use zabsim_types::internal::fault_coverage::SEEDS_PER_FAULT_CYCLE;
 use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Insights};
 use zabsim_types::visible::shown;
 
@@ -35,7 +36,7 @@ pub fn render_campaign(summary: &Summary) -> String {
 
 /// Like [`render_campaign`], and summarizes `insights`.
 pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
-    let mut out = format!("Result     {}\n", result(summary));
+    let mut out = format!("Result     {}\n", result(summary, insights));
     out += &properties::text(insights);
     render_failures(summary, insights, &mut out);
     line!(out, "");
@@ -44,14 +45,22 @@ pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
 }
 
 /// States the outcome of a campaign in a few words.
-fn result(summary: &Summary) -> String {
+fn result(summary: &Summary, insights: &Insights) -> String {
     let runs = counted(summary.runs, "run");
     let failures = counted(summary.failures.len() as u64, "failure");
+    let is_short = insights.coverage.has_programs()
+        && summary
+            .scenarios
+            .iter()
+            .any(|it| it.runs < SEEDS_PER_FAULT_CYCLE);
     match (
         summary.failures.len(),
         summary.new_failures.as_ref().map(Vec::len),
     ) {
         (0, _) if summary.cut_short.is_some() => format!("incomplete: no failure in {runs} so far"),
+        (0, _) if is_short => format!(
+            "pass: no failure in {runs}, but a cycle of fault kinds takes {SEEDS_PER_FAULT_CYCLE} seeds"
+        ),
         (0, _) => format!("pass: no failure in {runs}"),
         (_, None) => format!("FAIL: {failures} in {runs}"),
         (_, Some(0)) => format!("KNOWN: {failures} in {runs}, none new"),

@@ -1,6 +1,7 @@
 """`--resume` refuses to mix the results of two versions of a program."""
 
 import os
+import re
 import shutil
 import subprocess
 
@@ -79,3 +80,15 @@ def test_a_moved_checkout_and_the_programs_own_writes_are_no_change(project):
     os.utime(project.directory / "main.sh", (1, 1))
     assert "3 pass" in project.zabsim(*RESUME, "--for", "1h")
     assert "have changed" not in (project.directory / "night/summary.txt").read_text()
+
+
+def test_only_the_default_time_limit_waits_for_a_cycle_of_fault_kinds(project):
+    program = {"name": "app", "image": "./app.tar", "run": ["sleep", "999"], "restart": "1s"}
+    project.scenario(program, random={"profile": "standard"})
+    result = project.zabsim("campaign", "app.toml", "--for", "1ms", "--jobs", "1", "--out", "night")
+    assert "no failure in 1 run, but a cycle of fault kinds takes 11 seeds" in result
+    # Turn it into a default campaign whose first run has used up the minute.
+    journal = project.directory / "night/campaign.jsonl"
+    text = journal.read_text().replace('"for_ms":1,', '"for_ms":60000,')
+    journal.write_text(re.sub(r'"at_ms":\d+', '"at_ms":61000', text))
+    assert "no failure in 11 runs\n" in project.zabsim("campaign", "--resume", "--out", "night")

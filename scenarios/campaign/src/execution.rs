@@ -36,6 +36,7 @@ impl Campaign {
         let goal = Goal {
             runs: self.items.count(),
             for_ms,
+            runs_min: self.runs_min(options),
         };
         let resume_point = ResumePoint {
             runs: self.totals.runs(),
@@ -70,7 +71,8 @@ impl Campaign {
         let next = || {
             let item = pending.next()?;
             let earlier_seeds = (pending.number - 1) / scenarios;
-            if !deadline.admits(earlier_seeds) || fail_fast_stop.is_set() {
+            let is_admitted = pending.number <= goal.runs_min || deadline.admits(earlier_seeds);
+            if !is_admitted || fail_fast_stop.is_set() {
                 return None;
             }
             Some(guide().plan(Job {

@@ -107,6 +107,7 @@ use worker_process::WorkerConfig;
 use zabsim_format::internal::corpus::{self, Corpus};
 use zabsim_format::internal::format::{Scenario, duration_text};
 use zabsim_support::clock;
+use zabsim_types::internal::fault_coverage::SEEDS_PER_FAULT_CYCLE;
 
 /// The options of a campaign. When resuming, an option that is `None` keeps its stored value.
 #[derive(Clone, Debug)]
@@ -281,6 +282,18 @@ impl Campaign {
         requested_ms.or(self.spec.for_ms)
     }
 
+    /// Returns the number of runs that start even after the time limit. The default limit must not keep
+    /// a large system from getting each kind of fault.
+    fn runs_min(&self, options: &CampaignOptions) -> u64 {
+        let is_default = options.duration.is_none()
+            && self.spec.for_ms == Some(DEFAULT_DURATION.as_millis() as u64);
+        let mut scenarios = self.spec.scenarios.iter().flat_map(parse_scenario);
+        match is_default && scenarios.any(|it| it.aims_faults()) {
+            true => SEEDS_PER_FAULT_CYCLE * self.spec.scenarios.len() as u64,
+            false => 0,
+        }
+    }
+
     /// Returns a remark if a resumed campaign has nothing left to do.
     fn already_finished_remark(&self, options: &CampaignOptions) -> Option<String> {
         let is_complete = self.totals.runs() == self.items.count();
@@ -290,6 +303,7 @@ impl Campaign {
                 "the campaign has already finished all {} runs",
                 self.totals.runs()
             )),
+            _ if self.totals.runs() < self.runs_min(options) => None,
             Some(limit_ms) if self.resumed_at_ms >= limit_ms => Some(format!(
                 "the campaign has already finished: its time limit was {}\n\
                  hint: extend it by passing a longer total time with --for",

@@ -19,6 +19,8 @@ pub(super) struct Goal {
     pub(super) runs: u64,
     /// The time limit in milliseconds, if any.
     pub(super) for_ms: Option<u64>,
+    /// The number of runs that start even after that limit.
+    pub(super) runs_min: u64,
 }
 
 /// How far the campaign had progressed when this process resumed it. The reported rate excludes
@@ -107,11 +109,14 @@ const PROGRESS_MAX: u64 = 1_000;
 /// Returns the progress out of [`PROGRESS_MAX`] and the estimated remaining milliseconds.
 /// `rate_milli` is in runs per 1,000 seconds.
 fn estimate(goal: Goal, runs: u64, elapsed_ms: u64, rate_milli: u64) -> (u64, u64) {
-    let left_runs = goal.runs.saturating_sub(runs);
-    let by_runs_ms = left_runs.saturating_mul(1_000_000) / rate_milli.max(1);
-    let by_time_ms = goal
-        .for_ms
-        .map(|limit_ms| limit_ms.saturating_sub(elapsed_ms));
+    let ms_until =
+        |total: u64| total.saturating_sub(runs).saturating_mul(1_000_000) / rate_milli.max(1);
+    let by_runs_ms = ms_until(goal.runs);
+    let by_time_ms = goal.for_ms.map(|limit_ms| {
+        limit_ms
+            .saturating_sub(elapsed_ms)
+            .max(ms_until(goal.runs_min))
+    });
     let left_ms = by_time_ms.map_or(by_runs_ms, |by_time| by_time.min(by_runs_ms));
     let all_ms = u128::from(left_ms) + u128::from(elapsed_ms);
     let position = u128::from(elapsed_ms) * u128::from(PROGRESS_MAX) / all_ms.max(1);
@@ -154,9 +159,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_estimate_includes_the_runs_that_outlast_the_limit() {
+        let goal = Goal {
+            runs: u64::MAX,
+            for_ms: Some(60_000),
+            runs_min: 11,
+        };
+        assert_eq!(estimate(goal, 1, 40_000, 25).1, 400_000);
+        assert_eq!(estimate(goal, 40, 40_000, 1_000).1, 20_000);
+    }
+
+    #[test]
     fn progress_uses_the_limit_that_comes_first() {
         let (runs, rate) = (1_000, 10_000);
-        let goal = |for_ms| Goal { runs, for_ms };
+        let goal = |for_ms| Goal {
+            runs,
+            for_ms,
+            runs_min: 0,
+        };
         // 900 runs are left, at 10 a second.
         assert_eq!(estimate(goal(None), 100, 10_000, rate), (100, 90_000));
         assert_eq!(
@@ -172,6 +192,7 @@ mod tests {
         let endless = Goal {
             runs: u64::MAX,
             for_ms: None,
+            runs_min: 0,
         };
         assert_eq!(estimate(endless, 0, 0, 0).0, 0);
     }
@@ -182,6 +203,7 @@ mod tests {
         let goal = Goal {
             runs: 10,
             for_ms: None,
+            runs_min: 0,
         };
         let mut progress = Progress {
             bar: None,

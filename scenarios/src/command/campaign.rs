@@ -28,7 +28,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FIRST..LAST")]
     seeds: Option<String>,
     /// Stop after this time, as in 90s, 30m or 8h, even if seeds remain [default: 60s if --seeds
-    /// has no end]
+    /// has no end, extended to 11 seeds for programs under the standard faults]
     #[arg(long = "for", value_name = "TIME")]
     duration: Option<String>,
     /// Write the results to this directory, creating it if needed [default: the next of
