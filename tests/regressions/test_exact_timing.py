@@ -1,6 +1,7 @@
 """Faults that end at a step, hold a thread, or make one socket call fail."""
 
 import re
+import sys
 
 import pytest
 from images import fault
@@ -37,6 +38,20 @@ while not time.sleep(0.2):
     if (token := call("LEASE")) > 0 and (value := call("READ", token)) >= 0:
         time.sleep(0.05)
         call("WRITE", token, value + 1)
+"""
+# Forgets a loss of the connection that arrives between the election and `clear`.
+FORGETFUL_LEADER = """
+import sys, threading
+from kazoo.client import KazooClient
+lost, client = threading.Event(), KazooClient(sys.argv[1])
+client.add_listener(lambda state: state != "CONNECTED" and lost.set())
+client.start()
+while True:
+    with client.Lock("/election"):
+        lost.clear()
+        print("leads")
+        lost.wait(20)
+        print("follows")
 """
 
 
@@ -108,6 +123,17 @@ def test_a_file_lock_is_a_site(project, call):
     project.scenario(program, fault=faults)
     reached = re.findall(r"(\d)\.000s .* is reached, after (.*)", project.zabsim("run", "app.toml"))
     assert reached == list(zip("12", sites, strict=True))
+
+
+@pytest.mark.parametrize("first_seed", [1, slow(1001), slow(2001)])
+def test_a_search_holds_the_thread_that_has_just_won_an_election(project, first_seed):
+    project.write("leader.py", FORGETFUL_LEADER)
+    claims = {"what": "leader", "from": "leads", "until": "follows"}
+    program = {"name": "app", "run": [sys.executable, "{here}/leader.py", "{servers}"]}
+    project.scenario(program | {"copies": 2, "restart": "1s", "claims": claims},
+                     servers=3, duration="60s", random=STANDARD)
+    options = ["--runs", "300", "--jobs", "1", "--fail-fast", "--no-shrink", f"--seed={first_seed}"]
+    assert 'both hold "leader"' in project.zabsim("search", "app.toml", *options, code=1)
 
 
 @pytest.mark.parametrize("kind", ["hold-disconnect", "hold-expire"])

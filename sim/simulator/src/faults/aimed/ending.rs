@@ -53,8 +53,11 @@ impl OpenFault {
         let parts = aim.faults().into_iter().filter(|it| it.lasts_us.is_some());
         // The expiry of a session is observed, but that of a lease is not.
         let may_expire = has_session && kind.scope != Scope::Links;
-        let is_pause = kind.name.starts_with("pause");
-        let per_mille = if is_pause { PER_MILLE.0 } else { PER_MILLE.1 };
+        let per_mille = if kind.is_pause() {
+            PER_MILLE.0
+        } else {
+            PER_MILLE.1
+        };
         OpenFault {
             label: aim.label(),
             parts: parts.map(|it| it.label).collect(),

@@ -30,10 +30,20 @@ const FURTHER_GOALS: usize = 3;
 /// The importance of each of [`Opportunity::pairs`].
 const PAIR_WEIGHTS: [u64; 4] = [32, 8, 8, 1];
 
+/// At a critical opportunity, this many trials count as one, because a bug there also needs the right
+/// thread or the right end of the fault.
+const CRITICAL_TRIALS: u64 = 4;
+
 impl Opportunity {
     /// Identifies the opportunities that are interchangeable.
     pub(super) fn state(&self) -> u64 {
-        hash((&self.program, &self.site, self.context, self.previous))
+        hash((
+            &self.program,
+            &self.site,
+            self.context,
+            self.previous,
+            self.is_critical,
+        ))
     }
 
     /// Returns the hashes of the combinations that a fault of `kind` would cover.
@@ -59,8 +69,9 @@ struct State<Run> {
 /// The opportunities of a campaign's runs, and the faults that they have tried.
 pub(crate) struct Enumeration<Run> {
     states: Lookup<u64, State<Run>>,
-    /// The keys of `states`, by class and then by a hash of the program and the site.
-    sites: BTreeMap<Class, BTreeMap<u64, Vec<u64>>>,
+    /// The keys of `states`, by class and then by a hash of the program and the site. Critical
+    /// opportunities form classes of their own.
+    sites: BTreeMap<(Class, bool), BTreeMap<u64, Vec<u64>>>,
     /// The number of times that each pair was tried.
     trials: Lookup<u64, u32>,
 }
@@ -108,7 +119,10 @@ impl<Run: Clone> Enumeration<Run> {
                     (known.run, known.opportunity) = (run, opportunity);
                 }
             } else if self.states.len() < STATES_MAX {
-                let sites = self.sites.entry(opportunity.class).or_default();
+                let sites = self
+                    .sites
+                    .entry((opportunity.class, opportunity.is_critical))
+                    .or_default();
                 let site = hash((&opportunity.program, &opportunity.site));
                 sites.entry(site).or_default().push(key);
                 let visits = 1;
@@ -184,6 +198,10 @@ impl<Run: Clone> Enumeration<Run> {
                     .trials
                     .get(&pair)
                     .map_or(0, |it| u64::from(*it).min(1_000));
+                let trials = match state.opportunity.is_critical {
+                    true => trials / CRITICAL_TRIALS,
+                    false => trials,
+                };
                 (weight << 16).div_ceil((1 + trials).pow(3))
             });
             let weight = AIMED_KINDS[kind].weight(state.opportunity.class);
@@ -216,6 +234,7 @@ mod tests {
             previous: None,
             kinds: (0..5).collect(),
             fired,
+            is_critical: false,
         }
     }
 

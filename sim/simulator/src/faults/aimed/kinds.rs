@@ -3,6 +3,7 @@
 
 use super::site::Class;
 use crate::spec::NameFilter;
+use zabsim_types::internal::fault_coverage::SEEDS_PER_FAULT_CYCLE;
 
 /// The most that a fault can destroy. A severe fault can hide the damage of a milder one: a restart
 /// ends a deadlock, and an expiry deletes an orphaned node. Each seed therefore has a limit.
@@ -19,7 +20,7 @@ pub(super) type Theme = (Severity, &'static [&'static str]);
 
 /// Consecutive seeds take these themes in turn. Their number is prime, so that the themes are
 /// independent of shards and of the seeds with preemptions.
-pub(super) const THEMES: [Theme; 11] = [
+pub(super) const THEMES: [Theme; SEEDS_PER_FAULT_CYCLE as usize] = [
     (
         Severity::Process,
         &["quorum-loss", "server-crash", "clock-jump"],
@@ -181,6 +182,10 @@ impl AimedKind {
                 self.length,
                 Length::Survived | Length::Expiry | Length::Timeout
             )
+    }
+
+    pub(super) fn is_pause(&self) -> bool {
+        matches!(self.name, "pause" | "pause-before")
     }
 
     pub(super) fn weight(&self, class: Class) -> u64 {

@@ -236,6 +236,9 @@ impl Aimer {
         let Some(novelty) = novelty.flatten().filter(|_| may_fire) else {
             return false;
         };
+        if site.is_claim() {
+            self.steering.report_grant(&self.usage, copy);
+        }
         if self.reaches_goal(at) {
             return true;
         }
@@ -333,7 +336,14 @@ impl Aimer {
         }
         let choice = chooser.fault(copy, site, goal)?;
         let (kind, timeout_us) = (choice.kind, chooser.timeout_us(copy));
-        let lasts_us = chooser.duration_us(kind.length, timeout_us);
+        let tests_fencing =
+            goal.is_some_and(AimedKind::is_pause) && chooser.usage.needs_fencing(copy, site);
+        let length = if tests_fencing {
+            Length::Expiry
+        } else {
+            kind.length
+        };
+        let lasts_us = chooser.duration_us(length, timeout_us);
         let disrupts_us = match kind.length {
             Length::Background => 0,
             _ => lasts_us,

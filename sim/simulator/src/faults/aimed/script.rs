@@ -19,6 +19,9 @@ const HOLD_US: u64 = 60_000;
 /// The number of system calls, before or after which a held thread can stop.
 const HOLD_SITES: u32 = 8;
 
+/// The preemption site at which a thread receives a response from the client's I/O thread.
+const WAKE_UP: &str = "after futex()";
+
 /// The time from the start of an overload to the reconnections that trigger a burst, in microseconds.
 const TRIGGER_US: u64 = 100_000;
 
@@ -294,13 +297,17 @@ impl Aim {
                 to: self.peers_or(Target::Rest),
                 unreachable: self.pick([false, false, true]),
             },
-            "hold-disconnect" | "hold-expire" => Action::Preempt {
-                target,
-                by_us: HOLD_US,
-                site: None,
-                thread: None,
-                skip: self.variant % HOLD_SITES,
-            },
+            "hold-disconnect" | "hold-expire" => {
+                let anywhere = (None, self.variant % HOLD_SITES);
+                let (site, skip) = self.pick([anywhere, (Some(WAKE_UP), 0), (Some(WAKE_UP), 0)]);
+                Action::Preempt {
+                    target,
+                    by_us: HOLD_US,
+                    site: site.map(Into::into),
+                    thread: None,
+                    skip,
+                }
+            }
             "overload" => Action::Overload {
                 target: HostTarget::Servers.into(),
                 request_us: self.variant.into(),

@@ -26,6 +26,7 @@ const COMPLETED_STEPS: [&str; 10] = [
 ];
 
 const EXPIRY: &str = "expiry";
+const CLAIM: &str = "claim";
 
 /// The start of the name of a connection attempt.
 pub(super) const DIAL: &str = "dial ";
@@ -91,7 +92,7 @@ impl Site {
     }
 
     pub(crate) fn of_claim(what: &str) -> Site {
-        Site::new(Class::Event, "claim", Some(what))
+        Site::new(Class::Event, CLAIM, Some(what))
     }
 
     /// Returns the site of the operation `op`, one of `DISK_OPS`, on a file with this name.
@@ -145,6 +146,15 @@ impl Site {
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         let end = (self.name.match_indices(' ').nth(1)).filter(|_| self.class == Class::Send);
         std::iter::once(&*self.name).chain(end.map(|(at, _)| &self.name[..at]))
+    }
+
+    /// Whether the step is a send to another program, or ends a transaction on a shared file.
+    pub(super) fn uses_store(&self) -> bool {
+        self.class == Class::Send || self.name.starts_with("unlock ")
+    }
+
+    pub(super) fn is_claim(&self) -> bool {
+        self.name.starts_with(CLAIM)
     }
 
     pub(super) fn is_expiry(&self) -> bool {

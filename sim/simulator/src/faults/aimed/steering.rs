@@ -1,7 +1,7 @@
 //! A run's part in an enumeration (`enumeration.rs`): it reports its opportunities for faults, and
 //! injects the faults that the scenario's goals ask for.
 
-use super::kinds::{AIMED_KINDS, AimedKind, Scope};
+use super::kinds::{AIMED_KINDS, AimedKind, Scope, Trait};
 use super::site::{Class, Site, hash};
 use super::usage::Usage;
 use crate::spec::FaultGoal;
@@ -80,8 +80,11 @@ impl Steering {
             .filter(|(_, until_us)| at.now_us <= *until_us)
             .map(|it| it.0);
         let step = (class != Class::Timed).then_some(own.latest_sites[0]);
+        let needs_fencing = usage.needs_fencing(at.copy, at.site);
         let (previous, context) = match at.ending {
             Some((kind, origin)) => (Some(kind), hash((step, origin))),
+            // The latest request tells whether the client has acquired a lock.
+            None if needs_fencing => (previous, hash((step, at.is_holder, &own.latest_request))),
             None => (previous, hash((step, at.is_holder))),
         };
         if let Some((kind, lasts_us)) = fired.filter(|_| at.ending.is_none()) {
@@ -94,7 +97,7 @@ impl Steering {
                 .insert(hash((own.program, site, context, previous)))
                 || fired.is_some())
         {
-            self.opportunities.push(Opportunity {
+            let mut opportunity = Opportunity {
                 at_us: at.now_us,
                 program: usage.programs[own.program].0.clone(),
                 host: own.name.clone(),
@@ -110,6 +113,46 @@ impl Steering {
                     None => usage.kinds(at.copy, class).map(AimedKind::index).collect(),
                 },
                 fired: fired.map(|(kind, _)| kind.index()),
+                is_critical: false,
+            };
+            match at.ending {
+                _ if !needs_fencing => {}
+                Some((kind, _)) => opportunity.is_critical = AIMED_KINDS[kind].is_pause(),
+                None if previous.is_none() => {
+                    let mut pauses = opportunity.clone();
+                    pauses.kinds.retain(|it| AIMED_KINDS[*it].is_pause());
+                    (pauses.fired, pauses.is_critical) = (None, true);
+                    self.opportunities.push(pauses);
+                }
+                None => {}
+            }
+            self.opportunities.push(opportunity);
+        }
+    }
+
+    /// Reports the latest request of `copy` again, because a claim has followed it. The thread that acts on
+    /// its response may miss a loss of the session, which only the kinds that hold a thread can show.
+    pub(super) fn report_grant(&mut self, usage: &Usage, copy: usize) {
+        let own = &usage.copies[copy];
+        let (program, sites) = &usage.programs[own.program];
+        if let Some(site) = sites.get(&own.latest_request)
+            && self.opportunities.len() < OPPORTUNITIES_MAX
+            && self.seen.insert(hash((copy, &own.latest_request)))
+        {
+            let holds = usage
+                .kinds(copy, site.class)
+                .filter(|it| it.needs.contains(&Trait::Threads));
+            self.opportunities.push(Opportunity {
+                at_us: own.requested_us,
+                program: program.clone(),
+                host: own.name.clone(),
+                site: own.latest_request.clone(),
+                class: site.class,
+                context: copy as u64,
+                previous: None,
+                kinds: holds.map(AimedKind::index).collect(),
+                fired: None,
+                is_critical: true,
             });
         }
     }

@@ -31,7 +31,9 @@ pub(crate) struct CopyUsage {
     /// The sites that it has reached since its latest start or handshake.
     familiar: BTreeSet<String>,
     /// The site of its latest request.
-    latest_request: String,
+    pub(super) latest_request: String,
+    /// The time of that request in microseconds.
+    pub(super) requested_us: u64,
     /// The hashes of its previous and its latest site.
     pub(super) latest_sites: [u64; 2],
     /// The time of its latest update of ZooKeeper in microseconds, or zero.
@@ -147,6 +149,7 @@ impl Usage {
                 stop_timeout_us: spec.host.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US),
                 familiar: BTreeSet::new(),
                 latest_request: String::new(),
+                requested_us: 0,
                 latest_sites: [0; 2],
                 updated_us: 0,
             }));
@@ -210,6 +213,7 @@ impl Usage {
         let known = sites.get_mut(&site.name)?;
         if matches!(site.class, Class::Update | Class::Read) {
             let previous = std::mem::replace(&mut copy.latest_request, site.name.clone());
+            copy.requested_us = now_us;
             if site.class == Class::Update {
                 is_new |= known.predecessors.insert(previous);
                 copy.updated_us = now_us;
@@ -242,6 +246,12 @@ impl Usage {
     pub(super) fn is_latest_writer(&self, copy: &CopyUsage) -> bool {
         let mut siblings = self.copies.iter().filter(|it| it.group == copy.group);
         copy.updated_us > 0 && siblings.all(|it| it.updated_us <= copy.updated_us)
+    }
+
+    /// Whether `copy` is a ZooKeeper client that uses another store at `site`. Only a fencing token can stop
+    /// that once the client has lost its session.
+    pub(super) fn needs_fencing(&self, copy: usize, site: Option<&Site>) -> bool {
+        site.is_some_and(Site::uses_store) && self.copies[copy].traits.contains(&Trait::Ensemble)
     }
 
     /// Whether the selection allows faults to be injected into `copy`.

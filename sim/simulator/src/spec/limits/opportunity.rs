@@ -37,4 +37,7 @@ pub struct Opportunity {
     pub(crate) kinds: Vec<usize>,
     /// The kind that fired, if any.
     pub(crate) fired: Option<usize>,
+    /// Whether the faults test that the program acts only while it has its session.
+    #[serde(default)]
+    pub(crate) is_critical: bool,
 }
