@@ -1,8 +1,9 @@
 //! Arms sites in machine code by replacing their first byte with `hlt`. That instruction raises
 //! `SIGSEGV`, which a debugger already passes to the shim, unlike the `SIGTRAP` of `int3`.
 //!
-//! The simulator disassembles the files. If a site stays armed after a pass, a temporary breakpoint
-//! on the next instruction brings the thread back into the shim, which then restores the site's.
+//! The simulator disassembles the files. If a site stays armed after a pass, the shim emulates its
+//! instruction if that is a call. Otherwise a temporary breakpoint on the next instruction brings the
+//! thread back into the shim, which then restores the site's.
 
 use crate::preload::kernel::preemption::instrumentation::{Module, Pass};
 use crate::preload::kernel::preemption::sites::{Place, SiteIndex, Weight};
@@ -92,6 +93,9 @@ impl Task {
         self.return_to_program(context, None);
         // A signal handler runs first, so the thread will pass the site again.
         if context.registers.rip != address {
+            return true;
+        }
+        if self.preemptions.sites[index].is_armed && context.emulate_call(original).is_some() {
             return true;
         }
         patch(address, original);

@@ -109,6 +109,26 @@ const DIRECTION_FLAG: usize = 1 << 10;
 const RED_ZONE: usize = 128;
 
 impl Context {
+    /// Executes the current instruction, whose first byte is `opcode`, if it calls a fixed address or the
+    /// one in a global variable. Returns `None` for any other instruction, or if the call would fault.
+    pub fn emulate_call(&mut self, opcode: u8) -> Option<()> {
+        let Registers { rip, rsp, .. } = self.registers;
+        // The displacement ends the instruction, and is relative to the next one.
+        let operand = |next: usize| {
+            Some(next.wrapping_add_signed(user::read::<i32>(next - 4).ok()? as isize))
+        };
+        let (next, target) = match (opcode, user::read::<u8>(rip + 1).ok()?) {
+            (0xe8, _) => (rip + 5, operand(rip + 5)?),
+            // The linker pads a call that it has made direct.
+            (0x67, 0xe8) => (rip + 6, operand(rip + 6)?),
+            (0xff, 0x15) => (rip + 6, user::read(operand(rip + 6)?).ok()?),
+            _ => return None,
+        };
+        user::write(rsp - 8, next).ok()?;
+        (self.registers.rip, self.registers.rsp) = (target, rsp - 8);
+        Some(())
+    }
+
     /// Returns the number and arguments of the intercepted system call.
     pub fn call(&self) -> (usize, [usize; 6]) {
         let r = &self.registers;
