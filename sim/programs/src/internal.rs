@@ -1,6 +1,8 @@
 //! The interface for zabsim's other crates. Any release can change it.
 
-pub use zabsim_shim::protocol::internal::{Container, Kubelet, LIVENESS, PodProbe, READINESS};
+pub use zabsim_shim::protocol::internal::{
+    Container, Invocation, Kubelet, LIVENESS, PodProbe, READINESS, Standby,
+};
 
 /// Problems of the real machine.
 pub mod machine_problem {

@@ -5,7 +5,7 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
-use zabsim_shim::protocol::internal::{Container, Kubelet};
+use zabsim_shim::protocol::internal::{Container, Kubelet, Standby};
 use zabsim_shim::protocol::{IpFamily, Probe, Relocation, Root};
 
 /// The output stream number of the first file in [`Options::tapped_files`]. Streams 1 and 2 are
@@ -78,9 +78,15 @@ pub struct Options {
     #[doc(hidden)]
     pub instruments: bool,
     /// The classes that a JVM loads before its main class, sorted by name. Unless `pause_before` is
-    /// set, the JVM then pauses, and any other program ends.
+    /// set, the program then pauses.
     #[doc(hidden)]
     pub preloaded_classes: Vec<(String, u32)>,
+    /// The JVMs that load their classes before the command starts. The program then pauses.
+    #[doc(hidden)]
+    pub standbys: Vec<Standby>,
+    /// Whether Python pauses before its first system call that depends on the start.
+    #[doc(hidden)]
+    pub pauses_python: bool,
     /// How to show this machine's files to the replay of a saved run. The executable and `PATH`
     /// must have this machine's paths, and all other settings those of the saved run.
     #[doc(hidden)]

@@ -97,6 +97,7 @@ impl RunOptions {
             machine_problem: self.context.machine_problem.clone(),
             accepted: self.context.accepted.clone(),
             checkpoints: None,
+            start_images: self.context.start_images(),
         };
         RunOptions { context, ..*self }
     }
@@ -232,6 +233,7 @@ fn simulate_with(
     if let Err(problem) = crate::faults::validate(plan) {
         panic!("invalid plan '{}': {problem}", plan.name);
     }
+    let start_images = options.context.start_images();
     let RunContext {
         capture,
         debugger,
@@ -240,10 +242,12 @@ fn simulate_with(
         machine_problem,
         accepted,
         checkpoints,
+        start_images: _,
     } = options.context;
     let (mut plan, capture) = (plan.clone(), capture.for_new_run());
     let branching = std::mem::take(&mut plan.branching).for_seed(seed);
     let mut branches = Branches::new(&branching, seed, has_programs);
+    branches.start_images = start_images;
     let has_processes = has_programs || plan.ensemble.real_servers.is_some();
     if let Some(checkpoints) = checkpoints.as_ref().filter(|_| has_processes) {
         let (execution, checkpoint_use) = checkpoints.begin(&plan, &branching, seed);

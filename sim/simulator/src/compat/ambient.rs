@@ -19,6 +19,7 @@ thread_local! {
 /// Returns the context for a run that this thread is starting.
 pub fn context() -> RunContext {
     RunContext {
+        start_images: None,
         accepted: Vec::new(),
         secrets: None,
         machine_problem: None,

@@ -2,7 +2,7 @@
 
 use crate::debugger::Debugger;
 use crate::environment::starting_tree::StartingTree;
-use crate::simulator::Checkpoints;
+use crate::simulator::{Checkpoints, StartImages};
 use crate::spec::limits::Capture;
 use crate::spec::secrets::Mask;
 use zabsim_types::internal::circumstances::Acceptance;
@@ -24,9 +24,19 @@ pub struct RunContext {
     pub accepted: Vec<Acceptance>,
     /// Not public, because an execution with checkpoints may have to be repeated.
     pub(crate) checkpoints: Option<Checkpoints>,
+    /// The start images of an execution that supports another one, and may have no checkpoints.
+    pub(crate) start_images: Option<StartImages>,
 }
 
 impl RunContext {
+    /// Returns the start images that the execution may use. Their runs share one directory, so a run
+    /// that keeps its files uses none.
+    pub(crate) fn start_images(&self) -> Option<StartImages> {
+        let cached = self.checkpoints.as_ref().map(Checkpoints::start_images);
+        let images = cached.or_else(|| self.start_images.clone());
+        images.filter(|_| !self.capture.keeps_host_directories)
+    }
+
     /// Sets the capture.
     #[must_use]
     pub fn capturing(self, capture: Capture) -> RunContext {

@@ -161,7 +161,8 @@ fn run_phases(
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
     let all_start_late = programs.iter().all(ProgramSpec::starts_late);
-    if let Err(reason) = live.simulator.add_programs(programs) {
+    // Without a monitor, the run may replay one of a release that had no images of Python.
+    if let Err(reason) = live.simulator.add_programs(programs, monitor.is_some()) {
         let failed = HostEvent::Limitation(format!("it {reason}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;

@@ -6,7 +6,7 @@
 
 use super::Simulator;
 use super::checkpoints::{Execution, Position};
-use super::hosts::CheckpointUse;
+use super::hosts::{CheckpointUse, StartImages};
 use crate::environment::event_queue::Event;
 use crate::environment::program::Program;
 use crate::spec::seed::short_seed;
@@ -41,6 +41,8 @@ pub(crate) struct Branches {
     checkpoints: Option<Execution>,
     /// How the hosts begin. It is reset at the first possible checkpoint.
     pub(super) checkpoint_use: CheckpointUse,
+    /// The cache that speeds up the hosts' starts, or `None` in a cold run.
+    pub(crate) start_images: Option<StartImages>,
 }
 
 impl Branches {
@@ -58,6 +60,7 @@ impl Branches {
             next_at: NEVER,
             checkpoints: None,
             checkpoint_use: CheckpointUse::None,
+            start_images: None,
         }
     }
 
@@ -65,6 +68,16 @@ impl Branches {
     /// once, such as clock offsets.
     pub(crate) fn first_seed(&self) -> u64 {
         self.seed
+    }
+
+    /// Returns what the hosts can reuse from earlier runs.
+    pub(super) fn caches(&self) -> (&CheckpointUse, Option<&StartImages>) {
+        (&self.checkpoint_use, self.start_images.as_ref())
+    }
+
+    /// Whether the run has a warm-up that has not ended.
+    pub(super) fn is_warming_up(&self) -> bool {
+        self.warm_up_us.is_some()
     }
 
     /// Returns the time of the next possible checkpoint, in microseconds since the faults began.
@@ -148,7 +161,7 @@ impl Simulator {
         self.branches.warm_up_us = None;
         self.log_text(Topic::Phase, "", "the warm-up ends".to_string());
         if let Some(hosts) = &mut self.hosts {
-            hosts.use_restart_images(&self.plan);
+            hosts.use_jvm_images(&self.plan);
         }
         self.visit_checkpoint(Position::WarmUpEnd);
         self.branch();

@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | `entry` | Process startup, and the traps through which a program enters the shim |
 //! | `checkpoint` | Freezes the program between two steps, and restores forks of it |
+//! | `images` | Runs the part of a start that is always the same, and pauses |
 //! | `inspection` | A debugger's requests between two steps |
 //! | `preemption` | Stops threads at sites in the program's code, to expose races |
 //! | `calls` | The dispatch table, and one module for each family of system calls |
@@ -32,6 +33,7 @@
 mod calls;
 mod checkpoint;
 mod entry;
+mod images;
 mod inspection;
 mod kernel;
 pub mod preemption;

@@ -9,6 +9,7 @@ use super::messages::{Control, Event, Input, Output};
 use super::pod::Kubelet;
 use super::preemption::Query;
 use super::relocation::Relocation;
+use super::standby::Standby;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The configuration that the shim receives at startup.
@@ -70,6 +71,10 @@ pub struct Setup {
     pub pause_before: Option<String>,
     /// The classes that a JVM loads before its main class, as in [`Event::ClassLoaded`].
     pub preloaded_classes: Vec<(String, u32)>,
+    /// The JVMs that start before the command. If there are any, [`Event::Paused`] follows them.
+    pub standbys: Vec<Standby>,
+    /// Whether [`Event::Paused`] precedes the first system call that depends on the start.
+    pub pauses_python: bool,
     /// The host's root file system. With `None`, the program uses the machine's files directly.
     pub root: Option<Root>,
     /// The native directory for the host's copies of the machine's files, which is part of its
@@ -104,6 +109,7 @@ encode_struct!(Setup {
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
     health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwards namespace
     full_name kubelet
+    standbys pauses_python
 });
 
 impl Setup {

@@ -3,6 +3,7 @@
 use super::codec::{Field, encode_enum};
 use super::files::FileEvent;
 use super::preemption::{Preemption, ScriptedPreemption};
+use super::standby::Invocation;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
 /// The part of [`WINDOW`](super::WINDOW) that is the receiver's buffer, in bytes. The rest waits in
@@ -372,6 +373,12 @@ pub enum Control {
         /// connections. A destination on loopback applies unless this host listens there.
         forwards: Vec<(SocketAddrV4, SocketAddrV4)>,
     },
+    /// Changes the contents of `/etc/machine-id`.
+    #[doc(hidden)]
+    MachineId {
+        /// The two halves of the ID.
+        id: (u64, u64),
+    },
 }
 encode_enum!(Control {
     0 Datagram { from to bytes }
@@ -394,6 +401,7 @@ encode_enum!(Control {
     44 Names { names }
     45 Forwards { forwards }
     46 FailNextSend { is_wanted }
+    47 MachineId { id }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.
@@ -578,7 +586,13 @@ pub enum Event {
     /// A thread of the last [`Event::Deadlock`] continues after all.
     #[doc(hidden)]
     DeadlockEnded {},
-    /// The JVM that the command started has loaded a class of the JDK or of its class path.
+    /// The following [`Event::ClassLoaded`]s come from the JVM of this command.
+    #[doc(hidden)]
+    LoadsClasses {
+        /// The command.
+        invocation: Box<Invocation>,
+    },
+    /// A JVM has loaded a class of the JDK or of its class path.
     #[doc(hidden)]
     ClassLoaded {
         /// The binary name, as in `java.util.Map$Entry`.
@@ -586,7 +600,7 @@ pub enum Event {
         /// The size of the class file.
         bytes: u32,
     },
-    /// A JVM that has yet to pause has looked up an entry of its copy-on-write root.
+    /// A program that has yet to pause has looked up a path.
     #[doc(hidden)]
     LookedUp {
         /// The native path, which need not exist.
@@ -667,4 +681,5 @@ encode_enum!(Event {
     48 Suspected { call }
     49 Probed { probe failure }
     50 Locked { path is_acquired }
+    51 LoadsClasses { invocation }
 });

@@ -25,6 +25,7 @@ mod pod;
 mod preemption;
 mod ranges;
 mod relocation;
+mod standby;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
@@ -47,6 +48,7 @@ pub mod internal {
     pub use super::container::Container;
     pub use super::frames::{Report, Request, Resume, Setup};
     pub use super::pod::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
+    pub use super::standby::{Invocation, Standby};
 
     /// A [`watch`](super::watch) word that the shim sets to 1 if a real disk is full.
     pub const DISK_FULL: usize = 52;

@@ -1,7 +1,7 @@
 //! Stores checkpoints, and evicts the least recently used.
 
 use super::key::{Key, Position};
-use crate::simulator::hosts::HostsCheckpoint;
+use crate::simulator::hosts::{HostsCheckpoint, StartImages};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +34,7 @@ pub(super) struct Cache {
     pub(super) refusal: Option<String>,
     /// The number of runs that have continued from an existing checkpoint.
     pub(super) hits: u64,
+    pub(super) start_images: StartImages,
     pub(super) run: Progress,
 }
 

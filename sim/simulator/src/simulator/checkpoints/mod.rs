@@ -18,7 +18,7 @@ mod key;
 pub(crate) use execution::Execution;
 pub(crate) use key::Position;
 
-use super::hosts::{CheckpointUse, checkpoint_budget_bytes};
+use super::hosts::{CheckpointUse, StartImages, checkpoint_budget_bytes};
 use crate::spec::{Branching, Plan};
 use cache::{Cache, Matched, Progress, State};
 use execution::lock;
@@ -100,10 +100,15 @@ impl Checkpoints {
         result
     }
 
-    /// Drops all checkpoints.
+    pub(crate) fn start_images(&self) -> StartImages {
+        lock(&self.0).start_images.clone()
+    }
+
+    /// Drops all checkpoints and start images.
     pub(crate) fn clear(&self) {
         let cache = &mut *lock(&self.0);
         cache.entries.clear();
+        cache.start_images.clear();
         cache.run.matched = Matched::Nothing;
     }
 

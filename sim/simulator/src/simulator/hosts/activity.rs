@@ -6,6 +6,7 @@
 //! Collecting must not change the run, so the shim reports the reads whether or not they are
 //! collected. These reports never become simulator events.
 
+use super::preloading::LoadedClasses;
 use super::shared_files::SharedFiles;
 use crate::spec::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
 use std::ffi::OsStr;
@@ -18,9 +19,6 @@ use zabsim_types::Time;
 /// others. A JVM reaches too many sites to report them all.
 const SITES_PER_LANDMARK: u64 = 32;
 
-/// The names and sizes of Java classes.
-pub(super) type Classes = Vec<(String, u32)>;
-
 /// Records the `events` and `actions` of a step in `capture`, and returns the events that the
 /// simulator must act on, with their times. `time` converts the program's clock, in nanoseconds, to
 /// virtual time. Also passes the events to `shared_files`, and updates the numbers of threads and
@@ -29,7 +27,7 @@ pub(super) fn record_step(
     capture: &Capture,
     host: &str,
     (mut events, actions): (Vec<(u64, Event)>, Vec<Action>),
-    (shared_files, resources, classes): (&mut SharedFiles, &mut (u32, u32), &mut Classes),
+    (shared_files, resources, classes): (&mut SharedFiles, &mut (u32, u32), &mut LoadedClasses),
     time: impl Fn(u64) -> Time,
 ) -> Vec<(u64, Event)> {
     for (at_ns, event) in &events {
@@ -46,7 +44,8 @@ pub(super) fn record_step(
                     }
                 }
             }),
-            Event::ClassLoaded { name, bytes } => classes.push((name.clone(), *bytes)),
+            Event::ClassLoaded { name, bytes } => classes.add(name, *bytes),
+            Event::LoadsClasses { invocation } => classes.select(invocation),
             &Event::Resources {
                 threads,
                 descriptors,
@@ -88,7 +87,7 @@ pub(super) fn record_step(
                 | Event::Listed { .. }
                 | Event::WroteShared { .. }
                 | Event::Reached { .. }
-                | Event::LookedUp { .. }
+                | Event::LoadsClasses { .. }
                 | Event::ClassLoaded { .. }
                 | Event::Resources { .. }
         )

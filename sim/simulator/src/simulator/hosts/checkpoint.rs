@@ -8,9 +8,8 @@
 
 use super::directory::RunDirectory;
 use super::guest::FrozenGuest;
-use super::restart_image::ImageSlot;
 use super::tape::{Recording, Tape};
-use super::{Host, Hosts};
+use super::{Host, Hosts, StartImages};
 use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_machine::internal::{Disk, renumber};
@@ -39,8 +38,6 @@ struct FrozenHost {
     pending: Vec<FileEvent>,
     /// The memory that the tape does not share with an earlier checkpoint.
     tape_bytes: u64,
-    /// The cache that speeds up the host's restarts. All branches of the checkpoint share it.
-    image_slot: ImageSlot,
 }
 
 impl HostsCheckpoint {
@@ -68,11 +65,17 @@ pub(crate) enum CheckpointUse {
 
 impl CheckpointUse {
     /// Returns an empty directory for the hosts.
-    pub(super) fn directory(&self) -> Result<Arc<RunDirectory>, String> {
+    pub(super) fn directory(
+        &self,
+        images: Option<&StartImages>,
+    ) -> Result<Arc<RunDirectory>, String> {
         match self {
             CheckpointUse::Take(Some(other)) => other.directory.reuse(),
             CheckpointUse::Restore(candidates) => candidates[0].directory.reuse(),
-            _ => RunDirectory::take().map(Arc::new),
+            _ => match images.and_then(StartImages::reuse_directory) {
+                Some(directory) => Ok(directory),
+                None => RunDirectory::take().map(Arc::new),
+            },
         }
     }
 
@@ -162,7 +165,6 @@ impl Hosts {
         }
         for (host, frozen) in self.machines_mut().zip(&checkpoint.hosts) {
             host.disk = frozen.disk.clone();
-            host.guest.image_slot = Some(frozen.image_slot.clone());
             host.guest.tape = Tape::Recording(frozen.tape.to_vec());
             host.disk.renumber_inodes(&inodes);
             for (event, saved) in host.pending_file_events().zip(&frozen.pending) {
@@ -206,7 +208,6 @@ impl Host {
             pending: self.pending_file_events().map(|it| it.clone()).collect(),
             guest: self.guest.freeze(files).map_err(|it| it.to_string())?,
             disk: self.disk.clone(),
-            image_slot: self.guest.image_slot.clone().unwrap_or_default(),
         })
     }
 }

@@ -4,12 +4,15 @@
 //! Every exchange with the processes passes through the host's [`Tape`]. A run that will continue
 //! from a checkpoint plays recorded responses from the tape, so it needs no process until then.
 
-use super::restart_image::{ImageSlot, start_paused};
+use super::directory::RunDirectory;
+use super::start_cache::StartImages;
+use super::start_image::{start_paused, without_pause};
 use super::step_report::StepReport;
 use super::tape::{HashedAsText, Tape};
 use super::text_volume::TextVolume;
 use std::io;
 use std::mem::take;
+use std::sync::Arc;
 use zabsim_programs::{
     Boot, Checkpoint, Control, Copies, Error, Event, Input, Launch, Options, Program, Snapshot,
 };
@@ -37,9 +40,8 @@ pub(crate) struct Guest {
     taped_bytes: u64,
     /// The approximate size of everything that the tape has recorded since the latest checkpoint.
     pub(super) recent_bytes: u64,
-    /// The cache that speeds up restarts (see `restart_image.rs`), or `None` unless the run has
-    /// continued from a checkpoint.
-    pub(super) image_slot: Option<ImageSlot>,
+    /// Whether the run has continued from a checkpoint.
+    has_checkpoint: bool,
     /// The running processes. `None` if there are none, or while the tape is playing.
     program: Option<Program>,
     /// The settings of a command that has been started but has not run a step. A checkpoint starts
@@ -57,6 +59,8 @@ pub(crate) struct Guest {
     /// A step's report that arrived before the call to [`Guest::wait`], for example because a
     /// checkpoint had to finish the step.
     early_report: Option<Result<StepReport, String>>,
+    /// The start images and the run's directory, or `None` in a cold run.
+    pub(super) image_cache: Option<(StartImages, Arc<RunDirectory>)>,
 }
 
 /// A [`Guest`] in a checkpoint.
@@ -70,7 +74,7 @@ pub(super) enum FrozenGuest {
 }
 
 impl Guest {
-    /// Starts the command. If `options` make it pause, it first runs alone, as `restart_image.rs`
+    /// Starts the command. If `options` make it pause, it first runs alone, as `start_image.rs`
     /// describes.
     pub(super) fn start(
         &mut self,
@@ -80,14 +84,13 @@ impl Guest {
     ) -> Result<(), Error> {
         self.kill();
         self.controls = take(&mut self.startup_controls);
-        let mut normal = options.clone();
-        normal.preloaded_classes = Vec::new();
+        let normal = without_pause(options);
         let mut error = None;
         let started = self
             .tape
             .exchange(HashedAsText((&launch, &normal, start_date_us)), || {
                 let paused =
-                    start_paused(&launch, options, start_date_us, self.image_slot.as_ref());
+                    start_paused(&launch, options, start_date_us, self.image_cache.as_ref());
                 let started = paused.and_then(|paused| match paused {
                     Some((program, report)) => Ok((program, Some(report))),
                     None => Ok((Program::start_with(&launch, &normal)?, None)),
@@ -112,6 +115,9 @@ impl Guest {
                     Control::Reseed { seed, switches: 0 },
                     Control::Address { address },
                     Control::Names { names },
+                    Control::MachineId {
+                        id: options.machine_id,
+                    },
                 ];
                 self.controls.splice(..0, own);
             }
@@ -121,13 +127,14 @@ impl Guest {
         Ok(())
     }
 
-    /// Kills the processes. Keeps the tape and the restart image.
+    /// Kills the processes. Keeps the tape and the start images.
     pub(super) fn kill(&mut self) {
         *self = Guest {
             tape: take(&mut self.tape),
             taped_bytes: self.taped_bytes,
             recent_bytes: self.recent_bytes,
-            image_slot: self.image_slot.take(),
+            has_checkpoint: self.has_checkpoint,
+            image_cache: self.image_cache.take(),
             startup_controls: take(&mut self.startup_controls),
             ..Guest::default()
         };
@@ -194,9 +201,8 @@ impl Guest {
         if let Tape::Recording(_) = self.tape {
             self.taped_bytes += TextVolume::of(&report.step).memory();
             self.recent_bytes += report.memory_bytes();
-            let has_checkpoint = self.image_slot.is_some();
             if self.taped_bytes > TAPE_TEXT_BYTES_MAX
-                || has_checkpoint && self.recent_bytes > RECENT_BYTES_MAX
+                || self.has_checkpoint && self.recent_bytes > RECENT_BYTES_MAX
             {
                 self.tape = Tape::Off;
             }
@@ -233,7 +239,7 @@ impl Guest {
 
     /// Continues with a new copy of the processes in `frozen`.
     pub(super) fn thaw(&mut self, frozen: &FrozenGuest, copies: &mut Copies) -> io::Result<()> {
-        self.recent_bytes = 0;
+        (self.recent_bytes, self.has_checkpoint) = (0, true);
         self.program = match frozen {
             FrozenGuest::Stopped => None,
             FrozenGuest::Unstarted(settings) => {

@@ -13,10 +13,11 @@ mod debugging;
 mod disk;
 mod preemptions;
 
-use super::activity::{Classes, record_step};
+use super::activity::record_step;
 use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
 use super::identity::Identity;
+use super::preloading::LoadedClasses;
 use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};
@@ -98,8 +99,8 @@ pub(crate) struct Host {
     pub(crate) outside_files: SharedFiles,
     /// The numbers of threads and descriptors after the latest step.
     pub(super) resources: (u32, u32),
-    /// The classes that the command's JVM has loaded since its latest start, with their sizes.
-    pub(super) classes: Classes,
+    /// The classes that JVMs have loaded since the latest start.
+    pub(super) classes: LoadedClasses,
     pub(super) identity: Identity,
     /// The clock that times the steps. It drifts with the host's clocks, but never jumps.
     clock: Clock,
@@ -197,7 +198,7 @@ impl Host {
             has_disk_triggers: false,
             has_chosen_memory: false,
             resources: (0, 0),
-            classes: Vec::new(),
+            classes: LoadedClasses::default(),
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
             wall_offset_us: start_date_us + identity.clock_offset_us,
@@ -222,7 +223,7 @@ impl Host {
         let mut launch = self.launch.clone();
         launch.seed = launch.seed.wrapping_add(self.start_count);
         self.start_count += 1;
-        self.classes.clear();
+        self.classes = LoadedClasses::default();
         (self.options.report_reads, self.options.report_file_events) = (true, true);
         self.options.report_actions = capture.keeps_host_activity;
         if let Some((id, file)) = &self.image {

@@ -23,10 +23,11 @@ mod names;
 mod pods;
 mod preloading;
 pub(crate) mod programs;
-mod restart_image;
 mod schedule;
 mod services;
 pub(crate) mod shared_files;
+mod start_cache;
+mod start_image;
 mod step_report;
 mod survivors;
 mod tape;
@@ -37,6 +38,7 @@ pub(crate) mod zookeeper;
 
 pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};
 pub(crate) use host::{Effect, Host};
+pub(crate) use start_cache::StartImages;
 pub(crate) use zabsim_programs::checkpoint_budget::memory_bytes as checkpoint_budget_bytes;
 
 use crate::faults::SERVERS_MAX;
@@ -92,6 +94,8 @@ pub(crate) struct Hosts {
     session_closers: Lookup<u32, ConnectRequest>,
     /// The processes that have left the simulation at its end.
     survivors: Vec<Survivor>,
+    /// The cache that speeds up starts, or `None` in a cold run.
+    start_images: Option<StartImages>,
     /// The parent of the hosts' directories. It is the last field, so that it is removed after the
     /// processes are killed.
     directory: Arc<RunDirectory>,
@@ -103,9 +107,9 @@ impl Hosts {
     pub(crate) fn new(
         plan: &Plan,
         seed: u64,
-        checkpoint_use: &CheckpointUse,
+        (checkpoint_use, start_images): (&CheckpointUse, Option<&StartImages>),
     ) -> Result<Hosts, String> {
-        let directory = checkpoint_use.directory()?;
+        let directory = checkpoint_use.directory(start_images)?;
         let mut hosts = Hosts {
             machines: Vec::new(),
             names: Vec::new(),
@@ -125,6 +129,7 @@ impl Hosts {
             aimer: None,
             ensemble: zookeeper::Observer::default(),
             survivors: Vec::new(),
+            start_images: start_images.cloned(),
             directory,
         };
         for id in 1..=plan.ensemble.servers() {
@@ -188,7 +193,10 @@ impl Hosts {
     }
 
     /// Adds a host, which gets the next ID.
-    pub(crate) fn add(&mut self, name: String, address: Ipv4Addr, machine: Option<Host>) {
+    pub(crate) fn add(&mut self, name: String, address: Ipv4Addr, mut machine: Option<Host>) {
+        if let (Some(machine), Some(images)) = (&mut machine, &self.start_images) {
+            machine.guest.image_cache = Some((images.clone(), Arc::clone(&self.directory)));
+        }
         self.network.add_host(address);
         self.names.push(name);
         self.scheduled.push(None);

@@ -5,6 +5,34 @@ use super::{Host, Hosts};
 use crate::spec::ProgramKind;
 use std::collections::BTreeMap;
 use std::path::Path;
+use zabsim_programs::internal::{Invocation, Standby};
+
+/// The maximum number of a host's `java` commands that get a standby. The latest ones are kept, because
+/// a script runs its tools before its service.
+const STANDBYS_MAX: usize = 4;
+
+/// The sizes of classes, by name.
+type Classes = BTreeMap<String, u32>;
+
+/// The classes of each `java` command of a host. The command that loaded one most recently is last.
+#[derive(Default)]
+pub(super) struct LoadedClasses(Vec<(Invocation, Classes)>);
+
+impl LoadedClasses {
+    /// Attributes the next classes to `invocation`.
+    pub(super) fn select(&mut self, invocation: &Invocation) {
+        let known = self.0.extract_if(.., |it| it.0 == *invocation).next();
+        self.0
+            .push(known.unwrap_or_else(|| (invocation.clone(), Classes::new())));
+        self.0.drain(..self.0.len().saturating_sub(STANDBYS_MAX));
+    }
+
+    pub(super) fn add(&mut self, name: &str, bytes: u32) {
+        if let Some((_, classes)) = self.0.last_mut() {
+            classes.insert(name.into(), bytes);
+        }
+    }
+}
 
 /// An agent that a `java` command loads.
 #[derive(PartialEq, Eq, Debug)]
@@ -26,12 +54,10 @@ impl JavaAgent {
     }
 }
 
-/// Whether an agent may transform the host's classes as they load. It can come from a manifest, or
+/// Whether an agent may transform a JVM's `classes` as they load. It can come from a manifest, or
 /// attach itself. The agent of zabsim's JUnit extension transforms none.
-fn has_java_agent(host: &Host) -> bool {
-    host.classes
-        .iter()
-        .any(|(name, _)| name == "sun.instrument.InstrumentationImpl")
+fn has_java_agent(host: &Host, classes: &Classes) -> bool {
+    classes.contains_key("sun.instrument.InstrumentationImpl")
         && !host
             .launch
             .command
@@ -40,18 +66,27 @@ fn has_java_agent(host: &Host) -> bool {
 }
 
 impl Hosts {
-    /// Gives each host the classes that all copies of its program have loaded, because a restart
-    /// may change its role. A check command has not run yet, so it gets those of all programs.
+    /// Gives each host a standby for each of its `java` commands. The largest one gets the classes of all
+    /// copies of the program, because a restart may change its role. A check command has not run yet, so it
+    /// gets those of all programs.
     pub(super) fn preload_classes(&mut self) {
         let servers = self.machines.len() - self.programs.instances.len();
         // The result is `None` for a server.
         let program_of =
             |host: usize| Some(self.programs.instances[host.checked_sub(servers)?].spec);
-        let mut loaded: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        let mut loaded: BTreeMap<_, Classes> = BTreeMap::new();
         for (host, machine) in self.machines.iter_mut().enumerate() {
-            let unmodified = machine.iter_mut().filter(|it| !has_java_agent(it));
-            let classes = unmodified.flat_map(|it| it.classes.drain(..));
-            loaded.entry(program_of(host)).or_default().extend(classes);
+            let Some(machine) = machine else { continue };
+            let mut commands = std::mem::take(&mut machine.classes).0;
+            commands.retain(|it| !has_java_agent(machine, &it.1));
+            commands.sort_by_key(|it| it.1.len());
+            let largest = commands.last().into_iter().flat_map(|it| it.1.clone());
+            loaded.entry(program_of(host)).or_default().extend(largest);
+            let standbys = commands.into_iter().map(|(invocation, classes)| Standby {
+                invocation,
+                classes: classes.into_iter().collect(),
+            });
+            machine.options.standbys = standbys.collect();
         }
         for (host, machine) in self.machines.iter_mut().enumerate() {
             let Some(machine) = machine else { continue };
@@ -70,7 +105,15 @@ impl Hosts {
                 .iter()
                 .filter(|(it, _)| **it == own || is_java_check && it.is_some());
             let classes = BTreeMap::from_iter(sources.flat_map(|(_, classes)| classes.clone()));
-            machine.options.preloaded_classes = classes.into_iter().collect();
+            let (options, classes) = (&mut machine.options, Vec::from_iter(classes));
+            if is_java_check && !classes.is_empty() {
+                options.standbys = vec![Standby::default()];
+            }
+            if options.pause_before.is_some() {
+                (options.standbys, options.preloaded_classes) = (Vec::new(), classes);
+            } else if let Some(largest) = options.standbys.last_mut() {
+                largest.classes = classes;
+            }
         }
     }
 }

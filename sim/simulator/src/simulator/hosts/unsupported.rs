@@ -22,6 +22,13 @@ pub(crate) enum Hosts {}
 /// Uninhabited, like [`Hosts`].
 pub(crate) enum HostsCheckpoint {}
 
+#[derive(Clone, Default)]
+pub(crate) struct StartImages;
+
+impl StartImages {
+    pub(crate) fn clear(&self) {}
+}
+
 #[derive(Default)]
 pub(crate) enum CheckpointUse {
     #[default]
@@ -102,13 +109,13 @@ impl Hosts {
     pub(crate) fn set_preemption_budget(&mut self, _: u64) {}
     pub(crate) fn script_preemption(&mut self, _: &Plan, _: usize, _: usize) {}
     pub(crate) fn end_preemptions(&mut self, _: &mut Queue, _: Time, _: &Plan) {}
-    pub(crate) fn use_restart_images(&mut self, _: &Plan) {}
+    pub(crate) fn use_jvm_images(&mut self, _: &Plan) {}
     pub(crate) fn reseed(&mut self, _: u64) {}
     pub(crate) fn discard_tapes(&mut self) {}
 }
 
 impl Simulator {
-    pub(crate) fn add_programs(&mut self, _: Vec<ProgramSpec>) -> Result<(), String> {
+    pub(crate) fn add_programs(&mut self, _: Vec<ProgramSpec>, _: bool) -> Result<(), String> {
         Err(
             "cannot be started: programs require x86-64 Linux with glibc; use `zabsim serve`"
                 .into(),

@@ -29,8 +29,8 @@ impl Hosts {
     }
 
     /// Makes later starts of JVMs skip the work that is always the same, as
-    /// `hosts/restart_image.rs` describes. Also restores the servers' usual compiler setting.
-    pub(crate) fn use_restart_images(&mut self, plan: &Plan) {
+    /// `hosts/start_image.rs` describes. Also restores the servers' usual compiler setting.
+    pub(crate) fn use_jvm_images(&mut self, plan: &Plan) {
         for server in self.apache_servers(plan) {
             tune_compiler(&mut server.launch.command, false);
             server.options.pause_before = Some(format!("{HOST_DIRECTORY}/data/version-2").into());

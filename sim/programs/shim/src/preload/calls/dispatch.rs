@@ -44,6 +44,11 @@ impl Task {
         let (call, a) = context.call();
         self.link.call = Some(call as u32);
         self.publish_progress();
+        if self.awaits_image()
+            && let Some(result) = self.guard_image(call, a)
+        {
+            return result;
+        }
         match call {
             // Allocating and printing must not affect timing or scheduling.
             mmap | munmap | mprotect | brk | madvise | mremap | rt_sigprocmask | rt_sigreturn
@@ -121,7 +126,7 @@ impl Task {
     /// Returns whether a call may change a file that a crash does not roll back, such as a
     /// temporary file or one on a volume. Paths are not resolved yet, so every change to a name
     /// counts.
-    fn may_be_irreversible(&self, call: usize, a: [usize; 6]) -> bool {
+    pub fn may_be_irreversible(&self, call: usize, a: [usize; 6]) -> bool {
         match call {
             write | writev | pwrite64 | pwritev | pwritev2 | sendfile | ftruncate | fallocate => {
                 self.writes_off_disk(a[0] as i32)

@@ -52,6 +52,7 @@ impl Task {
             Control::BadRead { skipped } => self.fs.disk.reads_before_bad = Some(skipped),
             Control::WriteDelay { min_ns, max_ns } => self.fs.disk.write_delay = (min_ns, max_ns),
             Control::Address { address } => self.change_address(address),
+            Control::MachineId { id } => self.setup.machine_id = id,
             Control::Names { names } => self.setup.names = names,
             Control::Reseed { seed, switches } => {
                 self.reseed(seed, switches);

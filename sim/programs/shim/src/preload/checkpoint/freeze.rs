@@ -27,6 +27,7 @@ impl Task {
             let reason = reason.into();
             return link::send(&Freezing::Refused { reason });
         }
+        self.reveal_standbys();
         link::send(&Freezing::Started {
             processes: self.frozen_processes(),
             segments: self.segment_tickets().len() as u32,

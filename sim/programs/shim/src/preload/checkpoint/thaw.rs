@@ -99,6 +99,7 @@ impl Task {
         if !is_last || result.is_err() {
             return;
         }
+        self.hide_standbys();
         let next = match self.threads.get(&self.tid).map(Parking::of) {
             Some(coordinator) => {
                 self.publish_running();

@@ -13,11 +13,12 @@ use crate::preload::sys::lifeline::arm_lifeline;
 use crate::preload::sys::{fs, heap};
 use crate::preload::task::link;
 
-/// Boots the kernel, reports whether the command can start, and executes it.
+/// Boots the kernel, reports whether the command can start, and executes it. A host with standbys first
+/// calls `intercept`, which must start the interception of this process.
 ///
 /// # Safety
 /// No handle may exist yet.
-pub unsafe fn run() -> ! {
+pub unsafe fn run(intercept: impl FnOnce(&mut Task)) -> ! {
     if let Err(error) = reserve_descriptors() {
         // The heap may not exist, so build the message without allocating: its length, the error
         // number, and the length of an empty description.
@@ -33,8 +34,9 @@ pub unsafe fn run() -> ! {
         .map_err(undescribed)
         .and_then(|()| {
             task.enter_root()?;
-            let command = std::mem::take(&mut task.setup.command);
-            let environment = std::mem::take(&mut task.setup.environment);
+            task.startup.python = task.setup.pauses_python.then(Default::default);
+            let command = task.setup.command.clone();
+            let environment = task.setup.environment.clone();
             let exists = task.image().is_some() && task.find_command(&command[0], &environment).and_then(|it| task.resolve(AT_FDCWD, &it)?.stat(0)).is_ok();
             task.prepare_command(command, environment).map_err(|error| match error {
                 ENOENT if exists => (error, "the image lacks its interpreter or dynamic linker, or its #! line ends with CRLF".into()),
@@ -44,7 +46,14 @@ pub unsafe fn run() -> ! {
     let (Errno(error), description) = prepared.err().unwrap_or(undescribed(Errno(0)));
     link::send(&(error, description));
     if error == 0 {
-        let Errno(error) = task.commit_exec();
+        let Errno(error) = match task.setup.standbys.is_empty() {
+            true => task.commit_exec(),
+            false => {
+                task.cancel_exec();
+                intercept(task);
+                super::launcher::run(task)
+            }
+        };
         task.fail(&format!("the native execve failed (errno {error})"));
     }
     exit()

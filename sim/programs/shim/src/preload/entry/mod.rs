@@ -4,6 +4,7 @@
 mod backtrace;
 mod bootstrap;
 mod kubelet;
+mod launcher;
 mod loader;
 mod probes;
 mod random_device;

@@ -57,7 +57,7 @@ unsafe extern "C" {
 unsafe extern "C" fn start_as_executable(stack: usize) -> ! {
     if user::read::<usize>(stack) == Ok(1) {
         // SAFETY: this is the first code of the host.
-        unsafe { bootstrap::run() };
+        unsafe { bootstrap::run(|task| _ = attach(task, stack)) };
     }
     // SAFETY: the scheduled thread has executed this file, and `attach` first maps the kernel.
     let task = &mut unsafe { Task::enter() };

@@ -21,6 +21,7 @@ pub mod readiness;
 pub mod refusals;
 pub mod scheduler;
 pub mod signal;
+pub mod startup;
 pub mod timers;
 
 use super::sys::heap;
@@ -34,10 +35,11 @@ use ids::{FileId, INIT, Pid};
 use ipc::Ipc;
 use loops::{CountingLoop, Probe};
 use net::Network;
-use preemption::{Preemptions, Preloading};
+use preemption::Preemptions;
 use process::{Process, Thread};
 use random::Random;
 use refusals::Refusals;
+use startup::Startup;
 use std::collections::BTreeMap;
 use timers::SignalTimer;
 
@@ -71,7 +73,7 @@ pub struct Kernel {
     pub stop_hook: Option<signal::StopHook>,
     pub scheduler: scheduler::Scheduler,
     pub preemptions: Preemptions,
-    pub preloading: Preloading,
+    pub startup: Box<Startup>,
     pub link: link::Link,
     pub network: Network,
     pub fs: FileSystem,
@@ -111,7 +113,7 @@ impl Kernel {
             stop_hook: None,
             scheduler: Default::default(),
             preemptions: Preemptions::default(),
-            preloading: Preloading::new(&setup),
+            startup: Box::default(),
             link: Default::default(),
             refusals: Refusals::default(),
             network: Network::default(),
@@ -147,6 +149,16 @@ impl Kernel {
         (self.setup.seed, self.setup.switches) = (seed, switches);
         self.entropy = Random::new(seed, ENTROPY);
         self.disk_latency = Random::new(seed, DISK_LATENCY);
+    }
+
+    /// Returns the position of `entropy` in its stream.
+    pub fn entropy_position(&self) -> u64 {
+        self.entropy.distance_from(&self.entropy_at(0))
+    }
+
+    /// Returns the current seed's `entropy` at a result of [`Self::entropy_position`].
+    pub fn entropy_at(&self, position: u64) -> Random {
+        Random::new(self.setup.seed, ENTROPY).advanced_by(position)
     }
 
     /// Returns a number greater than all previous ones.

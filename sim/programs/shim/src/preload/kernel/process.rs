@@ -12,6 +12,7 @@ use super::signal::SignalInfo;
 use crate::preload::sys::advice::Advice;
 use crate::preload::sys::context::{Action, Stack};
 use crate::preload::sys::continuation::Continuation;
+use crate::protocol::internal::Invocation;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU32;
 
@@ -134,6 +135,8 @@ pub struct Image {
     /// The `madvise` settings to apply again in a branch. Empty unless the program is frozen.
     pub lifted_advice: Vec<Advice>,
     pub instrumentation: Instrumentation,
+    /// The command, if it starts a JVM that a standby could replace.
+    pub invocation: Option<Invocation>,
 }
 
 /// The attributes that a child inherits.

@@ -18,6 +18,15 @@ impl Random {
         Self::new(seed, value).next()
     }
 
+    /// Returns the argument of [`Self::advanced_by`] that leads from `earlier` to this state.
+    pub fn distance_from(&self, earlier: &Self) -> u64 {
+        self.0.wrapping_sub(earlier.0)
+    }
+
+    pub fn advanced_by(self, distance: u64) -> Self {
+        Self(self.0.wrapping_add(distance))
+    }
+
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(GOLDEN_RATIO);
         let x = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

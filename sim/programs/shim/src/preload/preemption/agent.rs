@@ -42,10 +42,8 @@ impl Task {
                 return Ok(self.thread().agent_buffer.len());
             }
             op::JVM_STARTED if first == 1 => self.report_instrumentation("JVM agent 1"),
-            op::JVM_STARTED => {
-                self.preloading.is_possible &= self.pid != INIT;
-                self.warn_of_missing_sites("the agent needs HotSpot 9 or newer")
-            }
+            op::JVM_STARTED if self.is_standby() => self.abandon_standby(),
+            op::JVM_STARTED => self.warn_of_missing_sites("the agent needs HotSpot 9 or newer"),
             op::WAIT => {
                 self.block(Wait::Agent, Some(self.after(WAIT_NS)));
                 return Ok(self.instrumentation().pending_stall.is_some().into());
@@ -66,7 +64,11 @@ impl Task {
             }
             op::CLASS_LOADED => self.observe_class(&user::string(first)?, second as u32),
             op::NEXT_CLASS => return self.write_next_class(first, second),
-            op::PRELOADED => return Ok(self.finish_preloading().into()),
+            op::PRELOADED if self.is_standby() => {
+                self.await_takeover();
+                return Ok(1);
+            }
+            op::PRELOADED => {}
             op::CLOCK_MS => {
                 let clock = if first == 1 {
                     Clock::Monotonic

@@ -37,7 +37,7 @@ pub const CLASS_LOADED: usize = 0x7a1e;
 /// Writes the name of the next class to preload to an address, given the capacity there.
 /// Returns 0 if no class is left.
 pub const NEXT_CLASS: usize = 0x7a1f;
-/// Reports that preloading is complete. Returns 1 if the program has been paused.
+/// Reports that preloading is complete. Returns 1 if the JVM was a standby, and has taken over.
 pub const PRELOADED: usize = 0x7a20;
 /// Returns the wall clock in milliseconds, or the monotonic clock if the argument is 1.
 pub const CLOCK_MS: usize = 0x7a21;

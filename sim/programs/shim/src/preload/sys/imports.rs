@@ -69,6 +69,17 @@ imports! {
     release "Py_DecRef": fn(object: Object);
     error "PyErr_Occurred": fn() -> Object;
     clear_error "PyErr_Clear": fn();
+    is_initialized "Py_IsInitialized": fn() -> i32;
+    acquire_gil "PyGILState_Ensure": fn() -> i32;
+    release_gil "PyGILState_Release": fn(previous: i32);
+    globals "PyEval_GetGlobals": fn() -> Object;
+    item "PyDict_GetItemString": fn(dictionary: Object, key: *const c_char) -> Object;
+    set_item "PyDict_SetItemString": fn(dictionary: Object, key: *const c_char, value: Object) -> i32;
+    compare_text "PyUnicode_CompareWithASCIIString": fn(text: Object, other: *const c_char) -> i32;
+    float "PyFloat_FromDouble": fn(value: f64) -> Object;
+    integer "PyLong_FromUnsignedLongLong": fn(value: u64) -> Object;
+    text_type "PyUnicode_Type": fn();
+    float_type "PyFloat_Type": fn();
     none "_Py_NoneStruct": fn();
 }
 

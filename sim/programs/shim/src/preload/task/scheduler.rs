@@ -196,6 +196,21 @@ impl Task {
         arch::wake_and_exit(self.schedule(None).0 as usize, call)
     }
 
+    /// Runs the thread `next`, and ends the calling native process, which the kernel no longer lists.
+    pub fn retire_native_process(&mut self, next: Pid) -> ! {
+        self.set_running(next);
+        let parking = Parking::of(self.thread());
+        if native!(getpid) != native!(getpgrp) {
+            arch::wake_and_exit(parking.0 as usize, nr::exit_group)
+        }
+        // The simulator takes the exit of the group's leader for that of the program.
+        // SAFETY: this thread only waits from now on.
+        unsafe { parking.unpark(self) };
+        loop {
+            let _ = native!(pause);
+        }
+    }
+
     /// Selects the next thread, advancing virtual time until one is runnable. The thread `yielding`
     /// is selected only if no other can run. The caller must unpark the selected thread.
     pub fn schedule(&mut self, yielding: Option<Pid>) -> Parking {
@@ -383,6 +398,7 @@ impl Task {
         let is_due = after >= self.link.horizon_ns || after >= scheduler.next_tick;
         if (scheduler.busy_calls >= FREE_CALLS && is_due)
             || scheduler.has_cpu_timers
+            || self.startup.python.is_some()
             || (self.setup.switches > 0 && self.next_preemption_point().1)
         {
             return false;

@@ -14,8 +14,13 @@ use zabsim_machine::internal::{HostId, supervisor};
 use zabsim_programs::{Event as GuestEvent, Output};
 
 impl Simulator {
-    /// Creates a host for each copy of each program. Nothing starts yet.
-    pub(crate) fn add_programs(&mut self, mut specs: Vec<ProgramSpec>) -> Result<(), String> {
+    /// Creates a host for each copy of each program. Nothing starts yet. With `pauses_python`, the runs
+    /// can share the imports of Python programs.
+    pub(crate) fn add_programs(
+        &mut self,
+        mut specs: Vec<ProgramSpec>,
+        pauses_python: bool,
+    ) -> Result<(), String> {
         // A fault that never heals requires no recovery.
         if !self.plan.heals_completely() {
             specs.iter_mut().for_each(|it| it.host.health_retries = 0);
@@ -23,11 +28,16 @@ impl Simulator {
         let hosts = match &mut self.hosts {
             Some(hosts) => hosts,
             none => {
-                let hosts = Hosts::new(&self.plan, self.seed, &self.branches.checkpoint_use)?;
+                let hosts = Hosts::new(&self.plan, self.seed, self.branches.caches())?;
                 none.insert(Box::new(hosts))
             }
         };
-        hosts.add_programs(&self.plan, self.seed, specs, &self.branches.checkpoint_use)
+        hosts.add_programs(&self.plan, self.seed, specs, &self.branches.checkpoint_use)?;
+        if pauses_python {
+            // The runs of a warm-up already share their hash seeds.
+            hosts.use_python_images((!self.branches.is_warming_up()).then_some(self.seed));
+        }
+        Ok(())
     }
 
     /// Records the final state of the programs, warns about likely configuration errors, and kills

@@ -35,8 +35,7 @@ impl Simulator {
         let Some(spec) = &self.plan.ensemble.real_servers else {
             return;
         };
-        let checkpoint_use = &self.branches.checkpoint_use;
-        match Hosts::with_real_servers(&self.plan, spec, self.seed, checkpoint_use, run) {
+        match Hosts::with_real_servers(&self.plan, spec, self.seed, self.branches.caches(), run) {
             Ok(mut hosts) => {
                 if self.clients_start() > Time::ZERO {
                     hosts.prepare_servers_for_warm_up(&self.plan);

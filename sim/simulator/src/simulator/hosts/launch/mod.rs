@@ -117,6 +117,7 @@ pub(crate) fn select_version<'a>(
     let [old, new] = [host.is_upgraded, host.wants_upgrade].map(|it| &versions[usize::from(it)]);
     if std::mem::replace(&mut host.is_upgraded, host.wants_upgrade) != host.wants_upgrade {
         host.options.preloaded_classes.clear();
+        host.options.standbys.clear();
         if new.image.is_some() {
             host.flush_disk("upgrade");
             image::replace(&host.launch.folder, [old, new])?;

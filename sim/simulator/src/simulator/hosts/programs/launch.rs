@@ -2,6 +2,7 @@
 //! command and environment each time that the program starts.
 
 use super::placeholders::{HOST_ADDRESS, Placeholders};
+use crate::simulator::hosts::Hosts;
 use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{
     HOST_DIRECTORY, command, files, new_host, set, set_cpu_limits, set_environment,
@@ -15,6 +16,12 @@ use zabsim_programs::Launch;
 /// The user ID under which a program runs by default. It is not root, because some programs refuse
 /// to run as root.
 const DEFAULT_USER: u32 = 1_000;
+
+/// A block of this many consecutive seeds shares its values of `PYTHONHASHSEED`.
+const SEEDS_PER_BLOCK: u64 = 1_024;
+
+/// The number of those values for each host. It is prime to the other cycles of seeds.
+const HASH_SEEDS_PER_BLOCK: u64 = 5;
 
 /// Creates a host below `root`, with `names` as for [`new_host`]. `number` is the zero-based index
 /// of this copy among the copies of all programs.
@@ -46,10 +53,7 @@ pub(crate) fn program_host(
         host.has_chosen_memory = true;
     }
     set_cpu_limits(launch, plan, options.cpus, options.watchdog_us);
-    // Always use ten digits. The length of the environment affects memory addresses, and it should
-    // not vary with the seed.
-    let hash_seed = 1_000_000_000 + stream.below(3_000_000_000);
-    set(launch, "PYTHONHASHSEED".to_string(), hash_seed.to_string());
+    sample_hash_seed(launch, &mut stream);
     if options.copy_on_write && !options.layers.has_image() {
         // Python never syncs its caches, so a power loss could tear one and break a correct program.
         set(launch, "PYTHONDONTWRITEBYTECODE".into(), "1".into());
@@ -68,6 +72,31 @@ pub(crate) fn program_host(
             && !matches!(fault.action, Action::Crash { .. })
     });
     Ok(host)
+}
+
+fn sample_hash_seed(launch: &mut Launch, stream: &mut Stream) {
+    // Always use ten digits. The length of the environment affects memory addresses, and it should
+    // not vary with the seed.
+    let hash_seed = 1_000_000_000 + stream.below(3_000_000_000);
+    set(launch, "PYTHONHASHSEED".to_string(), hash_seed.to_string());
+}
+
+impl Hosts {
+    /// Lets Python programs start from images. With the run's `seed`, also limits the number of hash
+    /// seeds, because each needs its own image.
+    pub(crate) fn use_python_images(&mut self, seed: Option<u64>) {
+        for (number, host) in (0..).zip(self.program_hosts()) {
+            let machine = self.machine(host);
+            machine.options.pauses_python = true;
+            if let Some(seed) = seed {
+                let shared = seed - seed % SEEDS_PER_BLOCK + seed % HASH_SEEDS_PER_BLOCK;
+                let mut stream = Stream::new(shared, streams::PROGRAM, number);
+                // The first number is the host's own seed.
+                stream.next_u64();
+                sample_hash_seed(&mut machine.launch, &mut stream);
+            }
+        }
+    }
 }
 
 /// Fills the empty directory of a host without an image. Returns the paths of the files' sources.

@@ -129,7 +129,7 @@ impl Hosts {
             add_probes(machine, &instance.options, settings, &placeholders);
         } else {
             // The classes are those of the program, and a setup command may not be a JVM.
-            machine.options.preloaded_classes.clear();
+            machine.options.standbys.clear();
         }
         Ok((machine.is_upgraded != was_upgraded).then_some(HostEvent::Upgraded(!was_upgraded)))
     }

@@ -5,7 +5,7 @@ use super::configuration::server_hosts;
 use super::quorum_streams::ZabPorts;
 use super::{LogFiles, ObservedServer, RunOnce};
 use crate::simulator::Finding;
-use crate::simulator::hosts::{CheckpointUse, Hosts};
+use crate::simulator::hosts::{CheckpointUse, Hosts, StartImages};
 use crate::simulator::servers::Servers;
 use crate::spec::{Plan, RealServerSettings};
 use std::collections::BTreeMap;
@@ -27,10 +27,10 @@ impl Hosts {
         plan: &Plan,
         spec: &RealServerSettings,
         seed: u64,
-        checkpoint_use: &CheckpointUse,
+        caches @ (checkpoint_use, _): (&CheckpointUse, Option<&StartImages>),
         run: RunOnce,
     ) -> Result<Hosts, String> {
-        let mut hosts = Hosts::new(plan, seed, checkpoint_use)?;
+        let mut hosts = Hosts::new(plan, seed, caches)?;
         hosts.ensemble.ports = ZabPorts::of(spec);
         let machines = server_hosts(plan, spec, seed, hosts.directory.path(), run);
         let machines = machines.map_err(|failure| format!("cannot be started: {failure}"))?;

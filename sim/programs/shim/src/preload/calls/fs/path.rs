@@ -300,8 +300,10 @@ impl Task {
             (true, AT_FDCWD) => self.resolve(directory, b"."),
             (true, _) => self.descriptor_path(directory),
             (false, _) => {
-                let mut path = self.resolve_with(directory, &name, flags)?;
-                self.guard_preloading(&path)?;
+                let mut path = match self.awaits_image() {
+                    true => self.resolve_for_image(directory, &name, flags)?,
+                    false => self.resolve_with(directory, &name, flags)?,
+                };
                 self.pause_before(&path);
                 self.supply_bytecode(&mut path);
                 Ok(path)
@@ -341,7 +343,7 @@ impl Task {
     }
 
     /// Like [`Task::resolve`]. `flags` may contain `AT_SYMLINK_NOFOLLOW`.
-    fn resolve_with(&mut self, directory: i32, name: &[u8], flags: usize) -> SysResult<Path> {
+    pub fn resolve_with(&mut self, directory: i32, name: &[u8], flags: usize) -> SysResult<Path> {
         let is_absolute = *name.first().ok_or(ENOENT)? == b'/';
         let base = match directory {
             _ if is_absolute => b"/".to_vec(),

@@ -105,13 +105,15 @@ impl Task {
         self.prepare_exec(path, name, command, environment)
     }
 
+    /// Returns the environment with which the running process was executed.
+    pub fn environment(&mut self) -> Strings {
+        let variables = self.process().image.environment.split(|byte| *byte == 0);
+        Vec::from_iter(variables.filter(|it| !it.is_empty()).map(<[u8]>::to_vec))
+    }
+
     /// Replaces the running process with `command`, in the same environment. Returns on failure.
     pub fn execute_command(&mut self, command: Strings) -> Errno {
-        let variables = self.process().image.environment.split(|byte| *byte == 0);
-        let environment = variables
-            .filter(|it| !it.is_empty())
-            .map(<[u8]>::to_vec)
-            .collect();
+        let environment = self.environment();
         let prepared = self.prepare_command(command, environment);
         prepared.err().unwrap_or_else(|| self.commit_exec())
     }
@@ -208,6 +210,7 @@ impl Task {
         if arguments.is_empty() {
             arguments.push(Vec::new());
         }
+        let given_arguments = arguments.len();
         let (executable, path) = self.find_executable(path, name.clone(), &mut arguments)?;
         let native_path = path.standalone();
         let canonical = match path.node {
@@ -218,8 +221,11 @@ impl Task {
             )?),
         };
         let java_option = variable(&environment, format!("{JAVA_OPTION_VARIABLE}=").as_bytes());
-        // Add `java_option` only once, because `java` may execute itself with the same arguments.
         let is_jvm = file_name(&canonical) == b"java";
+        let mut invocation = (is_jvm && arguments.len() == given_arguments)
+            .then(|| self.invocation(&name, &arguments, &environment))
+            .flatten();
+        // Add `java_option` only once, because `java` may execute itself with the same arguments.
         if is_jvm
             && !java_option.is_empty()
             && arguments.iter().all(|argument| argument != java_option)
@@ -234,7 +240,7 @@ impl Task {
         let is_preloaded = self.can_preload(&executable, &environment)? && !is_sanitized;
         let is_dynamic = executable.interpreter().is_some() && !is_sanitized;
         if is_jvm {
-            self.add_jvm_options(&mut arguments, &environment, is_dynamic);
+            invocation = self.add_jvm_options(&mut arguments, &environment, is_dynamic, invocation);
         }
         let mut exec = PendingExec {
             image: Image {
@@ -243,6 +249,7 @@ impl Task {
                 environment: StringArray::new(&environment).bytes,
                 is_sanitized,
                 instrumentation: Instrumentation::new(is_jvm),
+                invocation,
                 ..Image::default()
             },
             name: file_name(&name).to_vec(),
@@ -285,6 +292,7 @@ impl Task {
 
     /// Performs the native `execve` that `prepare_exec` stored. Returns only if the call fails.
     pub fn commit_exec(&mut self) -> Errno {
+        self.yield_to_standby();
         let Some(exec) = &self.exec else {
             return EINVAL;
         };
@@ -302,13 +310,14 @@ impl Task {
             environment.as_ptr()
         );
         let _ = arch::trap_rdtsc(true);
-        drop(
-            self.exec
-                .take()
-                .and_then(|exec| exec.inherited)
-                .map(fs::OwnedFd),
-        );
+        self.cancel_exec();
         result.err().unwrap_or(EINVAL)
+    }
+
+    /// Discards the call that `prepare_exec` stored.
+    pub fn cancel_exec(&mut self) {
+        let inherited = self.exec.take().and_then(|exec| exec.inherited);
+        drop(inherited.map(fs::OwnedFd));
     }
 
     /// Completes an `execve` from inside the new executable: removes the other threads, and resets

@@ -56,7 +56,7 @@ impl Task {
 
     /// Removes thread `tid` from the thread table, and releases the files that its current call
     /// holds.
-    pub(super) fn remove_thread(&mut self, tid: Pid) {
+    pub fn remove_thread(&mut self, tid: Pid) {
         let Some(thread) = self.threads.remove(&tid) else {
             return;
         };

@@ -5,7 +5,6 @@ pub mod sites;
 
 use super::ids::Pid;
 use crate::protocol::ScriptedPreemption;
-use crate::protocol::internal::Setup;
 use sites::Sites;
 use std::mem::take;
 
@@ -50,24 +49,4 @@ pub struct Selection {
     pub budget_ns: u64,
     /// The total delay and the number of the preemptions in this period.
     pub spent: (u64, u64),
-}
-
-/// The progress through `Setup::preloaded_classes`.
-pub struct Preloading {
-    /// Whether the command is `java`, with options that allow preloading.
-    pub is_possible: bool,
-    /// Whether the program has yet to pause at the end of preloading.
-    pub awaits_pause: bool,
-    /// The number of classes that the agent has taken.
-    pub taken: usize,
-}
-
-impl Preloading {
-    pub fn new(setup: &Setup) -> Self {
-        Self {
-            is_possible: false,
-            awaits_pause: !setup.preloaded_classes.is_empty() && setup.pause_before.is_none(),
-            taken: 0,
-        }
-    }
 }

@@ -23,7 +23,6 @@ mod sites_class;
 pub(super) use sites_class::sites_class;
 
 use super::op::{self, FLAGS_MAX};
-use super::starts_with_any;
 use crate::preload::kernel::preemption::sites::{Place, Sites};
 use crate::protocol::hash_name;
 use class_file::Class;

@@ -3,6 +3,7 @@
 use super::super::starts_with_any;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
+use crate::protocol::internal::Invocation;
 
 /// The JVM finds the agent's entry point among the loaded libraries by this name.
 const AGENT_OPTION: &str = "-agentlib:zabsim";
@@ -51,12 +52,14 @@ fn forbids_preloading(option: &str) -> bool {
 
 impl Task {
     /// Adds the default options to the arguments of a `java` command, and the agent if it can load.
+    /// Returns the command's `invocation` if its classes can be preloaded.
     pub fn add_jvm_options(
         &mut self,
         arguments: &mut Vec<Vec<u8>>,
         environment: &[Vec<u8>],
         can_load_agent: bool,
-    ) {
+        invocation: Option<Invocation>,
+    ) -> Option<Invocation> {
         let text = self.explicit_jvm_options(arguments, environment);
         let explicit = Vec::from_iter(text.split([' ', '\t', '\r', '\n', '"', '\'']));
         let has_any = |starts: &[&str]| {
@@ -78,19 +81,18 @@ impl Task {
         }
         // `java` may execute itself with the same arguments.
         if !self.setup.instruments || explicit.contains(&AGENT_OPTION) {
-            return;
+            return self.process().image.invocation.clone();
         }
         if !can_load_agent {
-            return self.warn_of_missing_sites("this JVM cannot load the agent");
+            self.warn_of_missing_sites("this JVM cannot load the agent");
+            return None;
         }
         if creates_archive {
-            return self.warn_of_missing_sites("a JVM that archives its classes refuses agents");
+            self.warn_of_missing_sites("a JVM that archives its classes refuses agents");
+            return None;
         }
         arguments.insert(1, AGENT_OPTION.into());
-        if !self.link.started && self.setup.probes.is_empty() {
-            self.preloading.is_possible =
-                is_complete && !explicit.iter().any(|it| forbids_preloading(it));
-        }
+        invocation.filter(|_| is_complete && !explicit.iter().any(|it| forbids_preloading(it)))
     }
 
     /// Returns the arguments, the values of [`OPTION_VARIABLES`] and the contents of the argument

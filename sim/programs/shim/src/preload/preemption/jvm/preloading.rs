@@ -1,21 +1,15 @@
 //! Lets a JVM load, verify and link its classes before any of the program's code runs.
 //!
 //! The JVM specification allows that (section 5.4). No class is initialized, so the program has not
-//! read a clock, a random number or a file of its host when the JVM pauses afterward. Every restart
-//! can therefore continue from a checkpoint at that pause. If the JVM itself uses something that a
-//! restart could change, the shim ends it, and the simulator starts the program normally.
+//! read a clock, a random number or a file of its host when the JVM pauses afterward. A
+//! *standby* (`images/standby.rs`) can therefore do this work once for all restarts.
 
 use super::super::op;
 use super::jni::{self, Env, Object, Tools};
-use crate::preload::calls::fs::path::{Node, Path, file_name};
-use crate::preload::kernel::fs::inodes::Area;
 use crate::preload::prelude::*;
 use std::ffi::CStr;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-
-/// The starts of the names of the files that a starting JVM looks for, but has no use for.
-const PROBED_FILES: [&str; 2] = [".hotspot", ".java_pid"];
 
 /// The system and platform class loaders.
 static LOADERS: [AtomicUsize; 2] = [AtomicUsize::new(0), AtomicUsize::new(0)];
@@ -107,95 +101,38 @@ extern "C" fn on_bind(
 }
 
 impl Task {
-    /// Ends a JVM whose state would not be valid for every restart.
-    fn abandon_preloading(&mut self) -> ! {
-        self.fail("its classes cannot be preloaded")
-    }
-
-    /// Keeps a JVM that has yet to pause from using a `path` that a restart could change.
-    pub fn guard_preloading(&mut self, path: &Path) -> SysResult<()> {
-        if !self.preloading.awaits_pause {
-            return Ok(());
-        }
-        if super::starts_with_any(file_name(&path.visible), &PROBED_FILES) {
-            return Err(ENOENT);
-        }
-        let is_opened = self
-            .link
-            .call
-            .is_some_and(|it| [nr::open, nr::openat].contains(&(it as usize)));
-        let can_change = match path.area {
-            // The simulator verifies that each lookup still has the same result.
-            Area::Private if self.setup.root.is_some() && path.node.is_none() => {
-                path.stat(0).is_ok_and(|it| is_opened || !it.is(S_IFDIR))
-            }
-            Area::Private => is_opened || path.visible != self.fs.home,
-            // The JVM examines each parent of its class path.
-            Area::Temporary => {
-                is_opened
-                    || self
-                        .setup
-                        .mounts
-                        .iter()
-                        .all(|it| it.visible != path.visible)
-            }
-            _ => matches!(path.node, Some(Node::Random)) || path.visible == b"/etc/hosts",
-        };
-        if can_change || !self.preloading.is_possible {
-            self.abandon_preloading();
-        }
-        Ok(())
-    }
-
-    /// Reports that the state of a JVM at its pause depends on the entry at a native path.
-    pub fn report_lookup(&mut self, native: &[u8]) {
-        if self.preloading.awaits_pause {
-            self.queue_event_once(Event::LookedUp {
-                path: native.to_vec(),
-            });
-        }
-    }
-
     /// Implements [`op::CLASS_LOADED`].
     pub(in super::super) fn observe_class(&mut self, name: &[u8], bytes: u32) {
         let name = String::from_utf8_lossy(name).replace('/', ".");
         let listed = &self.setup.preloaded_classes;
-        if self.preloading.awaits_pause {
+        if self.is_standby() {
             // The program defined another version of this class, and must be able to do so again.
             let found = listed.binary_search_by(|(it, _)| it.cmp(&name));
             if found.is_ok_and(|index| listed[index].1 != bytes) {
-                self.abandon_preloading();
+                self.abandon_standby();
             }
-        } else if self.preloading.is_possible
-            && self.preloading.taken == 0
-            && self.pid == INIT
+        } else if listed.is_empty()
             && self.setup.has_simulator
+            && let Some(invocation) = &self.processes[&self.pid].image.invocation
         {
+            if self.startup.reporting_jvm != self.pid {
+                let invocation = Box::new(invocation.clone());
+                self.startup.reporting_jvm = self.pid;
+                self.queue_event(Event::LoadsClasses { invocation });
+            }
             self.queue_event(Event::ClassLoaded { name, bytes });
         }
     }
 
     /// Implements [`op::NEXT_CLASS`].
     pub(in super::super) fn write_next_class(&mut self, to: usize, capacity: usize) -> SysResult {
-        let Some((name, _)) = self.setup.preloaded_classes.get(self.preloading.taken) else {
+        let Some((name, _)) = self.setup.preloaded_classes.get(self.startup.taken_classes) else {
             return Ok(0);
         };
         let name = crate::preload::sys::fs::nul_terminated(name.as_bytes());
-        self.preloading.taken += 1;
+        self.startup.taken_classes += 1;
         // This work does not belong to the program, so it must not take virtual time.
         self.scheduler.restart_busy_period();
         user::write_truncated(to, capacity, &name)
-    }
-
-    /// Implements [`op::PRELOADED`].
-    pub(in super::super) fn finish_preloading(&mut self) -> bool {
-        if !std::mem::take(&mut self.preloading.awaits_pause) {
-            return false;
-        }
-        self.fs.forget_metadata();
-        self.queue_event(Event::Paused {});
-        self.end_step(self.now);
-        self.process().started = self.read_clock(Clock::Monotonic);
-        true
     }
 }

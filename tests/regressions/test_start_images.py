@@ -1,0 +1,146 @@
+"""A start from an image must save work, and must not change what a program sees."""
+
+import ctypes
+import os
+import shutil
+import struct
+import subprocess
+from pathlib import Path
+
+import pytest
+from images import KILL, PYTHON, fault
+
+RESTARTS = [fault(KILL, at, 1) for at in (2, 5)]
+IN_CLOSE_NOWRITE, IN_OPEN = 0x10, 0x20
+JAVA_APP = """
+import java.nio.file.*;
+
+public class App {
+    static class Later {}
+
+    public static void main(String[] arguments) throws Exception {
+        var find = ClassLoader.class.getDeclaredMethod("findLoadedClass", String.class);
+        find.setAccessible(true);
+        boolean isPreloaded = find.invoke(App.class.getClassLoader(), "App$Later") != null;
+        new Later();
+        Path file = Files.createFile(Path.of("file" + System.nanoTime()));
+        System.out.println("started " + isPreloaded + " " + System.getenv("COUNT") + " "
+            + (ProcessHandle.current().pid() == 1) + " " + ProcessHandle.allProcesses().count() + " "
+            + Files.getPosixFilePermissions(file).size() + " " + System.in.available() + " "
+            + (App.class.getResource("/extra.txt") != null));
+        if (arguments.length > 0) System.exit(7);
+        Thread.sleep(999_000);
+    }
+}
+"""
+
+
+def count_opens(path, action):
+    """Return how often any process opens a file during `action`."""
+    libc = ctypes.CDLL(None)
+    with open(libc.inotify_init1(os.O_NONBLOCK), "rb") as events:
+        # Linux would merge consecutive events of one kind.
+        libc.inotify_add_watch(events.fileno(), bytes(path), IN_OPEN | IN_CLOSE_NOWRITE)
+        action()
+        return sum(mask == IN_OPEN for _, mask, _, _ in struct.iter_unpack("4I", events.read()))
+
+
+def python_app(project, text, **keys):
+    project.write("code/main.py", f"import logging, os, random, threading, time\n{text}\n"
+                  "time.sleep(999)\n")
+    return {"name": "app", "run": [str(PYTHON), "{here}/code/main.py"], "restart": "1s"} | keys
+
+
+def assert_same_with_images(project, seeds):
+    """Compare the last of `seeds` runs, which has the images of the others, with a cold run."""
+    hashes = project.hashes("--seeds", f"1..{seeds}", "--jobs", "1")
+    assert project.hashes("--seed", str(seeds)) == hashes[-1:]
+
+
+@pytest.mark.parametrize("has_root", [False, True])
+def test_runs_share_the_imports_of_python(project, has_root):
+    table = project.write("code/table.txt", "data")
+    text = f"import json, selectors, socket\nos.close(os.open('{table}', os.O_RDONLY))"
+    program = python_app(project, text, copy_on_write=has_root)
+    project.scenario(program, duration="60s", fault=RESTARTS)
+    opens = count_opens(table, lambda: project.hashes("--seeds", "1..10", "--jobs", "1"))
+    assert opens == 5, "one for each hash seed, instead of three in each run"
+
+
+@pytest.mark.parametrize("value", [
+    "time.time()", "time.monotonic()", "os.urandom(8)", "random.random()",
+    "random.Random().random()", "time.sleep(0.1) or random.random()",
+    "__import__('datetime').datetime.now()", "open('/proc/uptime').read().strip()",
+    "len(os.listdir())", "os.stat('.').st_mtime", "os.path.exists('/tmp/0') + os.path.exists('1')",
+])
+def test_each_start_of_python_sees_its_own_values(project, value):
+    text = f"value = {value}\nprint(value)\nname = len(os.listdir())\n"
+    text += "time.sleep(1.2), open(str(name), 'w'), open(f'/tmp/{name}', 'w')"
+    assert len(set(project.run(python_app(project, text), fault=RESTARTS))) == 3
+    assert_same_with_images(project, 6)
+
+
+@pytest.mark.parametrize(("text", "expected"), [
+    ("random.seed(1); time.sleep(0.1); print(random.randrange(1000))", "137"),
+    ("old = random.getstate(); time.sleep(0.1); print(old == random.getstate())", "True"),
+    ("print(round(logging.makeLogRecord({}).relativeCreated / 100))", "0"),
+    ("threading.Event().wait(1); print(round(time.time() - logging._startTime))", "1"),
+])
+def test_the_standard_library_behaves_as_after_an_ordinary_start(project, text, expected):
+    assert project.run(python_app(project, text), fault=RESTARTS) == [expected] * 3
+
+
+def test_seeds_vary_the_generators_and_the_machine(project):
+    text = "print('values', open('/etc/machine-id').read().strip(), random.random(), hash('a'))"
+    project.scenario(python_app(project, text))
+    reports = project.zabsim("run", "app.toml", "--json", "--seeds", "1..10", "--jobs", "1")
+    values = [line.split("prints: values ")[1].split('"')[0] for line in reports.splitlines()]
+    assert [len(set(it)) for it in zip(*map(str.split, values), strict=True)] == [10, 10, 5]
+
+
+def test_a_changed_file_outside_the_host_discards_the_image(project, real_directory):
+    counter = real_directory(Path.home()) / "counter"
+    counter.write_text("0")
+    text = f"count = int(os.read(os.open('{counter}', os.O_RDONLY), 9))\n"
+    text += f"open('{counter}', 'w').write(str(count + 1))\nexit()"
+    project.scenario(python_app(project, text, kind="job"))
+    project.hashes("--seeds", "1..12", "--jobs", "1")
+    assert counter.read_text() == "12"
+
+
+@pytest.fixture(scope="module")
+def classes(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("classes")
+    (directory / "App.java").write_text(JAVA_APP)
+    subprocess.run(["javac", "App.java"], cwd=directory, check=True)
+    return directory
+
+
+# The last start prints: whether it is preloaded, $COUNT, whether its ID is 1, the number of
+# processes, the permissions of a new file, the bytes on stdin, and whether it finds extra.txt.
+@pytest.mark.parametrize(("script", "expected"), [
+    ("umask 077; exec $java <starts", "true null true 1 2 2 false"),
+    ("$java exit | cat; sleep 999", "true null false 3 4 0 false"),
+    ("$java exit; test $? = 7; sleep 999", "true null false 2 4 0 false"),
+    ("COUNT=$count exec $java", "false 2 true 1 4 0 false"),
+    ("exec $java 3<starts", "false null true 1 4 0 false"),
+    ("test $count = 1 || { mkdir /extra; touch /extra/extra.txt; }; exec $java",
+     "false null true 1 4 0 true"),
+])
+def test_a_jvm_behind_a_script_is_preloaded_only_if_nothing_differs(
+    project, classes, script, expected
+):
+    shutil.copytree(classes, project.directory / "classes")
+    java = f"{shutil.which('java')} -cp {{here}}/classes:/extra App"
+    program = {
+        "name": "app", "kind": "service", "ready": {"line": "^started"}, "copy_on_write": True,
+        "run": ["/bin/sh", "-c", f"echo >>starts; count=$(wc -l <starts); {script}"], "user": "0",
+        "environment": {
+            "PATH": "/usr/bin:/bin", "java": java,
+            "JDK_JAVA_OPTIONS": "--add-opens=java.base/java.lang=ALL-UNNAMED",
+        },
+    }
+    *_, note, started = project.run(program, warm_up={"seed": 1}, fault=RESTARTS[:1])
+    assert "Picked up JDK_JAVA_OPTIONS" in note and started == f"started {expected}"
+    if expected.startswith("true"):
+        assert_same_with_images(project, 2)
