@@ -59,7 +59,8 @@ fn result(summary: &Summary, insights: &Insights) -> String {
     ) {
         (0, _) if summary.cut_short.is_some() => format!("incomplete: no failure in {runs} so far"),
         (0, _) if is_short => format!(
-            "pass: no failure in {runs}, but a cycle of fault kinds takes {SEEDS_PER_FAULT_CYCLE} seeds"
+            "pass: no failure in {runs}, but a cycle of fault kinds takes \
+             {SEEDS_PER_FAULT_CYCLE} seeds"
         ),
         (0, _) => format!("pass: no failure in {runs}"),
         (_, None) => format!("FAIL: {failures} in {runs}"),

@@ -25,8 +25,8 @@ public class App {
         new Later();
         Path file = Files.createFile(Path.of("file" + System.nanoTime()));
         System.out.println("started " + isPreloaded + " " + System.getenv("COUNT") + " "
-            + (ProcessHandle.current().pid() == 1) + " " + ProcessHandle.allProcesses().count() + " "
-            + Files.getPosixFilePermissions(file).size() + " " + System.in.available() + " "
+            + (ProcessHandle.current().pid() == 1) + " " + ProcessHandle.allProcesses().count()
+            + " " + Files.getPosixFilePermissions(file).size() + " " + System.in.available() + " "
             + (App.class.getResource("/extra.txt") != null));
         if (arguments.length > 0) System.exit(7);
         Thread.sleep(999_000);

@@ -282,8 +282,8 @@ impl Campaign {
         requested_ms.or(self.spec.for_ms)
     }
 
-    /// Returns the number of runs that start even after the time limit. The default limit must not keep
-    /// a large system from getting each kind of fault.
+    /// Returns the number of runs that start even after the time limit. The default limit must not
+    /// keep a large system from getting each kind of fault.
     fn runs_min(&self, options: &CampaignOptions) -> u64 {
         let is_default = options.duration.is_none()
             && self.spec.for_ms == Some(DEFAULT_DURATION.as_millis() as u64);

@@ -90,7 +90,8 @@ impl SessionExpiry {
         match txn.body {
             TxnBody::CreateSession { timeout_ms } => {
                 self.open(txn.session, timeout_ms);
-                // An idle tick forgets the frames of a local session, even the one that upgrades it.
+                // An idle tick forgets the frames of a local session, even the one that upgrades
+                // it.
                 self.on_frame(ServerId((txn.session.0 >> 56) as u8), txn.session);
             }
             TxnBody::CloseSession { .. } => {

@@ -29,8 +29,8 @@ pub struct RunContext {
 }
 
 impl RunContext {
-    /// Returns the start images that the execution may use. Their runs share one directory, so a run
-    /// that keeps its files uses none.
+    /// Returns the start images that the execution may use. Their runs share one directory, so a
+    /// run that keeps its files uses none.
     pub(crate) fn start_images(&self) -> Option<StartImages> {
         let cached = self.checkpoints.as_ref().map(Checkpoints::start_images);
         let images = cached.or_else(|| self.start_images.clone());

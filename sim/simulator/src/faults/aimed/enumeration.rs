@@ -30,8 +30,8 @@ const FURTHER_GOALS: usize = 3;
 /// The importance of each of [`Opportunity::pairs`].
 const PAIR_WEIGHTS: [u64; 4] = [32, 8, 8, 1];
 
-/// At a critical opportunity, this many trials count as one, because a bug there also needs the right
-/// thread or the right end of the fault.
+/// At a critical opportunity, this many trials count as one, because a bug there also needs the
+/// right thread or the right end of the fault.
 const CRITICAL_TRIALS: u64 = 4;
 
 impl Opportunity {

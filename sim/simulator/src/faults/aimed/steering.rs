@@ -130,8 +130,9 @@ impl Steering {
         }
     }
 
-    /// Reports the latest request of `copy` again, because a claim has followed it. The thread that acts on
-    /// its response may miss a loss of the session, which only the kinds that hold a thread can show.
+    /// Reports the latest request of `copy` again, because a claim has followed it. The thread that
+    /// acts on its response may miss a loss of the session, which only the kinds that hold a thread
+    /// can show.
     pub(super) fn report_grant(&mut self, usage: &Usage, copy: usize) {
         let own = &usage.copies[copy];
         let (program, sites) = &usage.programs[own.program];

@@ -248,8 +248,8 @@ impl Usage {
         copy.updated_us > 0 && siblings.all(|it| it.updated_us <= copy.updated_us)
     }
 
-    /// Whether `copy` is a ZooKeeper client that uses another store at `site`. Only a fencing token can stop
-    /// that once the client has lost its session.
+    /// Whether `copy` is a ZooKeeper client that uses another store at `site`. Only a fencing token
+    /// can stop that once the client has lost its session.
     pub(super) fn needs_fencing(&self, copy: usize, site: Option<&Site>) -> bool {
         site.is_some_and(Site::uses_store) && self.copies[copy].traits.contains(&Trait::Ensemble)
     }

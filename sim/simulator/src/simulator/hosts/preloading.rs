@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_programs::internal::{Invocation, Standby};
 
-/// The maximum number of a host's `java` commands that get a standby. The latest ones are kept, because
-/// a script runs its tools before its service.
+/// The maximum number of a host's `java` commands that get a standby. The latest ones are kept,
+/// because a script runs its tools before its service.
 const STANDBYS_MAX: usize = 4;
 
 /// The sizes of classes, by name.
@@ -66,9 +66,9 @@ fn has_java_agent(host: &Host, classes: &Classes) -> bool {
 }
 
 impl Hosts {
-    /// Gives each host a standby for each of its `java` commands. The largest one gets the classes of all
-    /// copies of the program, because a restart may change its role. A check command has not run yet, so it
-    /// gets those of all programs.
+    /// Gives each host a standby for each of its `java` commands. The largest one gets the classes
+    /// of all copies of the program, because a restart may change its role. A check command has not
+    /// run yet, so it gets those of all programs.
     pub(super) fn preload_classes(&mut self) {
         let servers = self.machines.len() - self.programs.instances.len();
         // The result is `None` for a server.

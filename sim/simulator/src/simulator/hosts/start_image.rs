@@ -1,9 +1,9 @@
 //! Skips the part of a start that is the same every time.
 //!
-//! Such a host first runs *alone*: outside the simulation, without input, from time 0 and with a fixed
-//! seed. It pauses once its JVMs have loaded their classes, or before Python first depends on its
-//! start (see the shim's `images` module). A ZooKeeper server pauses before it accesses its data. The
-//! simulator treats all of that work as happening at the moment of the start.
+//! Such a host first runs *alone*: outside the simulation, without input, from time 0 and with a
+//! fixed seed. It pauses once its JVMs have loaded their classes, or before Python first depends on
+//! its start (see the shim's `images` module). A ZooKeeper server pauses before it accesses its
+//! data. The simulator treats all of that work as happening at the moment of the start.
 //!
 //! The paused host is a function of its settings and of the files that it can have read. A *start
 //! image* is a checkpoint of it, which is valid while those stay the same. A run without a cache
@@ -96,8 +96,8 @@ pub(super) fn without_pause(options: &Options) -> Options {
     normal
 }
 
-/// Starts a host and runs it until it pauses. Returns `None` if it must start normally instead. `cache`
-/// has the images and the run's directory, and is `None` in a cold run.
+/// Starts a host and runs it until it pauses. Returns `None` if it must start normally instead.
+/// `cache` has the images and the run's directory, and is `None` in a cold run.
 pub(super) fn start_paused(
     launch: &Launch,
     options: &Options,
@@ -109,8 +109,8 @@ pub(super) fn start_paused(
     if !is_server && !pauses_python && options.standbys.is_empty() {
         return Ok(None);
     }
-    // A start creates the missing parts of a root, which an image would not repeat. It also reports a
-    // missing executable. The program's code does not run before the first step.
+    // A start creates the missing parts of a root, which an image would not repeat. It also reports
+    // a missing executable. The program's code does not run before the first step.
     if options.root.is_some() || !options.standbys.is_empty() {
         Program::start_with(launch, &without_pause(options))?;
     }
@@ -202,9 +202,9 @@ impl Start {
         }
     }
 
-    /// Takes a snapshot of the files that the host can read before it pauses. For a program, that is
-    /// only its directory and its `lookups`. A server also has the files outside its data, and its
-    /// temporary directories.
+    /// Takes a snapshot of the files that the host can read before it pauses. For a program, that
+    /// is only its directory and its `lookups`. A server also has the files outside its data, and
+    /// its temporary directories.
     fn readable_files(&self, lookups: &[PathBuf]) -> Option<Snapshot> {
         let Start {
             launch, options, ..
@@ -225,8 +225,8 @@ impl Start {
         Snapshot::take_part(directory.parent().unwrap_or(directory), is_included).ok()
     }
 
-    /// Runs the host without input until it pauses, ends or runs out of time. Returns it unless it must
-    /// start normally, and the native paths that it has looked up.
+    /// Runs the host without input until it pauses, ends or runs out of time. Returns it unless it
+    /// must start normally, and the native paths that it has looked up.
     fn run_alone(&self) -> Result<(Option<Started>, Vec<PathBuf>), Error> {
         let is_server = self.options.pause_before.is_some();
         let mut program = Program::start_with(&self.launch, &self.options)?;
@@ -264,8 +264,8 @@ impl Start {
             }
             report.actions.extend(program.take_actions());
         }
-        // A server may have changed its files, so it continues even if it has not paused. Python would
-        // only hang again.
+        // A server may have changed its files, so it continues even if it has not paused. Python
+        // would only hang again.
         let hangs = self.options.pauses_python && matches!(report.step.end, Some(End::Hung { .. }));
         let is_usable = is_server || hangs || is_reusable(&report);
         Ok((is_usable.then_some((program, report)), lookups))

@@ -13,8 +13,8 @@ use crate::preload::sys::lifeline::arm_lifeline;
 use crate::preload::sys::{fs, heap};
 use crate::preload::task::link;
 
-/// Boots the kernel, reports whether the command can start, and executes it. A host with standbys first
-/// calls `intercept`, which must start the interception of this process.
+/// Boots the kernel, reports whether the command can start, and executes it. A host with standbys
+/// first calls `intercept`, which must start the interception of this process.
 ///
 /// # Safety
 /// No handle may exist yet.

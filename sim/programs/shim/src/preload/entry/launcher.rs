@@ -1,5 +1,5 @@
-//! Starts a host that has standbys (`images/standby.rs`). Its first process forks them one at a time,
-//! pauses, and only then executes the host's command.
+//! Starts a host that has standbys (`images/standby.rs`). Its first process forks them one at a
+//! time, pauses, and only then executes the host's command.
 
 use super::kubelet;
 use super::probes::{self, call};

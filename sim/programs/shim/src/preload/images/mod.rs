@@ -1,8 +1,8 @@
 //! Runs the part of a start that is the same every time, and then *pauses*. The simulator keeps a
 //! checkpoint of that pause as a *start image*, and forks it for later starts.
 //!
-//! Before the pause, the host has a fixed seed, clock and address. No code of the program may observe
-//! them, change anything, or read a file of the host:
+//! Before the pause, the host has a fixed seed, clock and address. No code of the program may
+//! observe them, change anything, or read a file of the host:
 //!
 //! - A JVM loads classes without initializing them (`standby.rs`).
 //! - Python executes the program, and pauses before its first such system call (`python.rs`).
@@ -33,7 +33,8 @@ impl Task {
         self.startup.python.is_some() || self.is_standby()
     }
 
-    /// Keeps a system call from making the image invalid. Returns its result if it must not execute.
+    /// Keeps a system call from making the image invalid. Returns its result if it must not
+    /// execute.
     pub fn guard_image(&mut self, call: usize, a: [usize; 6]) -> Option<SysResult> {
         if self.is_standby() {
             return self.guard_standby_call(call, a);

@@ -75,8 +75,8 @@ impl Task {
         path
     }
 
-    /// Whether the use of `path` can have another result in a later start, without a reported lookup
-    /// showing that.
+    /// Whether the use of `path` can have another result in a later start, without a reported
+    /// lookup showing that.
     fn can_change(&self, path: &Path, is_opened: bool) -> bool {
         match path.area {
             Area::Private if self.setup.root.is_some() && path.node.is_none() => {

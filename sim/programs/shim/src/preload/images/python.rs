@@ -94,7 +94,8 @@ fn classify_frame(api: Reentry<'_>) -> Option<Caller> {
     })
 }
 
-/// Whether source code may call `random.getstate`. The shim could not replace that copy of the state.
+/// Whether source code may call `random.getstate`. The shim could not replace that copy of the
+/// state.
 fn may_copy_generator(code: &[u8]) -> bool {
     let mentions = |text: &str| {
         text.match_indices("getstate")
@@ -206,8 +207,9 @@ impl Task {
         }
     }
 
-    /// Whether Python may continue after a lookup whose result is the same in every start. The program
-    /// could still see the times of a host's directory, or the contents of a generated file.
+    /// Whether Python may continue after a lookup whose result is the same in every start. The
+    /// program could still see the times of a host's directory, or the contents of a generated
+    /// file.
     pub(super) fn may_python_use(&mut self, path: &SysResult<Path>) -> bool {
         let Ok(path) = path else { return true };
         let name = String::from_utf8_lossy(&path.visible);
@@ -236,7 +238,8 @@ impl Task {
             }
     }
 
-    /// Whether `path` is in `~/.local`, where Python looks for packages, and the host lacks that directory.
+    /// Whether `path` is in `~/.local`, where Python looks for packages, and the host lacks that
+    /// directory.
     pub(super) fn is_missing_user_site(&mut self, path: &Path) -> bool {
         let visible = String::from_utf8_lossy(&path.visible);
         let Some((home, _)) = visible.split_once("/.local/lib/python") else {
@@ -271,7 +274,8 @@ impl Task {
         }
     }
 
-    /// Returns the index and the state of a generator whose seed is at this position of the entropy.
+    /// Returns the index and the state of a generator whose seed is at this position of the
+    /// entropy.
     fn new_generator(&self, position: u64) -> Vec<u32> {
         let key = self.entropy_at(position).bytes(4 * WORDS);
         [vec![WORDS as u32], seeded(&key)].concat()

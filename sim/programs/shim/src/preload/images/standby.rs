@@ -1,12 +1,13 @@
 //! Lets a JVM start before the script that executes it.
 //!
 //! An entrypoint script reads and writes the host's files, so it must run in every start. The host
-//! therefore first starts a *standby* for each `java` command that it is expected to execute. A standby
-//! loads its classes (`preemption/jvm/preloading.rs`), and is then hidden from the other processes.
+//! therefore first starts a *standby* for each `java` command that it is expected to execute. A
+//! standby loads its classes (`preemption/jvm/preloading.rs`), and is then hidden from the other
+//! processes.
 //!
-//! If a process executes exactly that command, and the files that the standby has used are unchanged,
-//! the standby *takes over*: it gets the ID, the parent and the standard streams of that process. In any
-//! other case, the command starts normally.
+//! If a process executes exactly that command, and the files that the standby has used are
+//! unchanged, the standby *takes over*: it gets the ID, the parent and the standard streams of that
+//! process. In any other case, the command starts normally.
 
 use super::paths::found;
 use crate::preload::calls::signal::IGNORE;
@@ -59,8 +60,8 @@ impl Task {
         }))
     }
 
-    /// Describes a command that the running process is about to execute. Returns `None` if its real and
-    /// effective IDs differ, which a standby does not imitate.
+    /// Describes a command that the running process is about to execute. Returns `None` if its real
+    /// and effective IDs differ, which a standby does not imitate.
     pub fn invocation(
         &mut self,
         executable: &[u8],
@@ -162,7 +163,8 @@ impl Task {
         }
     }
 
-    /// Replaces the running process with a standby for its pending `execve`. Returns if there is none.
+    /// Replaces the running process with a standby for its pending `execve`. Returns if there is
+    /// none.
     pub fn yield_to_standby(&mut self) -> Option<()> {
         let wanted = self.exec.as_ref()?.image.invocation.as_ref()?;
         let index = (self.startup.standbys.iter()).position(|it| it.invocation == *wanted)?;

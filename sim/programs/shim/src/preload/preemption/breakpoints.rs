@@ -2,8 +2,8 @@
 //! `SIGSEGV`, which a debugger already passes to the shim, unlike the `SIGTRAP` of `int3`.
 //!
 //! The simulator disassembles the files. If a site stays armed after a pass, the shim emulates its
-//! instruction if that is a call. Otherwise a temporary breakpoint on the next instruction brings the
-//! thread back into the shim, which then restores the site's.
+//! instruction if that is a call. Otherwise a temporary breakpoint on the next instruction brings
+//! the thread back into the shim, which then restores the site's.
 
 use crate::preload::kernel::preemption::instrumentation::{Module, Pass};
 use crate::preload::kernel::preemption::sites::{Place, SiteIndex, Weight};

@@ -109,8 +109,9 @@ const DIRECTION_FLAG: usize = 1 << 10;
 const RED_ZONE: usize = 128;
 
 impl Context {
-    /// Executes the current instruction, whose first byte is `opcode`, if it calls a fixed address or the
-    /// one in a global variable. Returns `None` for any other instruction, or if the call would fault.
+    /// Executes the current instruction, whose first byte is `opcode`, if it calls a fixed address
+    /// or the one in a global variable. Returns `None` for any other instruction, or if the call
+    /// would fault.
     pub fn emulate_call(&mut self, opcode: u8) -> Option<()> {
         let Registers { rip, rsp, .. } = self.registers;
         // The displacement ends the instruction, and is relative to the next one.

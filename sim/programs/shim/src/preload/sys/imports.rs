@@ -74,7 +74,8 @@ imports! {
     release_gil "PyGILState_Release": fn(previous: i32);
     globals "PyEval_GetGlobals": fn() -> Object;
     item "PyDict_GetItemString": fn(dictionary: Object, key: *const c_char) -> Object;
-    set_item "PyDict_SetItemString": fn(dictionary: Object, key: *const c_char, value: Object) -> i32;
+    set_item "PyDict_SetItemString":
+        fn(dictionary: Object, key: *const c_char, value: Object) -> i32;
     compare_text "PyUnicode_CompareWithASCIIString": fn(text: Object, other: *const c_char) -> i32;
     float "PyFloat_FromDouble": fn(value: f64) -> Object;
     integer "PyLong_FromUnsignedLongLong": fn(value: u64) -> Object;

@@ -196,7 +196,8 @@ impl Task {
         arch::wake_and_exit(self.schedule(None).0 as usize, call)
     }
 
-    /// Runs the thread `next`, and ends the calling native process, which the kernel no longer lists.
+    /// Runs the thread `next`, and ends the calling native process, which the kernel no longer
+    /// lists.
     pub fn retire_native_process(&mut self, next: Pid) -> ! {
         self.set_running(next);
         let parking = Parking::of(self.thread());

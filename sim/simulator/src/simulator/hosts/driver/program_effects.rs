@@ -14,8 +14,8 @@ use zabsim_machine::internal::{HostId, supervisor};
 use zabsim_programs::{Event as GuestEvent, Output};
 
 impl Simulator {
-    /// Creates a host for each copy of each program. Nothing starts yet. With `pauses_python`, the runs
-    /// can share the imports of Python programs.
+    /// Creates a host for each copy of each program. Nothing starts yet. With `pauses_python`, the
+    /// runs can share the imports of Python programs.
     pub(crate) fn add_programs(
         &mut self,
         mut specs: Vec<ProgramSpec>,

@@ -82,8 +82,8 @@ fn sample_hash_seed(launch: &mut Launch, stream: &mut Stream) {
 }
 
 impl Hosts {
-    /// Lets Python programs start from images. With the run's `seed`, also limits the number of hash
-    /// seeds, because each needs its own image.
+    /// Lets Python programs start from images. With the run's `seed`, also limits the number of
+    /// hash seeds, because each needs its own image.
     pub(crate) fn use_python_images(&mut self, seed: Option<u64>) {
         for (number, host) in (0..).zip(self.program_hosts()) {
             let machine = self.machine(host);
