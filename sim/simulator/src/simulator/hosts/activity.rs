@@ -6,7 +6,7 @@
 //! Collecting must not change the run, so the shim reports the reads whether or not they are
 //! collected. These reports never become simulator events.
 
-use super::preloading::LoadedClasses;
+use super::loaded_classes::LoadedClasses;
 use super::shared_files::SharedFiles;
 use crate::spec::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
 use std::ffi::OsStr;

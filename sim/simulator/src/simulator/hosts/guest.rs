@@ -6,7 +6,7 @@
 
 use super::directory::RunDirectory;
 use super::start_cache::StartImages;
-use super::start_image::{start_paused, without_pause};
+use super::start_image::{prepare, without_pause};
 use super::step_report::StepReport;
 use super::tape::{HashedAsText, Tape};
 use super::text_volume::TextVolume;
@@ -89,8 +89,13 @@ impl Guest {
         let started = self
             .tape
             .exchange(HashedAsText((&launch, &normal, start_date_us)), || {
-                let paused =
-                    start_paused(&launch, options, start_date_us, self.image_cache.as_ref());
+                let paused = prepare(&launch, options, start_date_us).and_then(|start| {
+                    match (start, &self.image_cache) {
+                        (Some(start), Some((images, directory))) => images.start(&start, directory),
+                        (Some(start), None) => Ok(start.run_alone()?.0),
+                        (None, _) => Ok(None),
+                    }
+                });
                 let started = paused.and_then(|paused| match paused {
                     Some((program, report)) => Ok((program, Some(report))),
                     None => Ok((Program::start_with(&launch, &normal)?, None)),

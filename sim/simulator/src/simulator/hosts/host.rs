@@ -17,7 +17,7 @@ use super::activity::record_step;
 use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
 use super::identity::Identity;
-use super::preloading::LoadedClasses;
+use super::loaded_classes::LoadedClasses;
 use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};

@@ -18,6 +18,7 @@ mod host;
 mod identity;
 pub(crate) mod launch;
 mod life_cycle;
+mod loaded_classes;
 mod name_server;
 mod names;
 mod pods;

@@ -1,10 +1,10 @@
 //! The cache of a worker's start images (`start_image.rs`).
 
 use super::directory::RunDirectory;
-use super::start_image::StartImage;
+use super::start_image::{Start, StartImage, Started, is_reusable};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use zabsim_programs::checkpoint_budget;
+use zabsim_programs::{Error, checkpoint_budget};
 
 /// The maximum number of entries, in addition to each host's latest one.
 const OLDER_ENTRIES_MAX: usize = 128;
@@ -13,13 +13,13 @@ const OLDER_ENTRIES_MAX: usize = 128;
 const BUDGET_DIVISOR: u64 = 4;
 
 /// The result of running one command alone.
-pub(super) struct Entry {
-    pub(super) host: String,
+struct Entry {
+    host: String,
     /// The hash of the command and its settings.
-    pub(super) settings: u128,
-    pub(super) image: StartImage,
+    settings: u128,
+    image: StartImage,
     /// The directory whose paths the processes remember. It is removed after they are killed.
-    pub(super) directory: Arc<RunDirectory>,
+    directory: Arc<RunDirectory>,
 }
 
 /// The most recently used images. Clones share them.
@@ -54,15 +54,47 @@ impl StartImages {
         entries.front()?.directory.reuse().ok()
     }
 
+    /// Returns the host that [`Start::run_alone`] would. Uses its image if that is valid, and
+    /// otherwise tries to replace it. `directory` is that of the run.
+    pub(super) fn start(
+        &self,
+        start: &Start,
+        directory: &Arc<RunDirectory>,
+    ) -> Result<Option<Started>, Error> {
+        let without_image = || Ok(start.run_alone()?.0);
+        let Some(settings) = start.key() else {
+            return without_image();
+        };
+        let repeat = |image: StartImage| {
+            let started = image.repeat(start)?;
+            self.insert(Entry {
+                host: start.launch.host.clone(),
+                settings,
+                image,
+                directory: Arc::clone(directory),
+            });
+            Some(started)
+        };
+        if let Some(started) = self.take(settings).and_then(|it| repeat(it.image)) {
+            return Ok(started);
+        }
+        let (started, lookups) = start.run_alone()?;
+        if !(started.iter().all(|it| is_reusable(&it.1)) && self.make_room()) {
+            return Ok(started);
+        }
+        let image = start.freeze(started, lookups);
+        image.and_then(repeat).map_or_else(without_image, Ok)
+    }
+
     /// Removes the entry with these settings.
-    pub(super) fn take(&self, settings: u128) -> Option<Entry> {
+    fn take(&self, settings: u128) -> Option<Entry> {
         let mut entries = self.lock();
         let index = entries.iter().position(|it| it.settings == settings)?;
         entries.remove(index)
     }
 
     /// Adds `entry` as the most recently used one.
-    pub(super) fn insert(&self, entry: Entry) {
+    fn insert(&self, entry: Entry) {
         let mut entries = self.lock();
         entries.push_front(entry);
         let (mut hosts, mut count, mut bytes) = (BTreeSet::new(), 0, 0);
@@ -76,7 +108,7 @@ impl StartImages {
 
     /// Drops the oldest images until this process has enough descriptors for another one. Returns
     /// `false` if that does not suffice.
-    pub(super) fn make_room(&self) -> bool {
+    fn make_room(&self) -> bool {
         while !checkpoint_budget::has_spare_descriptors() {
             if self.lock().pop_back().is_none() {
                 return false;

@@ -9,9 +9,7 @@
 //! image* is a checkpoint of it, which is valid while those stay the same. A run without a cache
 //! also runs the host alone, so an image never changes a result.
 
-use super::directory::RunDirectory;
 use super::identity::REBOOT_UPTIME_NS;
-use super::start_cache::{Entry, StartImages};
 use super::step_report::StepReport;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -21,7 +19,6 @@ use std::net::Ipv4Addr;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 use zabsim_programs::{
     Boot, Checkpoint, End, Error, Event, Launch, Options, Program, Snapshot, Step, find_command,
@@ -37,7 +34,7 @@ const PLACEHOLDER_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 const SHEBANG_BYTES: u64 = 256;
 
 /// A paused host, and its activity before the pause.
-type Started = (Program, StepReport);
+pub(super) type Started = (Program, StepReport);
 
 /// The inode number and the change time of a file, or `None` if it is missing.
 type Stamp = Option<(u64, i64, i64)>;
@@ -55,8 +52,8 @@ pub(super) struct StartImage {
 }
 
 /// A command with the settings under which it runs alone.
-struct Start {
-    launch: Launch,
+pub(super) struct Start {
+    pub(super) launch: Launch,
     options: Options,
     start_date_us: u64,
 }
@@ -96,14 +93,12 @@ pub(super) fn without_pause(options: &Options) -> Options {
     normal
 }
 
-/// Starts a host and runs it until it pauses. Returns `None` if it must start normally instead.
-/// `cache` has the images and the run's directory, and is `None` in a cold run.
-pub(super) fn start_paused(
+/// Prepares a host for running alone. Returns `None` if it must start normally instead.
+pub(super) fn prepare(
     launch: &Launch,
     options: &Options,
     start_date_us: u64,
-    cache: Option<&(StartImages, Arc<RunDirectory>)>,
-) -> Result<Option<Started>, Error> {
+) -> Result<Option<Start>, Error> {
     let is_server = options.pause_before.is_some();
     let pauses_python = options.pauses_python && runs_only_python(launch, options);
     if !is_server && !pauses_python && options.standbys.is_empty() {
@@ -124,13 +119,7 @@ pub(super) fn start_paused(
         (start.launch.address, start.launch.names) = (PLACEHOLDER_ADDRESS, Vec::new());
         start.options.machine_id = (xxh3_64(launch.host.as_bytes()), 0);
     }
-    // Without a root, an image does not record which files the host has copied since.
-    let has_copies =
-        options.root.is_none() && options.changes_directory.iter().any(|it| it.exists());
-    match cache.filter(|_| !has_copies) {
-        Some((images, directory)) => start.use_cache(images, directory),
-        None => Ok(start.run_alone()?.0),
-    }
+    Ok(Some(start))
 }
 
 impl StartImage {
@@ -140,7 +129,7 @@ impl StartImage {
 
     /// Repeats the result of [`Start::run_alone`]. Returns `None` if the files have changed, or if
     /// the fork fails.
-    fn repeat(&self, start: &Start) -> Option<Option<Started>> {
+    pub(super) fn repeat(&self, start: &Start) -> Option<Option<Started>> {
         let mut stamps = self.stamps.iter();
         stamps
             .all(|(path, old)| stamp(path) == *old)
@@ -161,45 +150,39 @@ fn stamp(path: &Path) -> Stamp {
 }
 
 impl Start {
-    /// Uses the image in the cache if it is valid, and otherwise tries to replace it.
-    fn use_cache(
+    /// Returns the hash of the command and its settings, or `None` if the host can have no image.
+    pub(super) fn key(&self) -> Option<u128> {
+        let Start {
+            launch, options, ..
+        } = self;
+        // Without a root, an image does not record which files the host has copied since.
+        let has_copies =
+            options.root.is_none() && options.changes_directory.iter().any(|it| it.exists());
+        (!has_copies)
+            .then(|| xxh3_128(format!("{:?}", (launch, options, self.start_date_us)).as_bytes()))
+    }
+
+    /// Turns the results of [`Self::run_alone`] into an image. Returns `None` if that fails.
+    pub(super) fn freeze(
         &self,
-        images: &StartImages,
-        directory: &Arc<RunDirectory>,
-    ) -> Result<Option<Started>, Error> {
-        let settings = format!("{:?}", (&self.launch, &self.options, self.start_date_us));
-        let settings = xxh3_128(settings.as_bytes());
-        let repeat = |entry: Entry| {
-            let started = entry.image.repeat(self)?;
-            images.insert(entry);
-            Some(started)
+        started: Option<Started>,
+        lookups: Vec<PathBuf>,
+    ) -> Option<StartImage> {
+        let directory = self.launch.folder.parent()?;
+        let (lookups, outside): (Vec<_>, _) = lookups
+            .into_iter()
+            .partition(|it| it.starts_with(directory));
+        let files = self.readable_files(&lookups)?;
+        let paused = match started {
+            Some((host, report)) => Some((host.into_checkpoint(&files).ok()?, report)),
+            None => None,
         };
-        if let Some(started) = images.take(settings).and_then(repeat) {
-            return Ok(started);
-        }
-        let (started, lookups) = self.run_alone()?;
-        let (lookups, outside): (Vec<_>, _) =
-            (lookups.into_iter()).partition(|it| it.starts_with(directory.path()));
-        let may_freeze = started.iter().all(|it| is_reusable(&it.1)) && images.make_room();
-        let Some(files) = self.readable_files(&lookups).filter(|_| may_freeze) else {
-            return Ok(started);
-        };
-        let freeze = |(host, report): Started| host.into_checkpoint(&files).map(|it| (it, report));
-        let entry = started.map(freeze).transpose().map(|paused| Entry {
-            host: self.launch.host.clone(),
-            settings,
-            image: StartImage {
-                lookups,
-                files,
-                stamps: outside.iter().map(|it| (it.clone(), stamp(it))).collect(),
-                paused,
-            },
-            directory: Arc::clone(directory),
-        });
-        match entry.ok().and_then(repeat) {
-            Some(started) => Ok(started),
-            None => Ok(self.run_alone()?.0),
-        }
+        Some(StartImage {
+            lookups,
+            files,
+            stamps: outside.iter().map(|it| (it.clone(), stamp(it))).collect(),
+            paused,
+        })
     }
 
     /// Takes a snapshot of the files that the host can read before it pauses. For a program, that
@@ -227,7 +210,7 @@ impl Start {
 
     /// Runs the host without input until it pauses, ends or runs out of time. Returns it unless it
     /// must start normally, and the native paths that it has looked up.
-    fn run_alone(&self) -> Result<(Option<Started>, Vec<PathBuf>), Error> {
+    pub(super) fn run_alone(&self) -> Result<(Option<Started>, Vec<PathBuf>), Error> {
         let is_server = self.options.pause_before.is_some();
         let mut program = Program::start_with(&self.launch, &self.options)?;
         program.set_wall_clock(self.start_date_us * 1_000);
@@ -278,7 +261,7 @@ fn is_paused(report: &StepReport) -> bool {
 }
 
 /// Whether the process has paused without changing a file, which an image would not repeat.
-fn is_reusable(report: &StepReport) -> bool {
+pub(super) fn is_reusable(report: &StepReport) -> bool {
     use Event::{File, WroteOutside, WroteShared};
     let mut events = report.events.iter();
     is_paused(report)
