@@ -144,3 +144,14 @@ def test_a_jvm_behind_a_script_is_preloaded_only_if_nothing_differs(
     assert "Picked up JDK_JAVA_OPTIONS" in note and started == f"started {expected}"
     if expected.startswith("true"):
         assert_same_with_images(project, 2)
+
+
+@pytest.mark.parametrize("wrapper", [[], ["/bin/sh", "-c", 'exec "$@"', "-"]])
+def test_a_preloaded_jvm_keeps_its_health_check(project, classes, wrapper):
+    shutil.copytree(classes, project.directory / "classes")
+    java = [shutil.which("java"), "--add-opens=java.base/java.lang=ALL-UNNAMED"]
+    run = [*wrapper, *java, "-cp", "{here}/classes", "App"]
+    program = {"name": "app", "kind": "service", "run": run, "ready": {"run": ["/bin/sleep", "1"]}}
+    lines = project.run(program, warm_up={"seed": 1}, fault=[fault({"restart": "app"})])
+    assert [line.split()[1] for line in lines] == ["false", "true"]
+    assert_same_with_images(project, 2)

@@ -13,6 +13,8 @@ use std::mem::{ManuallyDrop, take};
 pub fn run(task: &mut Task) -> Errno {
     let command = take(&mut task.setup.command);
     task.process().image.environment = StringArray::new(&task.setup.environment).bytes;
+    // The first executable would otherwise start the probes, and that is a standby.
+    let deferred = (take(&mut task.setup.probes), task.setup.kubelet.take());
     // The heap is shared with the forks.
     for wanted in ManuallyDrop::new(take(&mut task.setup.standbys)).iter_mut() {
         task.setup.preloaded_classes = take(&mut wanted.classes);
@@ -27,6 +29,7 @@ pub fn run(task: &mut Task) -> Errno {
     task.setup.preloaded_classes = Vec::new();
     task.scheduler.restart_busy_period();
     task.pause_for_image();
+    (task.setup.probes, task.setup.kubelet) = deferred;
     probes::start(task);
     kubelet::start(task);
     task.execute_command(command)
