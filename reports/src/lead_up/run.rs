@@ -108,7 +108,7 @@ impl<'a> Run<'a> {
     /// Whether the violation is that something did not happen in time.
     pub(super) fn is_overdue(&self) -> bool {
         self.report.verdict == Verdict::Stuck
-            || self.cause.context.contains_key("progress-us")
+            || self.cause.last_progress().is_some()
             || OVERDUE_CODES.contains(&self.cause.code.as_str())
     }
 

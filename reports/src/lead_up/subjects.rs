@@ -56,7 +56,7 @@ pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
         let progress = claim
             .map(|claim| claim.until.min(run.at))
             .or(last_change)
-            .or_else(|| Some(Time(run.cause.context.get("progress-us")?.parse().ok()?)))
+            .or_else(|| run.cause.last_progress())
             .or_else(last_call);
         // A program that reports a hang itself has stopped sending requests long before.
         let is_silent = run.cause.code == "forbidden-line"

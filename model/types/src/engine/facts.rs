@@ -55,8 +55,15 @@ impl Cause {
     /// Returns the time at which the lost item was submitted, or `None` for any other violation.
     #[doc(hidden)]
     pub fn submission(&self) -> Option<crate::Time> {
-        let text = (self.context.get("progress-us")).filter(|_| self.code == "never-processed");
-        text?.parse().ok().map(crate::Time)
+        self.last_progress()
+            .filter(|_| self.code == "never-processed")
+    }
+
+    /// Returns the time of the last progress, or `None` unless the violation is a lack of it.
+    #[doc(hidden)]
+    pub fn last_progress(&self) -> Option<crate::Time> {
+        let text = self.context.get("progress-us")?;
+        text.parse().ok().map(crate::Time)
     }
 }
 

@@ -225,11 +225,7 @@ impl RunCircumstances {
                 && rests.any(|it| it.is_empty() || it.starts_with('/'))
         };
         // A failure that has an onset is rarely due to a fault that the host had long survived.
-        let onset = cause
-            .context
-            .get("progress-us")
-            .and_then(|it| it.parse().ok());
-        let onset = onset.map(Time).or(lookback_us.map(|_| at));
+        let onset = cause.last_progress().or(lookback_us.map(|_| at));
         let onset = onset.filter(|_| cause.submission().is_none());
         let own_faults = self.events.all.iter().filter(|((host, _), it)| {
             host.is_some_and(is_named) && it.kind < Kind::Fault && it.periods[0].0 <= at

@@ -41,6 +41,7 @@ use clients::Disruption;
 use network::Flap;
 use periods::Period;
 pub(super) use state::Faults;
+use state::NextStep;
 use zabsim_types::internal::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::recording::Lane;
 use zabsim_types::timeline::TimelineEvent;
@@ -517,32 +518,25 @@ impl Simulator {
     /// Performs the next step of a multi-step fault.
     pub(super) fn continue_injection(&mut self, injection: u32, step: u32) {
         let injection = injection as usize;
-        if let Some(upgrade) = self.faults.upgrades.remove(&injection) {
-            return self.continue_upgrade(injection, upgrade);
-        }
-        if let Some(disruption) = self.faults.disruptions.remove(&injection) {
-            return self.continue_disruption(injection, disruption);
-        }
-        if let Some(replacement) = self.faults.replacements.remove(&injection) {
-            return self.replace_ensemble(injection, replacement);
-        }
-        if let Some(program) = self.faults.operators.remove(&injection) {
-            let client = self.new_client();
-            self.faults.add_client();
-            return self.start_program(client, program);
-        }
-        if self.faults.injections[injection].is_undone {
-            return;
-        }
-        match self.plan.faults[self.faults.injections[injection].fault].action {
-            Action::RollingRestart { .. } => self.restart_next(injection, step),
-            Action::Flap { .. } => self.flap_once(injection),
-            _ => unreachable!("this fault has only one step"),
+        match self.faults.next_steps.remove(&injection) {
+            Some(NextStep::Upgrade(it)) => self.continue_upgrade(injection, it),
+            Some(NextStep::Disruption(it)) => self.continue_disruption(injection, it),
+            Some(NextStep::Replacement(it)) => self.replace_ensemble(injection, it),
+            Some(NextStep::Operator(program)) => {
+                let client = self.new_client();
+                self.faults.add_client();
+                self.start_program(client, program);
+            }
+            _ if self.faults.injections[injection].is_undone => {}
+            Some(NextStep::Flap) => self.flap_once(injection),
+            // The event of a rolling restart has its own `step`.
+            None => self.restart_next(injection, step),
         }
     }
 
-    /// Schedules a call of [`Self::continue_injection`] after `delay_us`.
-    fn continue_after(&mut self, injection: usize, delay_us: u64) {
+    /// Schedules the `next` step of an injection after `delay_us`.
+    fn continue_after(&mut self, injection: usize, next: NextStep, delay_us: u64) {
+        self.faults.next_steps.insert(injection, next);
         let (injection, step) = (injection as u32, 0);
         (self.queue).push(
             self.now.plus(delay_us),

@@ -139,7 +139,7 @@ impl Simulator {
             }
         }
         let next = if flap.down { flap.down_us } else { flap.up_us };
-        self.continue_after(injection, next.max(1));
+        self.continue_after(injection, super::NextStep::Flap, next.max(1));
         self.faults.injections[injection].flap = Some(flap);
     }
 

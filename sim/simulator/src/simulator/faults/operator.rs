@@ -2,7 +2,7 @@
 //! a built-in client, so its requests are in the history. It is the superuser of built-in servers, if
 //! they have one.
 
-use super::{FaultContext, FaultOutcome, Undo};
+use super::{FaultContext, FaultOutcome, NextStep, Undo};
 use crate::environment::program::{Program, ProgramContext, Stopping};
 use crate::faults::aimed::matches_name;
 use crate::simulator::Simulator;
@@ -103,8 +103,7 @@ impl Simulator {
             })
         });
         // The fault may have fired in the middle of another client's step.
-        self.faults.operators.insert(context.injection, program);
-        self.continue_after(context.injection, 0);
+        self.continue_after(context.injection, NextStep::Operator(program), 0);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Rollouts and evictions of the servers. Like Kubernetes, they trust the pods' readiness, so they
 //! fail the run if that lets them take the quorum away.
 
-use super::FaultContext;
+use super::{FaultContext, NextStep};
 use crate::environment::host_event::HostOrder;
 use crate::faults::View;
 use crate::simulator::Simulator;
@@ -63,8 +63,7 @@ impl Simulator {
     }
 
     fn check_disruption_after(&mut self, injection: usize, disruption: Disruption, delay_us: u64) {
-        self.faults.disruptions.insert(injection, disruption);
-        self.continue_after(injection, delay_us);
+        self.continue_after(injection, NextStep::Disruption(disruption), delay_us);
     }
 
     /// Returns the settings of the server's pod, or `None` if it is not in one.
@@ -111,13 +110,15 @@ impl Simulator {
     /// only when that is 0, or has not changed for [`TURN_US_MAX`].
     pub(crate) fn pending_turns(&self) -> usize {
         let is_scripted = |injection: u32| self.applies_upgrade(self.faults.fault_of(injection));
-        let servers = (self.faults.disruptions.iter()).filter(|it| is_scripted(*it.0 as u32));
+        let servers = self.faults.next_steps.iter().map(|it| match it.1 {
+            NextStep::Disruption(servers) if is_scripted(*it.0 as u32) => servers.remaining.len(),
+            _ => 0,
+        });
         let programs = self
             .hosts
             .iter()
             .flat_map(|it| it.supervisor().queued_restarts());
-        servers.map(|it| it.1.remaining.len()).sum::<usize>()
-            + programs.filter(|it| is_scripted(it.0)).count()
+        servers.sum::<usize>() + programs.filter(|it| is_scripted(it.0)).count()
     }
 
     fn pod_change(&self, server: usize) -> Option<&PodChange> {

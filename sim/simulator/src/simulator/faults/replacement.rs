@@ -1,7 +1,7 @@
 //! The faults that replace the built-in ensemble with a new one: a rebuild, and the restoration of a
 //! backup. `servers/data_loss.rs` forms the new ensemble.
 
-use super::{FaultContext, Period, Undo};
+use super::{FaultContext, NextStep, Period, Undo};
 use crate::environment::starting_tree::StartingTree;
 use crate::simulator::Simulator;
 use crate::spec::Unsynced;
@@ -64,8 +64,7 @@ impl Simulator {
     /// Stops all servers, and gives them new disks. Waits for the end of a server's step first.
     pub(super) fn replace_ensemble(&mut self, injection: usize, replacement: Replacement) {
         if (0..self.servers.len()).any(|it| self.servers.is_stepping(it)) {
-            self.faults.replacements.insert(injection, replacement);
-            return self.continue_after(injection, 0);
+            return self.continue_after(injection, NextStep::Replacement(replacement), 0);
         }
         for server in 0..self.servers.len() {
             let downtime_us = self.downtime_us(server, replacement.downtime_us);

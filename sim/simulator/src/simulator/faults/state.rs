@@ -15,6 +15,19 @@ use std::collections::BTreeMap;
 use zabsim_collections::LookupSet;
 use zabsim_types::{ProgramId, ServerId, Time};
 
+/// The work that remains of a fault.
+pub(super) enum NextStep {
+    Upgrade(super::upgrade::ServerUpgrade),
+    /// A rollout or an eviction of servers.
+    Disruption(super::pods::Disruption),
+    /// A new ensemble, which waits for the end of a server's step.
+    Replacement(super::replacement::Replacement),
+    /// The program of an operator that is about to connect.
+    Operator(Program),
+    /// The next change of the flapping links.
+    Flap,
+}
+
 /// The pending, active and past faults of a run.
 pub(crate) struct Faults {
     /// Decides when each fault fires, and resolves its targets.
@@ -35,18 +48,12 @@ pub(crate) struct Faults {
     pub(super) periods: FaultPeriods,
     /// The indexes of the hosts that get a new address when they next start.
     pub(super) replaced_pods: LookupSet<usize>,
-    /// The upgrades and rollbacks of servers that are in progress, by injection.
-    pub(super) upgrades: std::collections::BTreeMap<usize, super::upgrade::ServerUpgrade>,
-    /// The rollouts and evictions of servers that are in progress, by injection.
-    pub(super) disruptions: BTreeMap<usize, super::pods::Disruption>,
-    /// The programs of the operators that are about to connect, by injection.
-    pub(super) operators: BTreeMap<usize, Program>,
+    /// The next step of each fault that has several, by injection.
+    pub(super) next_steps: BTreeMap<usize, NextStep>,
     /// The flags that make an operator add the removed servers again, by injection.
     pub(super) reconfigurations: BTreeMap<usize, crate::environment::program::Stopping>,
     /// The backups that wait for the end of their fault, by injection.
     pub(super) backups: BTreeMap<usize, StartingTree>,
-    /// The new ensembles that wait for the end of a server's step, by injection.
-    pub(super) replacements: BTreeMap<usize, super::replacement::Replacement>,
     /// The queue of each overloaded server, by its index.
     pub(super) overloads: BTreeMap<usize, super::overload::Overload>,
     /// The periods in which an overload was the only active fault, up to its end.
@@ -72,12 +79,9 @@ impl Faults {
             new_client_faults: Vec::new(),
             periods: FaultPeriods::default(),
             replaced_pods: LookupSet::new(),
-            upgrades: Default::default(),
-            disruptions: BTreeMap::new(),
-            operators: BTreeMap::new(),
+            next_steps: BTreeMap::new(),
             reconfigurations: BTreeMap::new(),
             backups: BTreeMap::new(),
-            replacements: BTreeMap::new(),
             overloads: BTreeMap::new(),
             pure_overloads: Vec::new(),
             healed_at: None,

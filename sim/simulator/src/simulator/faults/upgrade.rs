@@ -1,7 +1,7 @@
 //! Rolling upgrades and rollbacks of servers. The next server stops once the previous one serves
 //! clients again. Built-in servers have only one version, so they just restart.
 
-use super::FaultContext;
+use super::{FaultContext, NextStep};
 use crate::environment::host_event::HostOrder;
 use crate::simulator::Simulator;
 use crate::spec::Target;
@@ -27,15 +27,12 @@ impl Simulator {
         let mut remaining = self.resolve(context, target);
         let description = self.apply_to_servers(context, &remaining, verb, |_, _| {})?;
         remaining.reverse();
-        self.faults.upgrades.insert(
-            context.injection,
-            ServerUpgrade {
-                remaining,
-                previous: None,
-            },
-        );
+        let upgrade = ServerUpgrade {
+            remaining,
+            previous: None,
+        };
         // The fault may have fired in the middle of a server's step.
-        self.continue_after(context.injection, 0);
+        self.continue_after(context.injection, NextStep::Upgrade(upgrade), 0);
         Some(description)
     }
 
@@ -67,8 +64,7 @@ impl Simulator {
             self.restart_gracefully(server);
         }
         if !upgrade.remaining.is_empty() {
-            self.faults.upgrades.insert(injection, upgrade);
-            self.continue_after(injection, CHECK_US);
+            self.continue_after(injection, NextStep::Upgrade(upgrade), CHECK_US);
         }
     }
 }
