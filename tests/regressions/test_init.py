@@ -72,3 +72,30 @@ def test_only_used_files_are_copied_and_ignored_ones_stay_ignored(tmp_path, copi
     assert run("git", "grep", "--untracked", "-l", "qzmarker") == ""
     assert [path.name for path in tmp_path.rglob("*.in")] == [f"app.{copied}.in"]
     assert "=s1:2181" in run(os.environ["ZABSIM"], "run", "app.toml")
+
+
+def test_a_missing_dependency_is_named(tmp_path):
+    connect = """
+import socket
+for address in ("orders-db", "10.9.8.7", "localhost"):
+    try: socket.create_connection((address, 5432))
+    except OSError: pass
+"""
+    scenario = init(tmp_path, connect)
+    assert scenario.count("did not resolve") == 1
+    assert '"orders-db" did not resolve; run it as a [[program]]' in scenario
+    assert "could not reach 10.9.8.7:5432" in scenario
+
+
+def test_the_suggestion_for_several_locks_holds_without_faults(tmp_path):
+    work = """
+for shard in "abcd" * 9:
+    with client.Lock("/" + shard):
+        print("acquired shard", shard), time.sleep(0.5), print("released shard", shard)
+time.sleep(999)
+"""
+    scenario = init(tmp_path, work)
+    assert "from = 'acquired shard (?<what>" in scenario
+    scenario = scenario.replace("# claims", "claims").replace('= "standard"', '= "calm"')
+    (tmp_path / "app.toml").write_text(scenario)
+    subprocess.run([os.environ["ZABSIM"], "run", "app.toml"], cwd=tmp_path, check=True)

@@ -1,5 +1,6 @@
 //! `zabsim init`: runs a command without faults, and writes a starter scenario for it.
 
+mod claims;
 mod command_line;
 mod configuration;
 mod deployment;

@@ -46,6 +46,10 @@ pub(super) struct Observations<'a> {
     pub(super) lines: Vec<&'a str>,
     /// The parents of ephemeral nodes that the program deleted. Such nodes are probably locks.
     lock_parents: BTreeSet<Option<&'a str>>,
+    /// The host names that did not resolve.
+    unknown_names: Vec<&'a String>,
+    /// The addresses outside the simulation to which the program tried to connect.
+    missed_addresses: BTreeSet<&'a str>,
     /// The simulator's warnings about the program.
     warnings: Vec<String>,
     /// The properties that must hold again after faults.
@@ -61,6 +65,7 @@ impl<'a> Observations<'a> {
             failure: report.violation.as_ref().map(|_| reason(report)),
             has_operations: report.client_ops.ok + report.client_ops.failed > 0,
             properties: inference.map_or(&[], |it| &it.properties),
+            unknown_names: Vec::from_iter(&finished.captured.unknown_names),
             ..Observations::default()
         };
         for (at, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
@@ -112,7 +117,7 @@ impl<'a> Observations<'a> {
         self
     }
 
-    /// Records a start, a listening port, a warning, a line of output or a successful exit.
+    /// Records a start, a port, a missed address, a warning, a line or a successful exit.
     fn add_event(&mut self, at: Time, event: &'a ProgramEvent) {
         match event {
             ProgramEvent::Host(HostEvent::Listening(port))
@@ -128,6 +133,7 @@ impl<'a> Observations<'a> {
                 self.finished_at = Some(at);
                 self.exits += 1;
             }
+            ProgramEvent::Misses(address) => _ = self.missed_addresses.insert(address),
             ProgramEvent::Starts(_) => self.started_at = at,
             _ => {}
         }
@@ -186,6 +192,13 @@ impl<'a> Observations<'a> {
         facts.extend(ports.map(|port| format!("listened on port {port}")));
         let nodes = self.ephemerals.iter().take(LISTED_MAX);
         facts.extend(nodes.map(|path| format!("kept the ephemeral node {}", quoted(path))));
+        facts.extend(self.unknown_names.iter().take(LISTED_MAX).map(|name| {
+            let name = quoted(name);
+            format!("{name} did not resolve; run it as a [[program]], and name that in [names]")
+        }));
+        facts.extend(self.missed_addresses.iter().take(LISTED_MAX).map(|it| {
+            format!("could not reach {it}; run it as a [[program]], and pass {{hosts:NAME}}")
+        }));
         let warnings = self.warnings.iter().take(LISTED_MAX);
         facts.extend(warnings.map(|warning| format!("warning: {warning}")));
         if self.failure.is_some() {

@@ -1,6 +1,7 @@
 //! Writes the starter scenario of `zabsim init`. Facts observed in the trial run become settings,
 //! and guesses become commented-out settings.
 
+use super::claims::suggest_claim;
 use super::observations::Observations;
 use std::sync::LazyLock;
 use zabsim_simulator::internal::spec::Date;
@@ -25,17 +26,6 @@ pub(super) const COPIES: usize = 3;
 /// that exits when its work is done. Programs get 30 s after the faults end, and a longer job could
 /// not restart and finish in that time.
 const JOB_MAX_MS: u64 = 25_000;
-
-/// Word prefixes in a line that announces a lock or leadership.
-const CLAIM_WORDS: [&str; 6] = ["acquired", "elected", "lead", "lock", "master", "primary"];
-
-/// Word prefixes in a line that announces the release of a lock or leadership.
-const RELEASE_WORDS: [&str; 7] = [
-    "gave", "gives", "lost", "releas", "resign", "step", "unlock",
-];
-
-/// The maximum number of words in a suggested pattern.
-const PATTERN_WORDS_MAX: usize = 8;
 
 /// Returns the scenario's text. `program` is the start of its `[[program]]` table, and `seen` is
 /// what the program did in the trial run.
@@ -111,66 +101,6 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
     text + "\n# Next, state what the program promises: see docs/guides/properties.md.\n"
 }
 
-/// Suggests a `claims` key, which checks mutual exclusion, if the output mentions a lock or
-/// leadership.
-fn suggest_claim(name: &str, lines: &[&str]) -> String {
-    let release = |line: &&str| phrase_around_keyword(name, line, &RELEASE_WORDS);
-    let start = |line: &&str| {
-        phrase_around_keyword(name, line, &CLAIM_WORDS).filter(|_| release(line).is_none())
-    };
-    // Every copy may print "waiting for the lock", but only the holder prints that it has the lock.
-    // A tie goes to the later phrase, because waiting comes first.
-    let mut counts: Vec<(String, usize)> = Vec::new();
-    let mut rest = lines.iter().skip_while(|line| start(line).is_none());
-    for phrase in rest
-        .clone()
-        .take_while(|line| release(line).is_none())
-        .filter_map(start)
-    {
-        match counts.iter_mut().find(|(known, _)| *known == phrase) {
-            Some((_, count)) => *count += 1,
-            None => counts.push((phrase, 1)),
-        }
-    }
-    let Some((from, _)) = counts.iter().rev().min_by_key(|(_, count)| *count) else {
-        return String::new();
-    };
-    let until = rest
-        .find_map(release)
-        .map(|until| format!(", until = '{until}'"));
-    format!(
-        "# Its output suggests an exclusive role. Fail if two copies hold it concurrently.\n\
-         # For several locks, replace `what` with a (?<what>...) group in both patterns.\n\
-         # claims = {{ what = \"role\", from = '{from}'{} }}\n",
-        until.unwrap_or_default()
-    )
-}
-
-/// Returns the alphabetic words around a keyword in `line`, or `None` if it has no keyword. The
-/// result needs no escaping in a pattern, and excludes timestamps and a leading program `name`.
-fn phrase_around_keyword(name: &str, line: &str, keywords: &[&str]) -> Option<String> {
-    let is_keyword = |word: &&str| {
-        keywords
-            .iter()
-            .any(|key| word.to_ascii_lowercase().starts_with(key))
-    };
-    let line = line
-        .strip_prefix(name)
-        .filter(|rest| rest.starts_with([' ', ':']))
-        .unwrap_or(line);
-    let words: Vec<&str> = line.trim_end_matches(['.', '!']).split(' ').collect();
-    let mut runs =
-        words.split(|word| word.is_empty() || !word.chars().all(|c| c.is_ascii_alphabetic()));
-    runs.find_map(|run| {
-        let start = run
-            .iter()
-            .position(is_keyword)?
-            .saturating_sub(PATTERN_WORDS_MAX / 2);
-        let phrase = &run[start..run.len().min(start + PATTERN_WORDS_MAX)];
-        Some(phrase.join(" "))
-    })
-}
-
 /// Suggests an expectation if a service keeps an ephemeral node.
 fn suggest_znode_expectation(seen: &Observations<'_>) -> String {
     let Some(path) = seen
@@ -201,33 +131,4 @@ fn suggest_znode_expectation(seen: &Observations<'_>) -> String {
          # [[program.expect]]\n# znode = {}\n{children}",
         quoted(path)
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_claim_is_suggested_without_the_varying_parts_of_its_lines() {
-        let lines = [
-            "clock set",
-            "lost the lock",
-            "12:00 [main] became leader.",
-            "app steps down in 3's",
-        ];
-        let suggestion = suggest_claim("app", &lines);
-        assert!(
-            suggestion.ends_with("from = 'became leader', until = 'steps down in' }\n"),
-            "{suggestion}"
-        );
-        assert_eq!(suggest_claim("app", &lines[..2]), "");
-        let contended = [
-            "wants the lock",
-            "has the lock",
-            "wants the lock",
-            "lock is busy",
-            "lock is busy",
-        ];
-        assert!(suggest_claim("app", &contended).contains("from = 'has the lock' }"));
-    }
 }

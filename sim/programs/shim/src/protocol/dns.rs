@@ -39,17 +39,7 @@ pub fn respond_with_services(
     (names, services): (&[(String, Ipv4Addr)], &[ServiceRecord]),
     family: IpFamily,
 ) -> Option<Vec<u8>> {
-    let (mut rest, mut labels) = (query.get(HEADER_BYTES..)?, Vec::new());
-    while let length @ 1.. = *rest.split_off_first()? {
-        labels.push(rest.split_off(..usize::from(length))?);
-    }
-    let name = String::from_utf8_lossy(&labels.join(&b'.')).to_ascii_lowercase();
-    let kind = u16::from_be_bytes(*rest.split_off(..4)?.first_chunk()?);
-    let question = &query[HEADER_BYTES..query.len() - rest.len()];
-    if question.len() > QUESTION_BYTES_MAX {
-        return None;
-    }
-
+    let (name, kind, question) = parse_question(query)?;
     let mut records = records_of(&name, names, family);
     for (_, port, target) in services.iter().filter(|it| it.0 == name) {
         // The priority and the weight precede the port.
@@ -73,6 +63,26 @@ pub fn respond_with_services(
     // records and additional records.
     let header = [flags, 1, count, 0, 0].map(u16::to_be_bytes);
     Some([&query[..2], header.as_flattened(), question, &answers].concat())
+}
+
+/// Returns the name whose address was requested, if `response` reports that it does not exist.
+#[doc(hidden)]
+pub fn unknown_name(response: &[u8]) -> Option<String> {
+    let (name, kind, _) = parse_question(response)?;
+    let is_unknown = response[2..4] == (RESPONSE_FLAGS | NO_SUCH_NAME).to_be_bytes();
+    (is_unknown && matches!(kind, A | AAAA)).then_some(name)
+}
+
+/// Returns the name in lowercase, the record type and the bytes of a message's question.
+fn parse_question(message: &[u8]) -> Option<(String, u16, &[u8])> {
+    let (mut rest, mut labels) = (message.get(HEADER_BYTES..)?, Vec::new());
+    while let length @ 1.. = *rest.split_off_first()? {
+        labels.push(rest.split_off(..usize::from(length))?);
+    }
+    let name = String::from_utf8_lossy(&labels.join(&b'.')).to_ascii_lowercase();
+    let kind = u16::from_be_bytes(*rest.split_off(..4)?.first_chunk()?);
+    let question = &message[HEADER_BYTES..message.len() - rest.len()];
+    (question.len() <= QUESTION_BYTES_MAX).then_some((name, kind, question))
 }
 
 /// Returns the type and data of each record of `name`, which must be in lowercase.

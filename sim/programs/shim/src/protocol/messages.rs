@@ -600,6 +600,12 @@ pub enum Event {
         /// The size of the class file.
         bytes: u32,
     },
+    /// The host's own DNS server has found no address for a name.
+    #[doc(hidden)]
+    UnknownName {
+        /// The name, in lowercase.
+        name: String,
+    },
     /// A program that has yet to pause has looked up a path.
     #[doc(hidden)]
     LookedUp {
@@ -682,4 +688,5 @@ encode_enum!(Event {
     49 Probed { probe failure }
     50 Locked { path is_acquired }
     51 LoadsClasses { invocation }
+    52 UnknownName { name }
 });

@@ -44,6 +44,9 @@ pub(super) fn record_step(
                     }
                 }
             }),
+            Event::UnknownName { name } => {
+                capture.update(|it| _ = it.unknown_names.insert(name.clone()))
+            }
             Event::ClassLoaded { name, bytes } => classes.add(name, *bytes),
             Event::LoadsClasses { invocation } => classes.select(invocation),
             &Event::Resources {
@@ -87,6 +90,7 @@ pub(super) fn record_step(
                 | Event::Listed { .. }
                 | Event::WroteShared { .. }
                 | Event::Reached { .. }
+                | Event::UnknownName { .. }
                 | Event::LoadsClasses { .. }
                 | Event::ClassLoaded { .. }
                 | Event::Resources { .. }

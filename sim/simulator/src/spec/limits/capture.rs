@@ -69,6 +69,9 @@ pub struct Captured {
     /// The leaks that only a run with more reconnections can confirm.
     #[doc(hidden)]
     pub suspected_leaks: BTreeSet<SuspectedLeak>,
+    /// The names that hosts without a shared DNS server have failed to resolve.
+    #[doc(hidden)]
+    pub unknown_names: BTreeSet<String>,
     /// The names of the servers' disk steps among the landmarks, by site.
     pub(crate) disk_steps: std::collections::BTreeMap<u64, String>,
     /// A sample of `code_coverage` as (time, host, site), from which the run derives landmarks.

@@ -13,8 +13,12 @@ impl Task {
         ([127, 0, 0, last], 53).into()
     }
 
-    /// Returns the response to a query, or `None` if the query is malformed.
-    pub(super) fn dns_response(&self, query: &[u8]) -> Option<Vec<u8>> {
-        dns::respond(query, &self.setup.local_names(), self.setup.ip_family)
+    /// Returns the response to a query, or `None` if it is malformed. Reports an unknown name.
+    pub(super) fn dns_response(&mut self, query: &[u8]) -> Option<Vec<u8>> {
+        let response = dns::respond(query, &self.setup.local_names(), self.setup.ip_family)?;
+        if let Some(name) = dns::unknown_name(&response) {
+            self.queue_event_once(Event::UnknownName { name });
+        }
+        Some(response)
     }
 }
