@@ -48,6 +48,7 @@ def parse_arguments() -> argparse.Namespace:
         help="select this part of the benchmark (default: tuning)")
     add("--side", choices=SIDES, help="run only this version of each bug (default: both)")
     add("--scale", type=float, default=1.0, metavar="FACTOR", help="multiply every budget")
+    add("--first-seed", type=int, default=1, metavar="SEED", help="start each campaign here")
     add("--out", type=Path, metavar="DIR",
         help="keep the campaigns in this new directory (default: in target/examples/bugs/results)")
     add("--nights", action="store_true",
@@ -77,11 +78,12 @@ def select(names: list[str], skipped: list[str], part: str) -> list[Bug]:
     return bugs
 
 
-def measure(zabsim: Path, release: Release, trials: list[Trial], out: Path) -> None:
+def measure(zabsim: Path, release: Release, trials: list[Trial], out: Path, seed: int) -> None:
     print(release, flush=True)
     scenario = release.sources / "scenario.toml"
+    seeds = [f"--seeds={seed}.."]
     with (install(release) as executables,
-          closing(Campaign(zabsim, scenario, executables, out / str(release))) as campaign):
+          closing(Campaign(zabsim, scenario, executables, out / str(release), seeds)) as campaign):
         others = follow(campaign, trials)
     for failures in others:
         print(f"  other failure in {len(failures)} of {campaign.runs} runs, first with seed "
@@ -114,11 +116,11 @@ def run_nights(releases: dict[Release, list[Trial]], out: Path, scale: float) ->
     return bool(found) and 100 * sum(found) >= QUIET_PERCENT * len(found)
 
 
-def run_benchmark(releases: dict[Release, list[Trial]], out: Path) -> bool:
+def run_benchmark(releases: dict[Release, list[Trial]], out: Path, first_seed: int) -> bool:
     zabsim = find_zabsim()
     for release, trials in releases.items():
         try:
-            measure(zabsim, release, trials, out)
+            measure(zabsim, release, trials, out, first_seed)
         except SETUP_ERRORS as error:
             print(f"error: {release}: {error}", file=sys.stderr)
     print(f"\nThe campaigns are in {out}")
@@ -148,7 +150,7 @@ def run_command() -> int:
     out.mkdir(parents=True)
     if arguments.nights:
         return 0 if run_nights(releases, out, arguments.scale) else 1
-    return 0 if run_benchmark(releases, out) else 1
+    return 0 if run_benchmark(releases, out, arguments.first_seed) else 1
 
 
 def main() -> None:
