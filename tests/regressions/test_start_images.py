@@ -1,7 +1,9 @@
 """A start from an image must save work, and must not change what a program sees."""
 
 import ctypes
+import json
 import os
+import re
 import shutil
 import struct
 import subprocess
@@ -23,6 +25,7 @@ public class App {
         find.setAccessible(true);
         boolean isPreloaded = find.invoke(App.class.getClassLoader(), "App$Later") != null;
         new Later();
+        if (System.getenv("RANDOM") != null) System.out.println("random " + Math.random());
         Path file = Files.createFile(Path.of("file" + System.nanoTime()));
         System.out.println("started " + isPreloaded + " " + System.getenv("COUNT") + " "
             + (ProcessHandle.current().pid() == 1) + " " + ProcessHandle.allProcesses().count()
@@ -155,3 +158,24 @@ def test_a_preloaded_jvm_keeps_its_health_check(project, classes, wrapper):
     lines = project.run(program, warm_up={"seed": 1}, fault=[fault({"restart": "app"})])
     assert [line.split()[1] for line in lines] == ["false", "true"]
     assert_same_with_images(project, 2)
+
+
+@pytest.mark.parametrize("has_script", [False, True])
+def test_a_jvm_without_a_warm_up_is_preloaded_and_keeps_its_random_numbers(
+    project, classes, has_script
+):
+    shutil.copytree(classes, project.directory / "classes")
+    run = ["java", "--add-opens=java.base/java.lang=ALL-UNNAMED", "-cp", "{here}/classes", "App"]
+    if has_script:
+        project.write("start", '#!/bin/sh\nexec java "$@"\n').chmod(0o755)
+        run[0] = "{here}/start"
+    project.scenario({"name": "app", "run": run, "environment": {"RANDOM": "1"}},
+                     fault=RESTARTS[:1])
+    reports = project.zabsim("run", "app.toml", "--json", "--seeds", "1..4", "--jobs", "1")
+    pattern = re.compile(r"prints: random ([\d.]+).*?prints: started (\w+)")
+    starts = [pattern.findall(it) for it in reports.splitlines()]
+    assert [[it[1] for it in run] for run in starts] == [
+        [preloaded] * 2 for preloaded in ("true", "false", "true", "true")
+    ]
+    assert len({it[0] for run in starts for it in run}) == 8
+    assert project.hashes("--seed", "4") == [json.loads(reports.splitlines()[-1])["trace_hash"]]

@@ -25,6 +25,7 @@ pub(crate) mod live;
 mod log_search;
 mod lost_ensembles;
 pub mod machine;
+mod preloading;
 pub(crate) mod programs;
 pub(crate) mod properties;
 pub mod recovery;

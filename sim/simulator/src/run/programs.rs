@@ -9,7 +9,7 @@ use crate::run::certain_failure::FailureWatch;
 use crate::run::live::Live;
 use crate::run::recovery::report_progress;
 use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
-use crate::simulator::{Simulator, TURN_US_MAX};
+use crate::simulator::{Preloads, Simulator, TURN_US_MAX};
 use crate::spec::programs::{ProgramSpec, RequiredHolder, validate_programs};
 use crate::spec::{Expectation, FaultSelection, Plan, TIMEOUT_US_MAX};
 use zabsim_machine::internal::supervisor::{Input, Supervisor};
@@ -66,6 +66,8 @@ pub(super) struct Monitor {
     pub(super) heals_at: Option<Time>,
     /// Whether the check commands run, and the programs must meet their goals.
     pub(super) is_complete: bool,
+    /// The classes with which the JVMs start.
+    pub(super) preloads: Preloads,
     /// Is called after the recovery period, and may continue the run.
     pub(super) after_recovery: Box<dyn FnOnce(&mut Live<'_>) + Send>,
 }
@@ -161,8 +163,9 @@ fn run_phases(
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
     let all_start_late = programs.iter().all(ProgramSpec::starts_late);
-    // Without a monitor, the run may replay one of a release that had no images of Python.
-    if let Err(reason) = live.simulator.add_programs(programs, monitor.is_some()) {
+    // Without a monitor, the run may replay one of a release that had no images of programs.
+    let images = monitor.as_ref().map(|it| &it.preloads);
+    if let Err(reason) = live.simulator.add_programs(programs, images) {
         let failed = HostEvent::Limitation(format!("it {reason}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;

@@ -39,7 +39,7 @@ pub use clients::put_in_order;
 pub(crate) use clients::test_requests;
 pub(crate) use control::Ending;
 pub(crate) use faults::TURN_US_MAX;
-pub(crate) use hosts::StartImages;
+pub(crate) use hosts::{Preloads, StartImages};
 pub use phases::LAST_READS;
 pub(crate) use servers::NOTIFY_TICKS_MAX;
 

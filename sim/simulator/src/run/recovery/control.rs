@@ -9,6 +9,7 @@ use super::shared_controls::SharedControls;
 use super::steady_state::{SteadyState, infer};
 use crate::run::properties::check_properties;
 use crate::run::{RunOutcome, machine};
+use crate::simulator::Preloads;
 use crate::spec::{Action, Branching, Expectation, Plan, WarmUp};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,8 +25,16 @@ const DURATION_US: u64 = 60_000_000;
 /// The number of control runs that a process remembers.
 const REMEMBERED_MAX: usize = 64;
 
-/// The result of a control run, which is locked while the run executes.
-type Slot = Arc<Mutex<Option<SteadyState>>>;
+/// The results of a control run.
+#[derive(Default)]
+struct Known {
+    steady_state: Option<SteadyState>,
+    /// `None` unless this process has executed the run.
+    preloads: Option<Preloads>,
+}
+
+/// The results, which are locked while the run executes.
+type Slot = Arc<Mutex<Known>>;
 
 /// The latest control runs, by the hash of their definitions.
 static REMEMBERED: Mutex<VecDeque<(u128, Slot)>> = Mutex::new(VecDeque::new());
@@ -94,29 +103,46 @@ impl<'a> Control<'a> {
 
     /// Whether the run has been executed, and has passed.
     pub(super) fn has_passed(&self) -> bool {
-        lock(&self.slot).as_ref().is_some_and(Result::is_ok)
+        matches!(lock(&self.slot).steady_state, Some(Ok(_)))
     }
 
     /// Executes the run, unless that has happened before.
     pub(super) fn steady_state(&self) -> SteadyState {
-        let mut slot = lock(&self.slot);
-        if let Some(known) = &*slot {
-            return known.clone();
+        let mut known = lock(&self.slot);
+        if let Some(result) = &known.steady_state {
+            return result.clone();
         }
         let mut shared = SharedControls::lock();
-        if let Some(known) = shared.as_mut().and_then(|it| it.find(self.key)) {
-            return slot.insert(known).clone();
+        if let Some(result) = shared.as_mut().and_then(|it| it.find(self.key)) {
+            return known.steady_state.insert(result).clone();
         }
-        let is_long = self.extension_us > 0;
+        let result = self.execute(&mut known);
+        if let Some((shared, result)) = shared.as_mut().zip(known.steady_state.as_ref()) {
+            shared.add(self.key, result);
+        }
+        result
+    }
+
+    /// Returns the classes that the run's JVMs load. Executes it, unless this process has done so.
+    pub(super) fn preloads(&self) -> Preloads {
+        let mut known = lock(&self.slot);
+        if known.preloads.is_none() {
+            _ = self.execute(&mut known);
+        }
+        known.preloads.clone().unwrap_or_default()
+    }
+
+    /// Executes the run. Stores its results in `known`, unless the real machine had a problem.
+    fn execute(&self, known: &mut Known) -> SteadyState {
         let schedule = Schedule::Control {
             extension_us: self.extension_us,
         };
-        let seed = SEEDS[usize::from(is_long)];
+        let seed = SEEDS[usize::from(self.extension_us > 0)];
         let (mut outcome, seen) = self.executor.execute(&self.plan, seed, schedule);
         let result = self.evaluate(&mut outcome, seen.as_ref());
         if machine::problem_of(&outcome.report).is_none() {
-            shared.iter_mut().for_each(|it| it.add(self.key, &result));
-            *slot = Some(result.clone());
+            known.steady_state = Some(result.clone());
+            known.preloads = Some(seen.map(|it| it.preloads).unwrap_or_default());
         }
         result
     }

@@ -7,6 +7,7 @@ use crate::run::context::RunContext;
 use crate::run::live::Live;
 use crate::run::programs::{Monitor, ProgramRun, advance_while, run_monitored};
 use crate::run::{RunOptions, RunOutcome};
+use crate::simulator::Preloads;
 use crate::spec::limits::Capture;
 use crate::spec::programs::{ProgramSpec, RequiredHolder};
 use crate::spec::{Continuation, FaultSelection, Plan, Signal};
@@ -53,7 +54,7 @@ pub(super) enum Schedule {
 
 impl Schedule {
     /// Returns a monitor that follows the schedule, and the receiver of its last observation.
-    pub(super) fn monitor(self) -> (Monitor, mpsc::Receiver<Observation>) {
+    pub(super) fn monitor(self, preloads: Preloads) -> (Monitor, mpsc::Receiver<Observation>) {
         let (sender, receiver) = mpsc::channel();
         let monitor = Monitor {
             heals_at: match &self {
@@ -62,6 +63,7 @@ impl Schedule {
                 _ => None,
             },
             is_complete: matches!(self, Schedule::Ordinary),
+            preloads,
             after_recovery: Box::new(move |live| _ = sender.send(self.follow(live))),
         };
         (monitor, receiver)
@@ -76,7 +78,10 @@ impl Schedule {
         let (suspicion, limit_us) = match self {
             Schedule::Ordinary => return observe_at(live, live.now()),
             Schedule::Control { extension_us } => {
-                return observe_at(live, live.now().plus(extension_us));
+                let mut seen = observe_at(live, live.now().plus(extension_us));
+                let hosts = live.simulator.hosts.as_mut();
+                seen.preloads = hosts.map(|it| it.take_preloads()).unwrap_or_default();
+                return seen;
             }
             Schedule::Replay(it) => return observe_at(live, it.end),
             Schedule::Continuation {
@@ -110,6 +115,8 @@ pub(super) struct Executor<'a> {
     pub(super) aimed: Option<FaultSelection>,
     pub(super) options: RunOptions,
     pub(super) clients: Clients<'a>,
+    /// The classes with which the JVMs start, except in a control run.
+    pub(super) preloads: Preloads,
 }
 
 impl Executor<'_> {
@@ -149,7 +156,8 @@ impl Executor<'_> {
                 may_end_early: false,
             };
             let (clients, _guard) = (self.clients.create)(plan);
-            let (monitor, observations) = schedule.clone().monitor();
+            let preloads = (!is_control).then(|| self.preloads.clone());
+            let (monitor, observations) = schedule.clone().monitor(preloads.unwrap_or_default());
             let outcome = run_monitored(plan, seed, clients, options, run, Some(monitor));
             (outcome, observations.try_recv().ok())
         };

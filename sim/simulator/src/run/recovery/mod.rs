@@ -36,7 +36,8 @@ use crate::environment::external::{ExternalInput, RecordedInputs};
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
 use crate::run::programs::{ProgramRun, run_monitored};
-use crate::run::{RunOptions, RunOutcome};
+use crate::run::{RunOptions, RunOutcome, preloading};
+use crate::simulator::Preloads;
 use crate::spec::{Continuation, HintLevel, Inference, InferredProperty, Plan, Signal};
 use control::Control;
 use execution::{Executor, Schedule};
@@ -101,6 +102,7 @@ pub fn run_for_comparison<'a>(
         aimed: run.aimed.clone(),
         options: options.for_another_execution(),
         clients: new_clients,
+        preloads: Preloads::default(),
     };
     (executor.options.context.checkpoints).clone_from(&options.context.checkpoints);
     let continuation = match &basis {
@@ -109,9 +111,12 @@ pub fn run_for_comparison<'a>(
         _ => None,
     };
     run.may_end_early &= continuation.is_none();
+    if !matches!(basis, Basis::Itself) && preloading::is_useful(plan, seed, &run.programs) {
+        executor.preloads = Control::new(&executor, 0).preloads();
+    }
     let (monitor, observations) = continuation
         .map_or(Schedule::Ordinary, Schedule::Replay)
-        .monitor();
+        .monitor(executor.preloads.clone());
     let mut outcome = run_monitored(plan, seed, clients, options, run, Some(monitor));
     match (basis, observations.try_recv().ok()) {
         (Basis::Control, Some(seen)) => {

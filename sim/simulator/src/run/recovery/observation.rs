@@ -3,6 +3,7 @@
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
 use crate::record::activity::Activity;
+use crate::simulator::Preloads;
 use crate::spec::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::TxnKind;
@@ -41,6 +42,8 @@ pub(super) struct Observation {
     pub(super) end: Time,
     /// The number of each named member.
     pub(super) members: BTreeMap<String, usize>,
+    /// The classes that the JVMs have loaded. Only a control run collects them.
+    pub(super) preloads: Preloads,
 }
 
 /// The periods in which each session was connected.

@@ -39,6 +39,7 @@ pub(crate) mod zookeeper;
 
 pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};
 pub(crate) use host::{Effect, Host};
+pub(crate) use preloading::Preloads;
 pub(crate) use start_cache::StartImages;
 pub(crate) use zabsim_programs::checkpoint_budget::memory_bytes as checkpoint_budget_bytes;
 

@@ -1,12 +1,21 @@
-//! Chooses the classes that a JVM loads in advance if it starts after the warm-up. The choice
-//! depends only on the warm-up, so it is the same with and without a checkpoint.
+//! Chooses the classes that a JVM loads in advance. The choice depends only on the warm-up or the
+//! control run, so it is the same with and without a checkpoint.
 
+use super::launch::{HASH_SEED, set};
 use super::loaded_classes::Classes;
 use super::{Host, Hosts};
 use crate::spec::ProgramKind;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use zabsim_programs::internal::Standby;
+
+/// The standbys of a host, and the value of [`HASH_SEED`] in the environment that they expect.
+type Preload = (Vec<Standby>, String);
+
+/// One entry for each copy of each program, which is `None` if the copy has no JVM.
+#[derive(Clone, Default)]
+pub(crate) struct Preloads(Arc<[Option<Preload>]>);
 
 /// An agent that a `java` command loads.
 #[derive(PartialEq, Eq, Debug)]
@@ -40,6 +49,30 @@ fn has_java_agent(host: &Host, classes: &Classes) -> bool {
 }
 
 impl Hosts {
+    /// Returns the standbys for the JVMs that have run. Call it when no host will start again.
+    pub(crate) fn take_preloads(&mut self) -> Preloads {
+        self.preload_classes();
+        let preloads = self.program_hosts().map(|host| {
+            let machine = self.machine(host);
+            let mut variables = machine.launch.environment.iter();
+            let hash_seed = variables.find(|it| it.0 == HASH_SEED)?.1.clone();
+            let standbys = std::mem::take(&mut machine.options.standbys);
+            (!standbys.is_empty()).then_some((standbys, hash_seed))
+        });
+        Preloads(preloads.collect())
+    }
+
+    /// Makes every start use the `preloads` of another run of the same programs.
+    pub(crate) fn use_preloads(&mut self, preloads: &Preloads) {
+        for (host, preload) in self.program_hosts().zip(&*preloads.0) {
+            if let Some((standbys, hash_seed)) = preload {
+                let machine = self.machine(host);
+                machine.options.standbys.clone_from(standbys);
+                set(&mut machine.launch, HASH_SEED.into(), hash_seed.clone());
+            }
+        }
+    }
+
     /// Gives each host a standby for each of its `java` commands. The largest one gets the classes
     /// of all copies of the program, because a restart may change its role. A check command has not
     /// run yet, so it gets those of all programs.

@@ -23,6 +23,9 @@ pub(crate) enum Hosts {}
 pub(crate) enum HostsCheckpoint {}
 
 #[derive(Clone, Default)]
+pub(crate) struct Preloads;
+
+#[derive(Clone, Default)]
 pub(crate) struct StartImages;
 
 impl StartImages {
@@ -111,11 +114,18 @@ impl Hosts {
     pub(crate) fn end_preemptions(&mut self, _: &mut Queue, _: Time, _: &Plan) {}
     pub(crate) fn use_jvm_images(&mut self, _: &Plan) {}
     pub(crate) fn reseed(&mut self, _: u64) {}
+    pub(crate) fn take_preloads(&mut self) -> Preloads {
+        Preloads
+    }
     pub(crate) fn discard_tapes(&mut self) {}
 }
 
 impl Simulator {
-    pub(crate) fn add_programs(&mut self, _: Vec<ProgramSpec>, _: bool) -> Result<(), String> {
+    pub(crate) fn add_programs(
+        &mut self,
+        _: Vec<ProgramSpec>,
+        _: Option<&Preloads>,
+    ) -> Result<(), String> {
         Err(
             "cannot be started: programs require x86-64 Linux with glibc; use `zabsim serve`"
                 .into(),

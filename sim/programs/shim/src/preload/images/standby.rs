@@ -18,6 +18,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;
 use crate::preload::sys::user::Buffers;
 use crate::preload::sys::{kill_program, stash};
+use crate::protocol::inspection::JAVA_OPTION_VARIABLE;
 use crate::protocol::internal::Invocation;
 use std::mem::take;
 
@@ -68,6 +69,8 @@ impl Task {
         arguments: &[Vec<u8>],
         environment: &[Vec<u8>],
     ) -> Option<Invocation> {
+        let mut environment = environment.to_vec();
+        environment.retain(|it| Some(it) != self.debugger_variable());
         let (blocked, process) = (self.thread().mask, self.process());
         if process.image.executable.is_empty() {
             return Some(Invocation::default());
@@ -80,7 +83,7 @@ impl Task {
         (owner == attributes.credentials.owner()).then(|| Invocation {
             executable: executable.to_vec(),
             arguments: arguments.to_vec(),
-            environment: environment.to_vec(),
+            environment,
             directory: attributes.directory.clone(),
             owner: owner.into(),
             limits: attributes.limits.map(Into::into).to_vec(),
@@ -90,8 +93,16 @@ impl Task {
         })
     }
 
+    /// Returns the entry of the host's environment that loads a debugger's agent. An invocation
+    /// omits it, so that the debugged run has the same standbys as the saved one.
+    fn debugger_variable(&self) -> Option<&Vec<u8>> {
+        let prefix = format!("{JAVA_OPTION_VARIABLE}=");
+        (self.setup.environment.iter()).find(|it| it.starts_with(prefix.as_bytes()))
+    }
+
     /// Gives the running process the attributes of `invocation`, and prepares its `execve`.
-    pub fn prepare_invocation(&mut self, invocation: Invocation) -> SysResult<()> {
+    pub fn prepare_invocation(&mut self, mut invocation: Invocation) -> SysResult<()> {
+        (invocation.environment).extend(self.debugger_variable().cloned());
         let directory = self.resolve_for_image(AT_FDCWD, &invocation.directory, 0)?;
         self.chdir(&directory)?;
         for (resource, limit) in invocation.limits.into_iter().enumerate() {

@@ -6,6 +6,7 @@
 use super::present;
 use crate::environment::external::ExternalInput;
 use crate::environment::host_event::HostEvent;
+use crate::simulator::Preloads;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::programs::Report;
 use crate::simulator::hosts::{Effect, Hosts};
@@ -14,12 +15,12 @@ use zabsim_machine::internal::{HostId, supervisor};
 use zabsim_programs::{Event as GuestEvent, Output};
 
 impl Simulator {
-    /// Creates a host for each copy of each program. Nothing starts yet. With `pauses_python`, the
-    /// runs can share the imports of Python programs.
+    /// Creates a host for each copy of each program. Nothing starts yet. With `images`, Python
+    /// starts from images, and so do the JVMs that it lists.
     pub(crate) fn add_programs(
         &mut self,
         mut specs: Vec<ProgramSpec>,
-        pauses_python: bool,
+        images: Option<&Preloads>,
     ) -> Result<(), String> {
         // A fault that never heals requires no recovery.
         if !self.plan.heals_completely() {
@@ -33,9 +34,10 @@ impl Simulator {
             }
         };
         hosts.add_programs(&self.plan, self.seed, specs, &self.branches.checkpoint_use)?;
-        if pauses_python {
+        if let Some(preloads) = images {
             // The runs of a warm-up already share their hash seeds.
             hosts.use_python_images((!self.branches.is_warming_up()).then_some(self.seed));
+            hosts.use_preloads(preloads);
         }
         Ok(())
     }

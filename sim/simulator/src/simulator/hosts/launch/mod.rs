@@ -31,6 +31,9 @@ use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
 /// The path at which every host sees its own directory.
 pub(crate) const HOST_DIRECTORY: &str = "/host";
 
+/// The only environment variable whose value depends on the seed.
+pub(crate) const HASH_SEED: &str = "PYTHONHASHSEED";
+
 /// Returns the shortest time from any sender to a host, in microseconds.
 pub(crate) fn min_latency_us(plan: &Plan) -> u64 {
     plan.environment

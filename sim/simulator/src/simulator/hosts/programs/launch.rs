@@ -5,7 +5,7 @@ use super::placeholders::{HOST_ADDRESS, Placeholders};
 use crate::simulator::hosts::Hosts;
 use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{
-    HOST_DIRECTORY, command, files, new_host, set, set_cpu_limits, set_environment,
+    HASH_SEED, HOST_DIRECTORY, command, files, new_host, set, set_cpu_limits, set_environment,
 };
 use crate::spec::{Action, HostOptions, Plan, ProcessSettings, ProgramKind, streams};
 use std::path::{Path, PathBuf};
@@ -78,7 +78,7 @@ fn sample_hash_seed(launch: &mut Launch, stream: &mut Stream) {
     // Always use ten digits. The length of the environment affects memory addresses, and it should
     // not vary with the seed.
     let hash_seed = 1_000_000_000 + stream.below(3_000_000_000);
-    set(launch, "PYTHONHASHSEED".to_string(), hash_seed.to_string());
+    set(launch, HASH_SEED.into(), hash_seed.to_string());
 }
 
 impl Hosts {
