@@ -24,6 +24,8 @@ use std::sync::atomic::Ordering::SeqCst;
 const MAX_FORCED_PREEMPTIONS: u32 = 8;
 /// The number of instructions to single-step for each millisecond of a stall.
 const STEPS_PER_MS: u32 = 4;
+/// The ratio of a spinning thread's next suspension to its earlier ones, during a preemption.
+const BACKOFF_FACTOR: u64 = 8;
 
 impl Task {
     /// Handles the watchdog's signal that the running thread has stalled. Starts a probe, preempts
@@ -46,9 +48,13 @@ impl Task {
                     .values()
                     .any(|thread| matches!(thread.wait, Wait::Files(_)));
             if can_be_unblocked {
-                // Stepping is slow, so look for long loops only after a long stall.
+                // Stepping is slow, so look for long loops only after a long stall, or if the
+                // thread probably waits for a preempted one.
                 let stalled_ms = watch_word(watch::STALLED_MS).load(SeqCst) as u32;
-                let max_steps = stalled_ms.saturating_mul(STEPS_PER_MS).min(MAX_LOOP_LENGTH);
+                let max_steps = match self.preempted_until() {
+                    0 => stalled_ms.saturating_mul(STEPS_PER_MS).min(MAX_LOOP_LENGTH),
+                    _ => MAX_LOOP_LENGTH,
+                };
                 self.start_probe(context, LoopSearch::for_spin_loop(max_steps), 0);
             }
         } else if let Some(found) = self.counting_loop.take().filter(|it| it.calls == calls) {
@@ -124,7 +130,11 @@ impl Task {
                 if waited_ns > self.setup.busy {
                     return self.report_hung(context);
                 }
-                let duration = (waited_ns / 4).max(TIME_SLICE);
+                // Each probe is expensive, so back off quickly until a preempted thread resumes.
+                let preempted_ns = self.preempted_until().saturating_sub(self.now);
+                let duration = (waited_ns / 4)
+                    .max(preempted_ns.min(waited_ns * BACKOFF_FACTOR))
+                    .max(TIME_SLICE);
                 self.suspend_spinner(context, duration);
                 self.start_probe(context, next_search, waited_ns + duration);
             }
