@@ -141,6 +141,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Find bugs that other projects have since fixed",
             ),
             task(
+                "native",
+                "tests/native/run.py",
+                "Confirm failures on real processes, without the simulator",
+            ),
+            task(
                 "checkpoints",
                 "tests/xtask/scripts/checkpoints",
                 "Compare runs from checkpoints with cold runs",
