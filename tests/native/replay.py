@@ -129,10 +129,10 @@ class Replay:
         if not isinstance(host, Copy) or code and self.timeline.origin is None:
             raise ReplayError(f"{host.name} exited with code {code}\n"
                               f"hint: its output is in {self.out / 'timeline.txt'}")
-        if code and host.program.restart_s is None:
-            self.checks.fail(f"crashed: {host.name} exited with code {code}")
-        elif code and host.program.restart_s is not None:
+        if code and host.program.restart_s is not None:
             self.restart_at[host] = time.monotonic() + host.program.restart_s
+        elif code or host.program.is_service:
+            self.checks.fail(f"exit: {host.name} exited with code {code}")
 
     def poll(self) -> None:
         for host in (*self.servers, *self.copies):

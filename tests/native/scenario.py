@@ -14,8 +14,8 @@ import sites
 
 Table = dict[str, Any]
 
-# These only describe the scenario, or control the simulator's scheduling and its built-in clients.
-IGNORED_KEYS = "name about seed branch preemptions session_timeout"
+# These describe the scenario, or control the simulator's scheduling, warnings and built-in clients.
+IGNORED_KEYS = "name about seed branch preemptions strict session_timeout"
 UNITS_S = {"us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 HOST_ACTIONS = ("crash", "pause")
 PROGRAM_ACTIONS = ("client_crash", "client_pause", "client_move", "client_cut", "client_stall")
@@ -62,6 +62,7 @@ class Program:
     copies: list[str]
     command: list[str]
     environment: dict[str, str]
+    is_service: bool
     restart_s: float | None
     claims: list[Claim]
     expectations: list[Expectation]
@@ -159,7 +160,9 @@ def read_expectation(table: Table) -> Expectation:
 
 
 def read_program(table: Table) -> Program:
-    allow_keys(table, "program.", "name run copies environment restart claims expect")
+    allow_keys(table, "program.", "name run copies environment kind restart claims expect")
+    if table.get("kind", "service") != "service":
+        unsupported(f'`program.kind = "{table["kind"]}"`')
     name, count, environment = table["name"], table.get("copies", 1), table.get("environment", {})
     if not re.fullmatch(r"\w[\w.-]*", name):
         raise ValueError(f'invalid program name "{name}"')
@@ -171,6 +174,7 @@ def read_program(table: Table) -> Program:
         copies=[name] if count == 1 else [f"{name}-{number + 1}" for number in range(count)],
         command=table["run"],
         environment=environment,
+        is_service="kind" in table,
         restart_s=optional_seconds(table.get("restart")),
         claims=[read_claim(claim) for claim in listed(table.get("claims", []))],
         expectations=[read_expectation(entry) for entry in table.get("expect", [])],
