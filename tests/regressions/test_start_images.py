@@ -36,6 +36,16 @@ public class App {
     }
 }
 """
+JAVA_INSTALLER = """
+import java.nio.file.*;
+
+public class Installer {
+    public static void main(String[] arguments) throws Exception {
+        Files.copy(Path.of(arguments[0]), Path.of(arguments[1]));
+        if (arguments.length > 2) System.out.println(Class.forName(arguments[2]));
+    }
+}
+"""
 
 
 def count_opens(path, action):
@@ -86,6 +96,8 @@ def test_each_start_of_python_sees_its_own_values(project, value):
 @pytest.mark.parametrize(("text", "expected"), [
     ("random.seed(1); time.sleep(0.1); print(random.randrange(1000))", "137"),
     ("old = random.getstate(); time.sleep(0.1); print(old == random.getstate())", "True"),
+    ("old = __import__('copy').copy(random._inst); time.sleep(0.1)\n"
+     "print(old.random() == random.random())", "True"),
     ("print(round(logging.makeLogRecord({}).relativeCreated / 100))", "0"),
     ("threading.Event().wait(1); print(round(time.time() - logging._startTime))", "1"),
 ])
@@ -115,7 +127,8 @@ def test_a_changed_file_outside_the_host_discards_the_image(project, real_direct
 def classes(tmp_path_factory):
     directory = tmp_path_factory.mktemp("classes")
     (directory / "App.java").write_text(JAVA_APP)
-    subprocess.run(["javac", "App.java"], cwd=directory, check=True)
+    (directory / "Installer.java").write_text(JAVA_INSTALLER)
+    subprocess.run(["javac", "App.java", "Installer.java"], cwd=directory, check=True)
     return directory
 
 
@@ -175,7 +188,25 @@ def test_a_jvm_without_a_warm_up_is_preloaded_and_keeps_its_random_numbers(
     pattern = re.compile(r"prints: random ([\d.]+).*?prints: started (\w+)")
     starts = [pattern.findall(it) for it in reports.splitlines()]
     assert [[it[1] for it in run] for run in starts] == [
-        [preloaded] * 2 for preloaded in ("true", "false", "true", "true")
+        [preloaded] * 2 for preloaded in ("false", "true", "true", "true")
     ]
     assert len({it[0] for run in starts for it in run}) == 8
     assert project.hashes("--seed", "4") == [json.loads(reports.splitlines()[-1])["trace_hash"]]
+
+
+def test_a_jvm_can_install_a_part_of_its_class_path(project, classes):
+    project.write("classes/Installer.class", "").write_bytes(
+        (classes / "Installer.class").read_bytes())
+    subprocess.run(["jar", "cf", project.directory / "a.jar", "App.class"], cwd=classes, check=True)
+    run = ["java", "-cp", "{here}/classes:/b.jar", "Installer", "{here}/a.jar", "/b.jar", "App"]
+    project.scenario({"name": "app", "run": run, "copy_on_write": True, "user": "0"})
+    project.zabsim("run", "app.toml", "--seed", "3")
+
+
+def test_a_rehearsal_changes_no_file_outside_its_hosts(project, classes, real_directory):
+    copy = real_directory(Path.home()) / "copy"
+    shutil.copytree(classes, project.directory / "classes")
+    run = ["java", "-cp", "{here}/classes", "Installer", "{here}/classes/App.java", str(copy)]
+    project.scenario({"name": "app", "run": run})
+    project.zabsim("run", "app.toml", "--seed", "3")
+    assert copy.read_text() == JAVA_APP

@@ -87,6 +87,9 @@ pub struct Options {
     /// Whether Python pauses before its first system call that depends on the start.
     #[doc(hidden)]
     pub pauses_python: bool,
+    /// Whether to end the program before it changes a file outside its own directories.
+    #[doc(hidden)]
+    pub protects_outside_files: bool,
     /// How to show this machine's files to the replay of a saved run. The executable and `PATH`
     /// must have this machine's paths, and all other settings those of the saved run.
     #[doc(hidden)]

@@ -1,14 +1,19 @@
 //! Decides whether a run's JVMs start from images although it has no warm-up.
 //!
-//! They then preload the classes of the fault-free control run. No code of the program runs before
-//! its start, so each seed keeps its own startup, with its races, random numbers and faults.
+//! They then preload the classes of a short fault-free *rehearsal*. No code of the program runs
+//! before its start, so each seed keeps its own startup, with its races, random numbers and faults.
 
 use super::commands::resolve_commands;
+use crate::spec::Plan;
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{Branching, Plan, WarmUp};
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
+
+/// One seed in this many loads its classes lazily, and has its own order of `Set.of`. That includes
+/// the default seed, because a single run gains nothing from an image. The number is prime to the
+/// other cycles of seeds.
+const SEEDS_PER_LAZY_RUN: u64 = 9;
 
 /// The length up to which a script is searched for a `java` command.
 const SCRIPT_BYTES_MAX: u64 = 1 << 16;
@@ -17,13 +22,12 @@ const SCRIPT_BYTES_MAX: u64 = 1 << 16;
 pub(super) fn is_useful(plan: &Plan, seed: u64, programs: &[ProgramSpec]) -> bool {
     // A campaign gives these a warm-up.
     let has_startup = |it: &ProgramSpec| it.host.delays_faults() || it.host.layers.has_image();
-    // The seeds that would have no warm-up also test a JVM that loads its classes lazily.
-    let shared = Branching {
-        warm_up: Some(WarmUp::default()),
-        points: plan.branching.points.clone(),
-    };
-    plan.branching.warm_up.is_none()
-        && shared.for_seed(seed).warm_up.is_some()
+    let points = &plan.branching.points;
+    let first_seed = points.first().map_or(seed, |it| it.parent_seed);
+    first_seed % SEEDS_PER_LAZY_RUN != 1
+        && plan.branching.warm_up.is_none()
+        // The rehearsal would also start those servers, which cost more than the programs.
+        && plan.ensemble.real_servers.is_none()
         && !programs.iter().any(has_startup)
         && may_start_jvm(programs)
 }

@@ -66,6 +66,8 @@ pub(super) struct Monitor {
     pub(super) heals_at: Option<Time>,
     /// Whether the check commands run, and the programs must meet their goals.
     pub(super) is_complete: bool,
+    /// Whether the run has no recovery period, and must not change a file outside its hosts.
+    pub(super) is_rehearsal: bool,
     /// The classes with which the JVMs start.
     pub(super) preloads: Preloads,
     /// Is called after the recovery period, and may continue the run.
@@ -170,6 +172,11 @@ fn run_phases(
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;
     }
+    if monitor.as_ref().is_some_and(|it| it.is_rehearsal)
+        && let Some(hosts) = &mut live.simulator.hosts
+    {
+        hosts.protect_outside_files();
+    }
     if let Some(selection) = aimed
         && let Some(hosts) = &mut live.simulator.hosts
     {
@@ -265,10 +272,14 @@ fn run_recovery(
     live: &mut Live<'_>,
     recovery_us: u64,
     examines_tree: bool,
-    monitor: Option<Monitor>,
+    mut monitor: Option<Monitor>,
     (may_continue, skips_checks): (MayContinue<'_>, &mut dyn FnMut(&Supervisor) -> bool),
 ) -> Option<()> {
     live.heal();
+    if let Some(monitor) = monitor.take_if(|it| it.is_rehearsal) {
+        (monitor.after_recovery)(live);
+        return None;
+    }
     live.simulator.supervise(Input::EndFaults);
     let session_us = longest_session_us(live.simulator);
     if session_us > 0 {

@@ -75,6 +75,8 @@ pub struct Setup {
     pub standbys: Vec<Standby>,
     /// Whether [`Event::Paused`] precedes the first system call that depends on the start.
     pub pauses_python: bool,
+    /// Whether to end the program before it changes a file outside its own directories.
+    pub protects_outside_files: bool,
     /// The host's root file system. With `None`, the program uses the machine's files directly.
     pub root: Option<Root>,
     /// The native directory for the host's copies of the machine's files, which is part of its
@@ -109,7 +111,7 @@ encode_struct!(Setup {
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
     health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwards namespace
     full_name kubelet
-    standbys pauses_python
+    standbys pauses_python protects_outside_files
 });
 
 impl Setup {

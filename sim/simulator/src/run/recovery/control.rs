@@ -25,16 +25,14 @@ const DURATION_US: u64 = 60_000_000;
 /// The number of control runs that a process remembers.
 const REMEMBERED_MAX: usize = 64;
 
-/// The results of a control run.
+/// The results of a control run and of its rehearsal. Each is locked while it is computed.
 #[derive(Default)]
-struct Known {
-    steady_state: Option<SteadyState>,
-    /// `None` unless this process has executed the run.
-    preloads: Option<Preloads>,
+struct Results {
+    steady_state: Mutex<Option<SteadyState>>,
+    preloads: Mutex<Option<Preloads>>,
 }
 
-/// The results, which are locked while the run executes.
-type Slot = Arc<Mutex<Known>>;
+type Slot = Arc<Results>;
 
 /// The latest control runs, by the hash of their definitions.
 static REMEMBERED: Mutex<VecDeque<(u128, Slot)>> = Mutex::new(VecDeque::new());
@@ -103,48 +101,46 @@ impl<'a> Control<'a> {
 
     /// Whether the run has been executed, and has passed.
     pub(super) fn has_passed(&self) -> bool {
-        matches!(lock(&self.slot).steady_state, Some(Ok(_)))
+        lock(&self.slot.steady_state)
+            .as_ref()
+            .is_some_and(Result::is_ok)
     }
 
     /// Executes the run, unless that has happened before.
     pub(super) fn steady_state(&self) -> SteadyState {
-        let mut known = lock(&self.slot);
-        if let Some(result) = &known.steady_state {
-            return result.clone();
+        let mut slot = lock(&self.slot.steady_state);
+        if let Some(known) = &*slot {
+            return known.clone();
         }
         let mut shared = SharedControls::lock();
-        if let Some(result) = shared.as_mut().and_then(|it| it.find(self.key)) {
-            return known.steady_state.insert(result).clone();
+        if let Some(known) = shared.as_mut().and_then(|it| it.find(self.key)) {
+            return slot.insert(known).clone();
         }
-        let result = self.execute(&mut known);
-        if let Some((shared, result)) = shared.as_mut().zip(known.steady_state.as_ref()) {
-            shared.add(self.key, result);
-        }
-        result
-    }
-
-    /// Returns the classes that the run's JVMs load. Executes it, unless this process has done so.
-    pub(super) fn preloads(&self) -> Preloads {
-        let mut known = lock(&self.slot);
-        if known.preloads.is_none() {
-            _ = self.execute(&mut known);
-        }
-        known.preloads.clone().unwrap_or_default()
-    }
-
-    /// Executes the run. Stores its results in `known`, unless the real machine had a problem.
-    fn execute(&self, known: &mut Known) -> SteadyState {
+        let is_long = self.extension_us > 0;
         let schedule = Schedule::Control {
             extension_us: self.extension_us,
         };
-        let seed = SEEDS[usize::from(self.extension_us > 0)];
+        let seed = SEEDS[usize::from(is_long)];
         let (mut outcome, seen) = self.executor.execute(&self.plan, seed, schedule);
         let result = self.evaluate(&mut outcome, seen.as_ref());
         if machine::problem_of(&outcome.report).is_none() {
-            known.steady_state = Some(result.clone());
-            known.preloads = Some(seen.map(|it| it.preloads).unwrap_or_default());
+            shared.iter_mut().for_each(|it| it.add(self.key, &result));
+            *slot = Some(result.clone());
         }
         result
+    }
+
+    /// Returns the classes that the JVMs load in a [`Schedule::Rehearsal`] of this run.
+    pub(super) fn preloads(&self) -> Preloads {
+        let mut slot = lock(&self.slot.preloads);
+        if slot.is_none() {
+            let (outcome, seen) =
+                (self.executor).execute(&self.plan, SEEDS[0], Schedule::Rehearsal);
+            if machine::problem_of(&outcome.report).is_none() {
+                *slot = Some(seen.map(|it| it.preloads).unwrap_or_default());
+            }
+        }
+        slot.clone().unwrap_or_default()
     }
 
     fn evaluate(&self, outcome: &mut RunOutcome, seen: Option<&Observation>) -> SteadyState {

@@ -14,10 +14,14 @@ use crate::spec::{Continuation, FaultSelection, Plan, Signal};
 use std::any::Any;
 use std::fmt::Debug;
 use std::sync::mpsc;
+use zabsim_types::Time;
 
 /// The time before the second observation of a continued run, in microseconds. Each observation reads
 /// the whole history, so the later intervals double.
 const FIRST_INTERVAL_US: u64 = 4_000_000;
+
+/// The time at which a rehearsal ends.
+const REHEARSAL_END: Time = Time::from_ms(15_000);
 
 /// The programs of the built-in clients, and a value that must outlive their run.
 type ClientPrograms = (Vec<Program>, Box<dyn Any>);
@@ -46,6 +50,9 @@ pub(super) enum Schedule {
     Ordinary,
     /// It has no faults, and continues for `extension_us` after the recovery period.
     Control { extension_us: u64 },
+    /// It is the beginning of a control run, and only collects the classes that JVMs load. It can
+    /// precede the ordinary run, so it ends before it changes a file outside a host.
+    Rehearsal,
     /// It continues until the suspected properties hold, but for at most `limit_us`.
     Continuation { suspicion: Suspicion, limit_us: u64 },
     /// It repeats a saved continuation.
@@ -60,8 +67,10 @@ impl Schedule {
             heals_at: match &self {
                 Schedule::Continuation { suspicion: it, .. } => it.skips_faults.then_some(it.at),
                 Schedule::Replay(it) => it.skips_faults_from,
+                Schedule::Rehearsal => Some(REHEARSAL_END),
                 _ => None,
             },
+            is_rehearsal: matches!(self, Schedule::Rehearsal),
             is_complete: matches!(self, Schedule::Ordinary),
             preloads,
             after_recovery: Box::new(move |live| _ = sender.send(self.follow(live))),
@@ -78,10 +87,14 @@ impl Schedule {
         let (suspicion, limit_us) = match self {
             Schedule::Ordinary => return observe_at(live, live.now()),
             Schedule::Control { extension_us } => {
-                let mut seen = observe_at(live, live.now().plus(extension_us));
+                return observe_at(live, live.now().plus(extension_us));
+            }
+            Schedule::Rehearsal => {
                 let hosts = live.simulator.hosts.as_mut();
-                seen.preloads = hosts.map(|it| it.take_preloads()).unwrap_or_default();
-                return seen;
+                return Observation {
+                    preloads: hosts.map(|it| it.take_preloads()).unwrap_or_default(),
+                    ..Observation::default()
+                };
             }
             Schedule::Replay(it) => return observe_at(live, it.end),
             Schedule::Continuation {
@@ -141,7 +154,7 @@ impl Executor<'_> {
         seed: u64,
         schedule: Schedule,
     ) -> (RunOutcome, Option<Observation>) {
-        let is_control = matches!(schedule, Schedule::Control { .. });
+        let is_control = matches!(schedule, Schedule::Control { .. } | Schedule::Rehearsal);
         let execute = |checkpoints| {
             let mut options = self.options.for_another_execution();
             options.context.checkpoints = checkpoints;

@@ -42,7 +42,7 @@ pub(super) struct Observation {
     pub(super) end: Time,
     /// The number of each named member.
     pub(super) members: BTreeMap<String, usize>,
-    /// The classes that the JVMs have loaded. Only a control run collects them.
+    /// The classes that the JVMs have loaded. Only a rehearsal collects them.
     pub(super) preloads: Preloads,
 }
 

@@ -48,6 +48,7 @@ pub(super) fn record_step(
                 capture.update(|it| _ = it.unknown_names.insert(name.clone()))
             }
             Event::ClassLoaded { name, bytes } => classes.add(name, *bytes),
+            Event::File { event } => classes.observe(event),
             Event::LoadsClasses { invocation } => classes.select(invocation),
             &Event::Resources {
                 threads,

@@ -1,8 +1,8 @@
 //! Chooses the classes that a JVM loads in advance. The choice depends only on the warm-up or the
-//! control run, so it is the same with and without a checkpoint.
+//! rehearsal, so it is the same with and without a checkpoint.
 
 use super::launch::{HASH_SEED, set};
-use super::loaded_classes::Classes;
+use super::loaded_classes::{Classes, installs_code};
 use super::{Host, Hosts};
 use crate::spec::ProgramKind;
 use std::collections::BTreeMap;
@@ -49,6 +49,13 @@ fn has_java_agent(host: &Host, classes: &Classes) -> bool {
 }
 
 impl Hosts {
+    /// Ends the run before a program changes a file that outlasts it.
+    pub(crate) fn protect_outside_files(&mut self) {
+        for host in self.program_hosts() {
+            self.machine(host).options.protects_outside_files = true;
+        }
+    }
+
     /// Returns the standbys for the JVMs that have run. Call it when no host will start again.
     pub(crate) fn take_preloads(&mut self) -> Preloads {
         self.preload_classes();
@@ -85,7 +92,7 @@ impl Hosts {
         for (host, machine) in self.machines.iter_mut().enumerate() {
             let Some(machine) = machine else { continue };
             let mut commands = std::mem::take(&mut machine.classes).0;
-            commands.retain(|it| !has_java_agent(machine, &it.1));
+            commands.retain(|it| !has_java_agent(machine, &it.1) && !installs_code(&it.1));
             commands.sort_by_key(|it| it.1.len());
             let largest = commands.last().into_iter().flat_map(|it| it.1.clone());
             loaded.entry(program_of(host)).or_default().extend(largest);

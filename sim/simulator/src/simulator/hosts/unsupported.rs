@@ -114,6 +114,7 @@ impl Hosts {
     pub(crate) fn end_preemptions(&mut self, _: &mut Queue, _: Time, _: &Plan) {}
     pub(crate) fn use_jvm_images(&mut self, _: &Plan) {}
     pub(crate) fn reseed(&mut self, _: u64) {}
+    pub(crate) fn protect_outside_files(&mut self) {}
     pub(crate) fn take_preloads(&mut self) -> Preloads {
         Preloads
     }

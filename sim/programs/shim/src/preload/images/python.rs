@@ -94,12 +94,12 @@ fn classify_frame(api: Reentry<'_>) -> Option<Caller> {
     })
 }
 
-/// Whether source code may call `random.getstate`. The shim could not replace that copy of the
-/// state.
+/// Whether source code may call `random.getstate`, or use the generator itself. The shim could not
+/// replace a copy of the state.
 fn may_copy_generator(code: &[u8]) -> bool {
     let mentions = |text: &str| {
-        text.match_indices("getstate")
-            .any(|it| !text[..it.0].ends_with('_'))
+        let mut calls = text.match_indices("getstate");
+        calls.any(|it| !text[..it.0].ends_with('_')) || text.contains("random._inst")
     };
     !code.starts_with(b"\x7fELF") && mentions(&String::from_utf8_lossy(code))
 }

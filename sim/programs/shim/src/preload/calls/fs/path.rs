@@ -483,8 +483,12 @@ impl Task {
             }
             _ => {}
         }
+        let is_outside = matches!(path.area, Area::Machine | Area::Shared);
+        if is_outside && self.setup.protects_outside_files {
+            self.fail("it would change a file outside its host");
+        }
         let result = self.with_privileges(path, operation)?;
-        if matches!(path.area, Area::Machine | Area::Shared) {
+        if is_outside {
             self.report_outside_write(path.visible.clone());
         }
         Ok(result)
