@@ -20,16 +20,13 @@ const SCRIPT_BYTES_MAX: u64 = 1 << 16;
 
 /// Whether the run with `seed` should preload classes. A wrong guess only costs time.
 pub(super) fn is_useful(plan: &Plan, seed: u64, programs: &[ProgramSpec]) -> bool {
-    // A campaign gives these a warm-up.
-    let has_startup = |it: &ProgramSpec| it.host.delays_faults() || it.host.layers.has_image();
     let points = &plan.branching.points;
     let first_seed = points.first().map_or(seed, |it| it.parent_seed);
     first_seed % SEEDS_PER_LAZY_RUN != 1
         && plan.branching.warm_up.is_none()
-        // The rehearsal would also start those servers, which cost more than the programs.
-        && plan.ensemble.real_servers.is_none()
-        && !programs.iter().any(has_startup)
-        && may_start_jvm(programs)
+        // A campaign gives these a warm-up.
+        && !programs.iter().any(|it| it.host.delays_faults())
+        && (programs.iter().any(|it| it.host.layers.has_image()) || may_start_jvm(programs))
 }
 
 fn may_start_jvm(programs: &[ProgramSpec]) -> bool {
