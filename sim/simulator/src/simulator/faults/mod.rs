@@ -41,7 +41,6 @@ use clients::Disruption;
 use network::Flap;
 use periods::Period;
 pub(super) use state::Faults;
-use state::NextStep;
 use zabsim_types::internal::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::recording::Lane;
 use zabsim_types::timeline::TimelineEvent;
@@ -63,6 +62,19 @@ pub(crate) struct Injection {
     is_undone: bool,
     /// A description of what the fault did, for the timeline entry of its end.
     action: String,
+}
+
+/// The work that remains of a fault.
+enum NextStep {
+    Upgrade(upgrade::ServerUpgrade),
+    /// A rollout or an eviction of servers.
+    Disruption(pods::Disruption),
+    /// A new ensemble, which waits for the end of a server's step.
+    Replacement(replacement::Replacement),
+    /// The program of an operator that is about to connect.
+    Operator(crate::environment::program::Program),
+    /// The next change of the flapping links.
+    Flap,
 }
 
 /// An action that undoes one effect of an injection.

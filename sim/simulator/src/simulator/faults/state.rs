@@ -1,11 +1,10 @@
 //! The state of fault injection, and the operations that other subsystems can perform on it.
 
-use super::Injection;
 use super::clients::Disruption;
 use super::periods::{FaultPeriods, Period};
+use super::{Injection, NextStep};
 use crate::environment::event_queue::{Event, Queue};
 use crate::environment::membership::non_members;
-use crate::environment::program::Program;
 use crate::environment::starting_tree::StartingTree;
 use crate::faults::Nemesis;
 use crate::faults::damage_budget::DamageBudget;
@@ -14,19 +13,6 @@ use crate::spec::{Plan, quorum_config};
 use std::collections::BTreeMap;
 use zabsim_collections::LookupSet;
 use zabsim_types::{ProgramId, ServerId, Time};
-
-/// The work that remains of a fault.
-pub(super) enum NextStep {
-    Upgrade(super::upgrade::ServerUpgrade),
-    /// A rollout or an eviction of servers.
-    Disruption(super::pods::Disruption),
-    /// A new ensemble, which waits for the end of a server's step.
-    Replacement(super::replacement::Replacement),
-    /// The program of an operator that is about to connect.
-    Operator(Program),
-    /// The next change of the flapping links.
-    Flap,
-}
 
 /// The pending, active and past faults of a run.
 pub(crate) struct Faults {
