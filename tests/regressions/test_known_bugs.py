@@ -80,7 +80,7 @@ def measure(cli, monkeypatch, directory, verdicts, on_poll=lambda: None):
     monkeypatch.setattr("harness.campaign.SHUTDOWN_TIMEOUT_S", 0)
     monkeypatch.setattr("harness.campaign.tree_cpu_s", lambda _: on_poll() or 1)
     trial = cli.Trial(cli.load_bugs()["kazoo-374"], "fixed", budget_s=1)
-    cli.measure(zabsim, release, [trial], directory)
+    cli.measure(zabsim, release, [trial], directory, seed=1)
     return trial
 
 
