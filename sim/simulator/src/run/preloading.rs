@@ -20,9 +20,7 @@ const SCRIPT_BYTES_MAX: u64 = 1 << 16;
 
 /// Whether the run with `seed` should preload classes. A wrong guess only costs time.
 pub(super) fn is_useful(plan: &Plan, seed: u64, programs: &[ProgramSpec]) -> bool {
-    let points = &plan.branching.points;
-    let first_seed = points.first().map_or(seed, |it| it.parent_seed);
-    first_seed % SEEDS_PER_LAZY_RUN != 1
+    plan.branching.first_seed(seed) % SEEDS_PER_LAZY_RUN != 1
         && plan.branching.warm_up.is_none()
         // A campaign gives these a warm-up.
         && !programs.iter().any(|it| it.host.delays_faults())
@@ -31,12 +29,14 @@ pub(super) fn is_useful(plan: &Plan, seed: u64, programs: &[ProgramSpec]) -> boo
 
 fn may_start_jvm(programs: &[ProgramSpec]) -> bool {
     let mut arguments = programs.iter().flat_map(|it| &it.run);
+    if arguments.any(|it| names_java(it.as_bytes())) {
+        return true;
+    }
     let mut commands = resolve_commands(programs, None)
         .unwrap_or_default()
         .commands;
     commands.dedup_by(|one, other| one.target == other.target);
-    arguments.any(|it| names_java(it.as_bytes()))
-        || (commands.iter()).any(|it| it.target.ends_with("java") || is_java_script(&it.target))
+    (commands.iter()).any(|it| it.target.ends_with("java") || is_java_script(&it.target))
 }
 
 /// Whether `path` is a script that mentions the `java` command.

@@ -48,10 +48,9 @@ pub(crate) struct Branches {
 impl Branches {
     /// Creates the state at the start of the run with `run_seed`. The warm-up's seed must be set.
     pub(crate) fn new(branching: &Branching, run_seed: u64, has_programs: bool) -> Branches {
-        let first_parent = branching.points.first().map(|point| point.parent_seed);
         let warm_up = branching.warm_up;
         Branches {
-            seed: (warm_up.and_then(|it| it.seed).or(first_parent)).unwrap_or(run_seed),
+            seed: (warm_up.and_then(|it| it.seed)).unwrap_or(branching.first_seed(run_seed)),
             run_seed,
             warm_up_us: warm_up.map(|it| it.delay_us(has_programs)),
             has_programs,

@@ -89,13 +89,18 @@ impl Branching {
         self.warm_up.is_none() && self.points.is_empty()
     }
 
+    /// Returns the seed that the run with `seed` uses before its first branch point.
+    pub(crate) fn first_seed(&self, seed: u64) -> u64 {
+        self.points.first().map_or(seed, |point| point.parent_seed)
+    }
+
     /// Decides the warm-up of the run with `seed`, unless the warm-up's seed is already set.
     ///
     /// [`SEEDS_PER_WARM_UP`] consecutive seeds get the same warm-up, except that one in
     /// [`SEEDS_PER_COLD_RUN`] gets none. For a run with branch points, the `parent_seed` of the
     /// first point decides instead of `seed`.
     pub fn for_seed(mut self, seed: u64) -> Branching {
-        let seed = self.points.first().map_or(seed, |point| point.parent_seed);
+        let seed = self.first_seed(seed);
         if let Some(warm_up) = self.warm_up.as_mut().filter(|it| it.seed.is_none()) {
             warm_up.seed = Some(seed / SEEDS_PER_WARM_UP);
             if seed % SEEDS_PER_COLD_RUN == COLD_REMAINDER {

@@ -8,45 +8,48 @@ use zabsim_programs::internal::Invocation;
 /// because a script runs its tools before its service.
 const STANDBYS_MAX: usize = 4;
 
-/// An entry of [`Classes`] that no class can have. See [`installs_code`].
-const INSTALLS_CODE: &str = "/";
-
 /// The sizes of classes, by name.
 pub(super) type Classes = BTreeMap<String, u32>;
 
-/// The classes of each `java` command of a host. The command that loaded one most recently is last.
+/// One `java` command of a host.
 #[derive(Default)]
-pub(super) struct LoadedClasses(pub(super) Vec<(Invocation, Classes)>);
-
-/// Whether a JAR or a class file was written after the JVM with these `classes` had started. A
-/// standby would have opened its class path too early.
-pub(super) fn installs_code(classes: &Classes) -> bool {
-    classes.contains_key(INSTALLS_CODE)
+pub(super) struct JavaCommand {
+    pub(super) invocation: Invocation,
+    pub(super) classes: Classes,
+    /// Whether a JAR or a class file was written after the JVM had started. A standby would have
+    /// opened its class path too early.
+    pub(super) installs_code: bool,
 }
+
+/// The `java` commands of a host. The one that loaded a class most recently is last.
+#[derive(Default)]
+pub(super) struct LoadedClasses(pub(super) Vec<JavaCommand>);
 
 impl LoadedClasses {
     /// Notes a change to a file of the host.
     pub(super) fn observe(&mut self, event: &FileEvent) {
-        if let FileEvent::Linked { path: name, .. }
-        | FileEvent::Renamed { to: name, .. }
-        | FileEvent::Wrote { name, .. } = event
-            && (name.ends_with(b".jar") || name.ends_with(b".class"))
+        if let Some(command) = self.0.last_mut()
+            && let FileEvent::Linked { path: name, .. }
+            | FileEvent::Renamed { to: name, .. }
+            | FileEvent::Wrote { name, .. } = event
         {
-            self.add(INSTALLS_CODE, 0);
+            command.installs_code |= name.ends_with(b".jar") || name.ends_with(b".class");
         }
     }
 
     /// Attributes the next classes to `invocation`.
     pub(super) fn select(&mut self, invocation: &Invocation) {
-        let known = self.0.extract_if(.., |it| it.0 == *invocation).next();
-        self.0
-            .push(known.unwrap_or_else(|| (invocation.clone(), Classes::new())));
+        let known = (self.0.extract_if(.., |it| it.invocation == *invocation)).next();
+        self.0.push(known.unwrap_or_else(|| JavaCommand {
+            invocation: invocation.clone(),
+            ..JavaCommand::default()
+        }));
         self.0.drain(..self.0.len().saturating_sub(STANDBYS_MAX));
     }
 
     pub(super) fn add(&mut self, name: &str, bytes: u32) {
-        if let Some((_, classes)) = self.0.last_mut() {
-            classes.insert(name.into(), bytes);
+        if let Some(command) = self.0.last_mut() {
+            command.classes.insert(name.into(), bytes);
         }
     }
 }

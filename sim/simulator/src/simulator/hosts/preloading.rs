@@ -2,7 +2,7 @@
 //! rehearsal, so it is the same with and without a checkpoint.
 
 use super::launch::{HASH_SEED, set};
-use super::loaded_classes::{Classes, installs_code};
+use super::loaded_classes::Classes;
 use super::{Host, Hosts};
 use crate::spec::ProgramKind;
 use std::collections::BTreeMap;
@@ -92,13 +92,16 @@ impl Hosts {
         for (host, machine) in self.machines.iter_mut().enumerate() {
             let Some(machine) = machine else { continue };
             let mut commands = std::mem::take(&mut machine.classes).0;
-            commands.retain(|it| !has_java_agent(machine, &it.1) && !installs_code(&it.1));
-            commands.sort_by_key(|it| it.1.len());
-            let largest = commands.last().into_iter().flat_map(|it| it.1.clone());
+            commands.retain(|it| !has_java_agent(machine, &it.classes) && !it.installs_code);
+            commands.sort_by_key(|it| it.classes.len());
+            let largest = commands
+                .last()
+                .into_iter()
+                .flat_map(|it| it.classes.clone());
             loaded.entry(program_of(host)).or_default().extend(largest);
-            let standbys = commands.into_iter().map(|(invocation, classes)| Standby {
-                invocation,
-                classes: classes.into_iter().collect(),
+            let standbys = commands.into_iter().map(|it| Standby {
+                invocation: it.invocation,
+                classes: it.classes.into_iter().collect(),
             });
             machine.options.standbys = standbys.collect();
         }

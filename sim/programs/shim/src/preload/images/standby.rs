@@ -69,8 +69,8 @@ impl Task {
         arguments: &[Vec<u8>],
         environment: &[Vec<u8>],
     ) -> Option<Invocation> {
-        let mut environment = environment.to_vec();
-        environment.retain(|it| Some(it) != self.debugger_variable());
+        let (mut environment, omitted) = (environment.to_vec(), self.debugger_variable());
+        environment.retain(|it| Some(it) != omitted);
         let (blocked, process) = (self.thread().mask, self.process());
         if process.image.executable.is_empty() {
             return Some(Invocation::default());
