@@ -235,11 +235,14 @@ impl Task {
             }
             return result;
         };
-        if let Some(thread) = self.threads.get_mut(&child) {
-            thread.native_id = native_id as i32;
-        }
-        if let Some(process) = self.processes.get_mut(&child) {
-            process.native_id = native_id as i32;
+        // A `vfork` child has recorded its own IDs, and a standby may have replaced it since.
+        if record.flags & CLONE_VFORK == 0 {
+            if let Some(thread) = self.threads.get_mut(&child) {
+                thread.native_id = native_id as i32;
+            }
+            if let Some(process) = self.processes.get_mut(&child) {
+                process.native_id = native_id as i32;
+            }
         }
         if record.flags & CLONE_PIDFD != 0 {
             let fd = self.open_anonymous(Kind::Process(child), O_CLOEXEC);
