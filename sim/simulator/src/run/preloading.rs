@@ -18,18 +18,19 @@ const SEEDS_PER_LAZY_RUN: u64 = 9;
 /// The length up to which a script is searched for a `java` command.
 const SCRIPT_BYTES_MAX: u64 = 1 << 16;
 
-/// Whether the run with `seed` should preload classes. A wrong guess only costs time.
-pub(super) fn is_useful(plan: &Plan, seed: u64, programs: &[ProgramSpec]) -> bool {
+/// Whether the run with `seed` preloads the classes of its JVMs, if it has any.
+pub(super) fn is_allowed(plan: &Plan, seed: u64, programs: &[ProgramSpec]) -> bool {
     plan.branching.first_seed(seed) % SEEDS_PER_LAZY_RUN != 1
         && plan.branching.warm_up.is_none()
         // A campaign gives these a warm-up.
         && !programs.iter().any(|it| it.host.delays_faults())
-        && (programs.iter().any(|it| it.host.layers.has_image()) || may_start_jvm(programs))
 }
 
-fn may_start_jvm(programs: &[ProgramSpec]) -> bool {
+/// Whether a rehearsal may find a JVM. A wrong guess only costs time.
+pub(super) fn may_start_jvm(programs: &[ProgramSpec]) -> bool {
     let mut arguments = programs.iter().flat_map(|it| &it.run);
-    if arguments.any(|it| names_java(it.as_bytes())) {
+    let has_image = programs.iter().any(|it| it.host.layers.has_image());
+    if has_image || arguments.any(|it| names_java(it.as_bytes())) {
         return true;
     }
     let mut commands = resolve_commands(programs, None)

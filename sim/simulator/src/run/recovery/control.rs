@@ -8,7 +8,7 @@ use super::observation::Observation;
 use super::shared_controls::SharedControls;
 use super::steady_state::{SteadyState, infer};
 use crate::run::properties::check_properties;
-use crate::run::{RunOutcome, machine};
+use crate::run::{RunOutcome, machine, preloading};
 use crate::simulator::Preloads;
 use crate::spec::{Action, Branching, Expectation, Plan, WarmUp};
 use std::collections::VecDeque;
@@ -130,14 +130,15 @@ impl<'a> Control<'a> {
         result
     }
 
-    /// Returns the classes that the JVMs load in a [`Schedule::Rehearsal`] of this run.
+    /// Returns the classes that the JVMs load in a rehearsal of this run.
     pub(super) fn preloads(&self) -> Preloads {
         let mut slot = lock(&self.slot.preloads);
-        if slot.is_none() {
-            let (outcome, seen) =
-                (self.executor).execute(&self.plan, SEEDS[0], Schedule::Rehearsal);
+        if slot.is_none() && !preloading::may_start_jvm(&self.executor.programs) {
+            *slot = Some(Preloads::default());
+        } else if slot.is_none() {
+            let (outcome, preloads) = self.executor.rehearse(&self.plan, SEEDS[0]);
             if machine::problem_of(&outcome.report).is_none() {
-                *slot = Some(seen.map(|it| it.preloads).unwrap_or_default());
+                *slot = Some(preloads.unwrap_or_default());
             }
         }
         slot.clone().unwrap_or_default()

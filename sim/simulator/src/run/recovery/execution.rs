@@ -50,9 +50,6 @@ pub(super) enum Schedule {
     Ordinary,
     /// It has no faults, and continues for `extension_us` after the recovery period.
     Control { extension_us: u64 },
-    /// It is the beginning of a control run, and only collects the classes that JVMs load. It can
-    /// precede the ordinary run, so it ends before it changes a file outside a host.
-    Rehearsal,
     /// It continues until the suspected properties hold, but for at most `limit_us`.
     Continuation { suspicion: Suspicion, limit_us: u64 },
     /// It repeats a saved continuation.
@@ -67,10 +64,9 @@ impl Schedule {
             heals_at: match &self {
                 Schedule::Continuation { suspicion: it, .. } => it.skips_faults.then_some(it.at),
                 Schedule::Replay(it) => it.skips_faults_from,
-                Schedule::Rehearsal => Some(REHEARSAL_END),
                 _ => None,
             },
-            is_rehearsal: matches!(self, Schedule::Rehearsal),
+            is_rehearsal: false,
             is_complete: matches!(self, Schedule::Ordinary),
             preloads,
             after_recovery: Box::new(move |live| _ = sender.send(self.follow(live))),
@@ -88,13 +84,6 @@ impl Schedule {
             Schedule::Ordinary => return observe_at(live, live.now()),
             Schedule::Control { extension_us } => {
                 return observe_at(live, live.now().plus(extension_us));
-            }
-            Schedule::Rehearsal => {
-                let hosts = live.simulator.hosts.as_mut();
-                return Observation {
-                    preloads: hosts.map(|it| it.take_preloads()).unwrap_or_default(),
-                    ..Observation::default()
-                };
             }
             Schedule::Replay(it) => return observe_at(live, it.end),
             Schedule::Continuation {
@@ -154,7 +143,41 @@ impl Executor<'_> {
         seed: u64,
         schedule: Schedule,
     ) -> (RunOutcome, Option<Observation>) {
-        let is_control = matches!(schedule, Schedule::Control { .. } | Schedule::Rehearsal);
+        let is_control = matches!(schedule, Schedule::Control { .. });
+        self.execute_monitored(plan, seed, is_control, || {
+            let preloads = (!is_control).then(|| self.preloads.clone());
+            schedule.clone().monitor(preloads.unwrap_or_default())
+        })
+    }
+
+    /// Executes the beginning of a control run, and returns the classes that its JVMs load. That can
+    /// precede the ordinary run, so it ends before it changes a file outside a host.
+    pub(super) fn rehearse(&self, plan: &Plan, seed: u64) -> (RunOutcome, Option<Preloads>) {
+        self.execute_monitored(plan, seed, true, || {
+            let (sender, receiver) = mpsc::channel();
+            let monitor = Monitor {
+                heals_at: Some(REHEARSAL_END),
+                is_rehearsal: true,
+                is_complete: false,
+                preloads: Preloads::default(),
+                after_recovery: Box::new(move |live| {
+                    if let Some(hosts) = &mut live.simulator.hosts {
+                        _ = sender.send(hosts.take_preloads());
+                    }
+                }),
+            };
+            (monitor, receiver)
+        })
+    }
+
+    /// Returns the outcome, and the value that the monitor has sent, if any.
+    fn execute_monitored<T>(
+        &self,
+        plan: &Plan,
+        seed: u64,
+        is_control: bool,
+        new_monitor: impl Fn() -> (Monitor, mpsc::Receiver<T>),
+    ) -> (RunOutcome, Option<T>) {
         let execute = |checkpoints| {
             let mut options = self.options.for_another_execution();
             options.context.checkpoints = checkpoints;
@@ -169,10 +192,9 @@ impl Executor<'_> {
                 may_end_early: false,
             };
             let (clients, _guard) = (self.clients.create)(plan);
-            let preloads = (!is_control).then(|| self.preloads.clone());
-            let (monitor, observations) = schedule.clone().monitor(preloads.unwrap_or_default());
+            let (monitor, result) = new_monitor();
             let outcome = run_monitored(plan, seed, clients, options, run, Some(monitor));
-            (outcome, observations.try_recv().ok())
+            (outcome, result.try_recv().ok())
         };
         // Only the warm-up of the run itself is worth a place in the cache.
         let RunContext { checkpoints, .. } = &self.options.context;

@@ -111,7 +111,7 @@ pub fn run_for_comparison<'a>(
         _ => None,
     };
     run.may_end_early &= continuation.is_none();
-    if !matches!(basis, Basis::Itself) && preloading::is_useful(plan, seed, &run.programs) {
+    if !matches!(basis, Basis::Itself) && preloading::is_allowed(plan, seed, &run.programs) {
         executor.preloads = Control::new(&executor, 0).preloads();
     }
     let (monitor, observations) = continuation

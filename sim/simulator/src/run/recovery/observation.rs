@@ -3,7 +3,6 @@
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
 use crate::record::activity::Activity;
-use crate::simulator::Preloads;
 use crate::spec::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::TxnKind;
@@ -42,8 +41,6 @@ pub(super) struct Observation {
     pub(super) end: Time,
     /// The number of each named member.
     pub(super) members: BTreeMap<String, usize>,
-    /// The classes that the JVMs have loaded. Only a rehearsal collects them.
-    pub(super) preloads: Preloads,
 }
 
 /// The periods in which each session was connected.
