@@ -58,6 +58,8 @@ def parse_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if not arguments.scale > 0:
         parser.error("--scale must be greater than 0")
+    if arguments.nights and arguments.first_seed != 1:
+        parser.error("--nights chooses its own seeds; remove --first-seed")
     return arguments
 
 
