@@ -173,6 +173,35 @@ def test_a_preloaded_jvm_keeps_its_health_check(project, classes, wrapper):
     assert_same_with_images(project, 2)
 
 
+def test_a_health_check_gets_a_standby_after_its_first_success(project, classes):
+    shutil.copytree(classes, project.directory / "classes")
+    java = "java --add-opens=java.base/java.lang=ALL-UNNAMED -cp {here}/classes App exit"
+    check = ["/bin/sh", "-c", f"{java} >>checks; test $? = 7"]
+    ready = {"run": check, "every": "7s", "retries": 1}
+    program = {
+        "name": "app", "kind": "service", "ready": ready,
+        "run": ["/bin/sh", "-c", "sleep 30; cat checks; sleep 999"], "environment": {"RANDOM": "1"},
+    }
+    lines = [line.split() for line in project.run(program, warm_up={"seed": 1})]
+    assert [it[1] for it in lines if it[0] == "started"] == ["false"] + ["true"] * 4
+    assert len({it[1] for it in lines if it[0] == "random"}) == 5
+    assert_same_with_images(project, 2)
+
+
+def test_a_repeated_command_gets_a_fork_of_its_standby(project, classes):
+    shutil.copytree(classes, project.directory / "classes")
+    java = "java --add-opens=java.base/java.lang=ALL-UNNAMED -cp {here}/classes App exit"
+    script = f"for _ in 1 2; do {java} & {java} & wait; done"
+    run = ["/bin/sh", "-c", script]
+    project.scenario({"name": "app", "run": run, "environment": {"RANDOM": "1"}})
+    report = project.zabsim("run", "app.toml", "--json", "--seed", "2")
+    starts = re.findall(r"prints: started (\w+)", report)
+    numbers = re.findall(r"prints: random ([\d.]+)", report)
+    assert starts.count("true") == 2, "one of each concurrent pair"
+    assert len(set(numbers)) == 4
+    assert_same_with_images(project, 3)
+
+
 @pytest.mark.parametrize("has_script", [False, True])
 def test_a_jvm_without_a_warm_up_is_preloaded_and_keeps_its_random_numbers(
     project, classes, has_script

@@ -48,7 +48,7 @@ pub mod internal {
     pub use super::container::Container;
     pub use super::frames::{Report, Request, Resume, Setup};
     pub use super::pod::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
-    pub use super::standby::{Invocation, Standby};
+    pub use super::standby::{AGENT_CLASS, Invocation, Standby};
 
     /// A [`watch`](super::watch) word that the shim sets to 1 if a real disk is full.
     pub const DISK_FULL: usize = 52;

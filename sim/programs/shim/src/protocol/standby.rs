@@ -29,6 +29,9 @@ encode_struct!(Invocation {
     executable arguments environment directory owner limits affinity blocked ignored
 });
 
+/// A class that a JVM loads only for a Java agent, which may transform later classes.
+pub const AGENT_CLASS: &str = "sun.instrument.InstrumentationImpl";
+
 /// A JVM that loads its classes before the host's command starts.
 #[derive(Clone, Debug, Default)]
 pub struct Standby {

@@ -8,7 +8,7 @@ use crate::spec::ProgramKind;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use zabsim_programs::internal::Standby;
+use zabsim_programs::internal::{AGENT_CLASS, Standby};
 
 /// The standbys of a host, and the value of [`HASH_SEED`] in the environment that they expect.
 type Preload = (Vec<Standby>, String);
@@ -40,7 +40,7 @@ impl JavaAgent {
 /// Whether an agent may transform a JVM's `classes` as they load. It can come from a manifest, or
 /// attach itself. The agent of zabsim's JUnit extension transforms none.
 fn has_java_agent(host: &Host, classes: &Classes) -> bool {
-    classes.contains_key("sun.instrument.InstrumentationImpl")
+    classes.contains_key(AGENT_CLASS)
         && !host
             .launch
             .command

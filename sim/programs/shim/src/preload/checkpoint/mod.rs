@@ -10,6 +10,7 @@
 //! simulator therefore copies that heap once, and gives each branch its own copy. The saved stacks
 //! point into the heap, so a frozen program must never change it.
 
+mod copy;
 mod freeze;
 mod thaw;
 

@@ -1,6 +1,7 @@
 //! Runs a pod's probes and its `preStop` hook, each in a fork of the first process, as `probes.rs`
 //! does. The simulator decides what follows from their results.
 
+use super::launcher::Repetition;
 use super::probes::{call, detach, execute, exit, sleep};
 use crate::preload::kernel::signal::StopHook;
 use crate::preload::prelude::*;
@@ -74,12 +75,15 @@ fn report(task: &mut Task, probe: u32, failure: Option<String>) {
 /// succeeds, and `false` when the container must be restarted.
 fn watch(task: &mut Task, kind: u32, probe: &PodProbe, started_at: u64) -> bool {
     let (mut due, mut failures, mut successes) = (started_at + probe.delay_ns, 0, 0);
+    let mut repetition = Repetition::default();
     loop {
         sleep(task, due.saturating_sub(task.now));
         due = task.now + probe.every_ns;
+        let run = |task: &mut Task| run_command(task, &probe.command, Some(probe.timeout_ns));
         let result = match probe.command.is_empty() {
             true => connect(task, probe),
-            false => run_command(task, &probe.command, Some(probe.timeout_ns)),
+            false if kind == STARTUP => run(task),
+            false => repetition.run(task, run),
         };
         (failures, successes) = match result {
             Ok(()) => (0, successes + 1),

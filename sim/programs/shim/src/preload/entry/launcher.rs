@@ -1,12 +1,12 @@
-//! Starts a host that has standbys (`images/standby.rs`). Its first process forks them one at a
-//! time, pauses, and only then executes the host's command.
+//! Starts standbys (`images/standby.rs`). A host's first process forks them one at a time, pauses,
+//! and only then executes the host's command. A probe adds those for its own command.
 
 use super::kubelet;
 use super::probes::{self, call};
 use crate::preload::kernel::exec::StringArray;
 use crate::preload::kernel::startup::Standby;
 use crate::preload::prelude::*;
-use crate::protocol::internal::Invocation;
+use crate::protocol::internal::{self, AGENT_CLASS, Invocation};
 use std::mem::{ManuallyDrop, take};
 
 /// Runs in the first process, once its system calls are intercepted. Returns on failure.
@@ -17,16 +17,10 @@ pub fn run(task: &mut Task) -> Errno {
     let deferred = (take(&mut task.setup.probes), task.setup.kubelet.take());
     // The heap is shared with the forks.
     for wanted in ManuallyDrop::new(take(&mut task.setup.standbys)).iter_mut() {
-        task.setup.preloaded_classes = take(&mut wanted.classes);
-        task.startup.taken_classes = 0;
-        task.startup.loading = Some(Standby::default());
-        match call(task, nr::fork, [0; 3]) {
-            Ok(0) => become_standby(task, wanted.invocation.clone(), command.clone()),
-            Ok(pid) => await_standby(task, wanted.invocation.clone(), pid as Pid),
-            Err(error) => return error,
+        if let Err(error) = start_standby(task, wanted, &command) {
+            return error;
         }
     }
-    task.setup.preloaded_classes = Vec::new();
     task.scheduler.restart_busy_period();
     task.pause_for_image();
     (task.setup.probes, task.setup.kubelet) = deferred;
@@ -35,7 +29,74 @@ pub fn run(task: &mut Task) -> Errno {
     task.execute_command(command)
 }
 
+/// Gives the JVMs of a repeated command standbys, once it has succeeded and so has loaded all its
+/// classes.
+#[derive(Default)]
+pub(super) struct Repetition {
+    has_standbys: bool,
+}
+
+impl Repetition {
+    /// Calls `execute`, which runs the command as a child of the running probe.
+    pub(super) fn run<E>(
+        &mut self,
+        task: &mut Task,
+        execute: impl FnOnce(&mut Task) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let probe = task.pid;
+        if !self.has_standbys {
+            task.startup.probe_jvms.insert(probe, Vec::new());
+        }
+        let result = execute(task);
+        let jvms = task.startup.probe_jvms.remove(&probe);
+        if let Some(jvms) = jvms.filter(|_| result.is_ok() && task.startup.loading.is_none()) {
+            self.has_standbys = true;
+            for wanted in ManuallyDrop::new(jvms).iter_mut() {
+                wanted.classes.sort();
+                wanted.classes.dedup();
+                if wanted.classes.iter().all(|it| it.0 != AGENT_CLASS) {
+                    _ = start_standby(task, wanted, &[]);
+                }
+            }
+        }
+        result
+    }
+}
+
+/// Forks a standby, and waits until it has loaded its classes or exited. A default invocation
+/// stands for the host's `command`.
+fn start_standby(
+    task: &mut Task,
+    wanted: &mut internal::Standby,
+    command: &[Vec<u8>],
+) -> SysResult<()> {
+    task.startup.taken_classes = 0;
+    task.startup.loading = Some(Standby {
+        is_late: task.pid != INIT,
+        classes: take(&mut wanted.classes),
+        ..Standby::default()
+    });
+    let pid = call(task, nr::fork, [0; 3]).inspect_err(|_| task.startup.loading = None)? as Pid;
+    if pid == 0 {
+        become_standby(task, wanted.invocation.clone(), command.to_vec());
+    }
+    while task.processes.get(&pid).is_some_and(|it| !it.stopped) {
+        task.block(Wait::Child, None);
+    }
+    if let Some(loaded) = task.startup.loading.take().filter(|it| it.loader.is_some()) {
+        task.startup.standbys.push(Standby {
+            invocation: take(&mut wanted.invocation),
+            classes: Vec::new(),
+            ..loaded
+        });
+        task.hide_standbys();
+    }
+    Ok(())
+}
+
 fn become_standby(task: &mut Task, invocation: Invocation, command: Vec<Vec<u8>>) -> ! {
+    let pid = task.pid;
+    (task.startup.loading.iter_mut()).for_each(|it| it.pid = pid);
     task.process().parent = 0;
     let prepared = match invocation == Invocation::default() {
         true => {
@@ -50,19 +111,4 @@ fn become_standby(task: &mut Task, invocation: Invocation, command: Vec<Vec<u8>>
     }
     task.cancel_exec();
     task.abandon_standby()
-}
-
-/// Waits until the process `pid` has loaded its classes or exited.
-fn await_standby(task: &mut Task, invocation: Invocation, pid: Pid) {
-    while task.processes.get(&pid).is_some_and(|it| !it.stopped) {
-        task.block(Wait::Child, None);
-    }
-    if let Some(loaded) = task.startup.loading.take().filter(|it| it.loader.is_some()) {
-        task.startup.standbys.push(Standby {
-            invocation,
-            pid,
-            ..loaded
-        });
-        task.hide_standbys();
-    }
 }

@@ -3,6 +3,7 @@
 //!
 //! Calls that block or fork are intercepted like the program's own.
 
+use super::launcher::Repetition;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
 use crate::protocol::{END_OF_FAILED_CHECK, END_OF_PROBE, Probe};
@@ -55,10 +56,17 @@ pub(super) fn detach(task: &mut Task, pid: Pid) {
 
 fn repeat(task: &mut Task, probe: &Probe) -> ! {
     let is_health_check = probe.timeout_ns.is_some();
-    let mut pause_ns = probe.every_ns;
+    let (mut pause_ns, mut repetition) = (probe.every_ns, Repetition::default());
     loop {
         let mut bytes = Vec::new();
-        let has_succeeded = execute(task, probe, &mut bytes) == Ok(0);
+        let mut check = |task: &mut Task| match execute(task, probe, &mut bytes) {
+            Ok(0) => Ok(()),
+            _ => Err(()),
+        };
+        let has_succeeded = match task.setup.health_interval_ns {
+            Some(_) => repetition.run(task, check).is_ok(),
+            None => check(task).is_ok(),
+        };
         if has_succeeded == is_health_check {
             bytes.clear();
         }

@@ -93,7 +93,7 @@ impl Task {
 
     /// Reports that the state at the pause depends on the entry at a native path.
     pub fn report_lookup(&mut self, native: &[u8]) {
-        if self.awaits_image() {
+        if self.awaits_image() && !self.startup.loading.iter().any(|it| it.is_late) {
             self.queue_event_once(Event::LookedUp {
                 path: native.to_vec(),
             });

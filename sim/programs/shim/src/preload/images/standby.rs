@@ -7,12 +7,14 @@
 //!
 //! If a process executes exactly that command, and the files that the standby has used are
 //! unchanged, the standby *takes over*: it gets the ID, the parent and the standard streams of that
-//! process. In any other case, the command starts normally.
+//! process. In any other case, the command starts normally. A command that the host can execute
+//! again, such as a health check, gets a fork of the standby instead.
 
 use super::paths::found;
 use crate::preload::calls::signal::IGNORE;
 use crate::preload::kernel::credentials::{Credentials, Id};
 use crate::preload::kernel::memory::Backing;
+use crate::preload::kernel::process::{Process, Thread};
 use crate::preload::kernel::startup::Standby;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;
@@ -25,6 +27,17 @@ use std::mem::take;
 /// The descriptors that a standby inherits.
 const STREAMS: std::ops::Range<i32> = 0..3;
 
+/// A bit that no thread ID has. It distinguishes a standby's threads from those of its running fork.
+const REVEALED: Pid = 1 << 30;
+
+/// The number of times that a loaded standby lets its other threads finish their work.
+const YIELDS_MAX: usize = 1_000;
+
+/// Whether a thread waits in a call that keeps nothing in the shim's heap.
+fn is_idle(thread: &Thread) -> bool {
+    matches!(thread.wait, Wait::Futex(..) | Wait::Agent | Wait::Sleep)
+}
+
 /// Returns the ticket under which the stash holds a standard stream. Other tickets count up from 0.
 fn ticket(fd: i32) -> u64 {
     u64::MAX - fd as u64
@@ -33,7 +46,7 @@ fn ticket(fd: i32) -> u64 {
 impl Task {
     /// Whether the running process is a standby that is still loading.
     pub fn is_standby(&self) -> bool {
-        self.startup.loading.is_some() && self.pid != INIT
+        (self.startup.loading.as_ref()).is_some_and(|it| it.pid == self.pid)
     }
 
     /// Ends the running standby, because its state would not be valid for every start.
@@ -128,6 +141,12 @@ impl Task {
     /// Stops the running standby, which has loaded its classes. Returns once it has taken over.
     pub fn await_takeover(&mut self) {
         let tid = self.tid;
+        for _ in 0..YIELDS_MAX {
+            if (self.threads_of(self.pid)).all(|it| it.0 == tid || is_idle(it.1)) {
+                break;
+            }
+            self.yield_now();
+        }
         (self.startup.loading.iter_mut()).for_each(|it| it.loader = Some(tid));
         self.process().stopped = true;
         self.wake_all(Wait::Child);
@@ -158,7 +177,8 @@ impl Task {
                 let (own, others): (Vec<_>, _) = threads.partition(|it| it.1.pid == standby.pid);
                 kernel.threads.extend(others);
                 kernel.timers.retain(|(owner, _), _| *owner != standby.pid);
-                standby.hidden = Some((process, own));
+                let own = own.into_iter().map(|(tid, it)| (tid & !REVEALED, it));
+                standby.hidden = Some((process, own.collect()));
             }
         }
     }
@@ -169,6 +189,7 @@ impl Task {
         for standby in &mut kernel.startup.standbys {
             if let Some((process, threads)) = standby.hidden.take() {
                 kernel.processes.insert(standby.pid, process);
+                let threads = threads.into_iter().map(|(tid, it)| (tid | REVEALED, it));
                 kernel.threads.extend(threads);
             }
         }
@@ -179,7 +200,10 @@ impl Task {
     pub fn yield_to_standby(&mut self) -> Option<()> {
         let wanted = self.exec.as_ref()?.image.invocation.as_ref()?;
         let index = (self.startup.standbys.iter()).position(|it| it.invocation == *wanted)?;
-        (self.startup.loading.is_none() && self.passes_on_only_streams()).then_some(())?;
+        let (_, threads) = self.startup.standbys[index].hidden.as_ref()?;
+        // The JVM has stored its thread IDs, so only one fork can run at a time.
+        let is_free = threads.iter().all(|it| !self.threads.contains_key(&it.0));
+        (is_free && !self.is_standby() && self.passes_on_only_streams()).then_some(())?;
         let lookups = take(&mut self.startup.standbys[index].lookups);
         let is_current = lookups.iter().all(|(lookup, expected)| {
             found(
@@ -187,12 +211,47 @@ impl Task {
                 lookup,
             ) == *expected
         });
-        if !is_current {
-            self.startup.standbys[index].lookups = lookups;
-            return None;
-        }
+        self.startup.standbys[index].lookups = lookups;
+        is_current.then_some(())?;
         let standby = self.startup.standbys.remove(index);
-        self.hand_over(standby)
+        match (self.pid != INIT).then(|| self.fork_standby(&standby)) {
+            Some(Some(fork)) => {
+                self.startup.standbys.push(standby);
+                self.hand_over(fork)
+            }
+            _ => self.hand_over(standby),
+        }
+    }
+
+    /// Returns a copy of `standby` that can take over, or `None` if one of its threads is busy.
+    fn fork_standby(&mut self, standby: &Standby) -> Option<Standby> {
+        let (jvm, threads) = standby.hidden.as_ref()?;
+        let is_copyable = |(tid, it): &(Pid, Thread)| Some(*tid) == standby.loader || is_idle(it);
+        threads.iter().all(is_copyable).then_some(())?;
+        // SAFETY: the loader waits in `await_takeover`, which owns nothing until it resumes.
+        #[allow(
+            unsafe_code,
+            reason = "the copies return through the same stack frames"
+        )]
+        let threads = unsafe { self.copy_threads(threads) };
+        for file in jvm.descriptors.values() {
+            self.retain(*file);
+        }
+        let jvm = Process {
+            native_id: threads.first()?.1.native_id,
+            attributes: jvm.attributes.clone(),
+            image: jvm.image.clone(),
+            descriptors: jvm.descriptors.clone(),
+            actions: jvm.actions.clone(),
+            ..Process::default()
+        };
+        Some(Standby {
+            pid: standby.pid,
+            loader: standby.loader,
+            hidden: Some((jvm, threads)),
+            output: standby.output.clone(),
+            ..Standby::default()
+        })
     }
 
     /// Whether exactly the standard streams survive an `execve`, and none of them is a terminal.

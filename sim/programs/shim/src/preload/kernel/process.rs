@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU32;
 
 /// The event that a blocked thread waits for.
-#[derive(Default, PartialEq)]
+#[derive(Clone, Default, PartialEq)]
 pub enum Wait {
     #[default]
     Runnable,
@@ -109,6 +109,21 @@ pub struct Thread {
     pub pi_owner: Option<Pid>,
     /// Where the thread continues in a branch. It is valid only while the program is frozen.
     pub continuation: Continuation,
+}
+
+impl Thread {
+    /// Returns the same state for another native thread. The thread must hold no files.
+    pub fn copy(&self) -> Thread {
+        Thread {
+            name: self.name.clone(),
+            wait: self.wait.clone(),
+            agent_buffer: self.agent_buffer.clone(),
+            parking: Box::default(),
+            held_files: Vec::new(),
+            pending: self.pending.clone(),
+            ..*self
+        }
+    }
 }
 
 /// The executable and address space of a process. `fork` copies it and `execve` replaces it.

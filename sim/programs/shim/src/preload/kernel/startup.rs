@@ -2,7 +2,7 @@
 
 use super::ids::Pid;
 use super::process::{Process, Thread};
-use crate::protocol::internal::Invocation;
+use crate::protocol::internal::{self, Invocation};
 use std::collections::BTreeMap;
 
 /// The progress of a host's start.
@@ -14,7 +14,9 @@ pub struct Startup {
     pub loading: Option<Standby>,
     /// The standbys that wait for their commands.
     pub standbys: Vec<Standby>,
-    /// The number of `Setup::preloaded_classes` that the agent has taken.
+    /// The JVMs of each probe's current command, by the probe's ID, until a command succeeds.
+    pub probe_jvms: BTreeMap<Pid, Vec<internal::Standby>>,
+    /// The number of preloaded classes that the agent has taken.
     pub taken_classes: usize,
     /// The process whose classes were reported last, or 0.
     pub reporting_jvm: Pid,
@@ -40,6 +42,10 @@ pub struct PythonStartup {
 pub struct Standby {
     pub invocation: Invocation,
     pub pid: Pid,
+    /// Whether it starts after the host's pause, so that no start image depends on it.
+    pub is_late: bool,
+    /// The classes to load, as in `Setup::preloaded_classes`. Empty once they are loaded.
+    pub classes: Vec<(String, u32)>,
     /// The thread that has loaded the classes, or `None` until it has finished.
     pub loader: Option<Pid>,
     /// The process and its threads, while they are not in the kernel's tables.

@@ -57,6 +57,9 @@ const RUN: u32 = 1;
 /// The value of [`Thread::parking`] that makes the thread save its registers for a checkpoint.
 const SAVE: u32 = 2;
 
+/// The value of [`Thread::parking`] that makes the thread take part in copying its process.
+const COPY: u32 = 3;
+
 /// A pointer to [`Thread::parking`], which a thread may use while it is not scheduled.
 #[derive(Clone, Copy)]
 pub struct Parking(*const AtomicU32);
@@ -73,18 +76,30 @@ impl Parking {
     }
 
     /// Blocks the calling native thread until another thread calls `unpark`. Serves any
-    /// `request_save` in the meantime.
+    /// `request_save` or `request_copy` in the meantime.
     ///
     /// # Safety
     /// The word must stay allocated until this returns.
-    pub unsafe fn park(self, task: &mut Task) {
+    pub unsafe fn park(mut self, task: &mut Task) {
         loop {
             // SAFETY: the word is not freed while its native thread can still wait on it.
             match unsafe { &*self.0 }.swap(0, SeqCst) {
                 RUN => return,
                 SAVE => task.save_thread(),
+                COPY => self = task.copy_thread(self),
                 _ => _ = native!(futex, self.0, FUTEX_WAIT),
             }
+        }
+    }
+
+    /// Blocks until `park` has a command to take.
+    ///
+    /// # Safety
+    /// As for [`Self::park`].
+    pub unsafe fn await_command(self) {
+        // SAFETY: as in `park`.
+        while unsafe { &*self.0 }.load(SeqCst) == 0 {
+            _ = native!(futex, self.0, FUTEX_WAIT);
         }
     }
 
@@ -106,7 +121,15 @@ impl Parking {
         self.wake(SAVE);
     }
 
-    /// Passes `command`, which is `RUN` or `SAVE`, to the parked thread.
+    /// Makes the thread call [`Task::copy_thread`], and then continue to wait in `park`.
+    ///
+    /// # Safety
+    /// As for [`Self::unpark`].
+    pub unsafe fn request_copy(self, _: &mut Task) {
+        self.wake(COPY);
+    }
+
+    /// Passes `command`, such as `RUN`, to the parked thread.
     fn wake(self, command: u32) {
         // SAFETY: as in `park`.
         unsafe { &*self.0 }.store(command, SeqCst);

@@ -7,6 +7,7 @@
 use super::super::op;
 use super::jni::{self, Env, Object, Tools};
 use crate::preload::prelude::*;
+use crate::protocol::internal::Standby;
 use std::ffi::CStr;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -101,10 +102,18 @@ extern "C" fn on_bind(
 }
 
 impl Task {
+    /// Returns the classes that the running JVM must preload.
+    fn listed_classes(&self) -> &[(String, u32)] {
+        match self.startup.loading.as_ref().filter(|_| self.is_standby()) {
+            Some(standby) => &standby.classes,
+            None => &self.setup.preloaded_classes,
+        }
+    }
+
     /// Implements [`op::CLASS_LOADED`].
     pub(in super::super) fn observe_class(&mut self, name: &[u8], bytes: u32) {
         let name = String::from_utf8_lossy(name).replace('/', ".");
-        let listed = &self.setup.preloaded_classes;
+        let listed = self.listed_classes();
         if self.is_standby() {
             // The program defined another version of this class, and must be able to do so again.
             let found = listed.binary_search_by(|(it, _)| it.cmp(&name));
@@ -120,13 +129,31 @@ impl Task {
                 self.startup.reporting_jvm = self.pid;
                 self.queue_event(Event::LoadsClasses { invocation });
             }
+            self.note_class_of_probe(&name, bytes);
             self.queue_event(Event::ClassLoaded { name, bytes });
         }
     }
 
+    /// Adds a class to `Startup::probe_jvms` if the running JVM belongs to a probe.
+    fn note_class_of_probe(&mut self, name: &str, bytes: u32) -> Option<()> {
+        let kernel = &mut **self;
+        let process = &kernel.processes[&kernel.pid];
+        let jvms = (kernel.startup.probe_jvms).get_mut(&process.attributes.session)?;
+        let invocation = process.image.invocation.as_ref()?;
+        if jvms.iter().all(|it| it.invocation != *invocation) {
+            jvms.push(Standby {
+                invocation: invocation.clone(),
+                classes: Vec::new(),
+            });
+        }
+        let jvm = jvms.iter_mut().find(|it| it.invocation == *invocation)?;
+        jvm.classes.push((name.into(), bytes));
+        Some(())
+    }
+
     /// Implements [`op::NEXT_CLASS`].
     pub(in super::super) fn write_next_class(&mut self, to: usize, capacity: usize) -> SysResult {
-        let Some((name, _)) = self.setup.preloaded_classes.get(self.startup.taken_classes) else {
+        let Some((name, _)) = self.listed_classes().get(self.startup.taken_classes) else {
             return Ok(0);
         };
         let name = crate::preload::sys::fs::nul_terminated(name.as_bytes());
