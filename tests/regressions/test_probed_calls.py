@@ -4,7 +4,7 @@ import pytest
 from images import job, without_image
 
 CRASHED, UNDECIDED = 5, 6
-PRELUDE = """import ctypes, os, select, threading
+PRELUDE = """import ctypes, os, select, socket, threading
 call = ctypes.CDLL(None, use_errno=True).syscall
 open('state', 'w').close()
 """
@@ -42,6 +42,8 @@ def test_only_a_needed_call_takes_the_blame(project, name):
         (f"{IO_URING}; open('log', 'a').write('no ring')", UNDECIDED),
         (f"{IO_URING}; threading.Thread(target=select.epoll).start()", UNDECIDED),
         (f"{RAW_SOCKET}; {IO_URING}; select.epoll()", UNDECIDED),
+        (f"{RAW_SOCKET}; socket.socket().connect_ex(('127.0.0.1', 7))", CRASHED),
+        (f"{RAW_SOCKET}; socket.socket().connect_ex(('127.0.0.1', 80))", UNDECIDED),
     ],
 )
 def test_what_counts_as_a_fallback(project, script, code):

@@ -19,12 +19,17 @@ const SUSPICION_NS: u64 = SECOND;
 /// The number of bytes of each write that are searched for a mention of a call.
 const SEARCHED_BYTES: usize = 16 << 10;
 
+/// The name under which a raw socket is refused.
+pub const RAW_SOCKETS: &str = "raw sockets";
+/// The TCP port that Java's `isReachable` tries if it cannot send a ping.
+const ECHO_PORT: u16 = 7;
+
 /// Parts of the names of the calls that a program makes for their effect. If it ignores the error,
 /// it can still fail because the effect is missing.
 const ESSENTIAL: [&str; 13] = [
     "multicast",
     "out-of-band",
-    "raw sockets",
+    RAW_SOCKETS,
     "network interface",
     "mq_",
     "execve",
@@ -118,6 +123,15 @@ impl Task {
             }
         }
         self.report_suspect();
+    }
+
+    /// Ends the suspicion of a raw socket if the running thread connects to `port` instead.
+    pub fn observe_connection(&mut self, port: u16) {
+        if port == ECHO_PORT {
+            let thread = self.tid;
+            (self.refusals.recent).retain(|it| it.thread != thread || it.call != RAW_SOCKETS);
+            self.report_suspect();
+        }
     }
 
     /// Whether a thread that is only reporting an error and exiting would not make this call.

@@ -128,6 +128,7 @@ impl Task {
                 return self.connect_pair([id, peer]).and(Ok(0));
             }
             Address::Inet(to) => {
+                self.observe_connection(to.port());
                 self.start_tcp(id, to)?;
                 if self.file(id)?.flags & O_NONBLOCK != 0 {
                     return Err(EINPROGRESS);

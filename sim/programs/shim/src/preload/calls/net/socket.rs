@@ -1,5 +1,6 @@
 //! Creates sockets, and computes their poll events.
 
+use crate::preload::calls::unsupported::RAW_SOCKETS;
 use crate::preload::kernel::Kernel;
 use crate::preload::kernel::net::socket::{Address, Identity, Peer, Socket, State};
 use crate::preload::kernel::readiness::events_if;
@@ -93,7 +94,7 @@ impl Task {
                 (socket.kind, socket.icmp) = (SOCK_DGRAM, Some(kind))
             }
             (AF_INET6, _, IPPROTO_ICMPV6) if is_container => return Err(EAFNOSUPPORT),
-            (AF_INET | AF_INET6, SOCK_RAW, _) => return self.unsupported("raw sockets", EPERM),
+            (AF_INET | AF_INET6, SOCK_RAW, _) => return self.unsupported(RAW_SOCKETS, EPERM),
             (AF_NETLINK, ..) => {
                 return self.unsupported(&format!("netlink protocol {protocol}"), EPROTONOSUPPORT);
             }
