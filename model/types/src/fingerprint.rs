@@ -87,7 +87,7 @@ impl Fingerprint {
         Fingerprint {
             check: check.to_string(),
             shape: cause.shape(),
-            phase: if is_application_check(check) {
+            phase: if is_applications(check, cause) {
                 EnsemblePhase::Unknown
             } else {
                 phase
@@ -120,8 +120,7 @@ impl Fingerprint {
     #[doc(hidden)]
     pub fn ignores_phase(&self) -> bool {
         self.phase == EnsemblePhase::Unknown
-            && is_application_check(&self.check)
-            && self.shape.starts_with('[')
+            && Cause::parse(&self.shape).is_some_and(|it| is_applications(&self.check, &it))
     }
 }
 
@@ -134,8 +133,9 @@ impl fmt::Display for Fingerprint {
     }
 }
 
-/// Whether `check` verifies an application. A program's property has the name `property:program`.
-fn is_application_check(check: &str) -> bool {
+/// Whether a violation is an application's. A program's property has the name `property:program`.
+/// Hints and inferred properties have their own codes.
+fn is_applications(check: &str, cause: &Cause) -> bool {
     let names = [
         "program",
         "one-holder",
@@ -145,7 +145,9 @@ fn is_application_check(check: &str) -> bool {
         "assertions",
         "sanitizers",
     ];
-    names.contains(&check) || check.contains(':')
+    names.contains(&check)
+        || check.contains(':')
+        || ["misuse", "not-recovered"].contains(&&*cause.code)
 }
 
 /// The ensemble's phase at `at_ms`, according to the timeline.
@@ -174,6 +176,19 @@ pub(crate) fn phase_at(timeline: &[TimelineEntry], at_ms: u64) -> EnsemblePhase 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_servers_failures_depend_on_the_phase() {
+        for (check, code, is_same) in [
+            ("lost-ephemeral", "misuse", true),
+            ("stalled-requests", "not-recovered", true),
+            ("agreement", "differs", false),
+        ] {
+            let of = |phase| Fingerprint::of_cause(check, &Cause::new(code), phase).id();
+            let ids = [EnsemblePhase::Election, EnsemblePhase::Broadcast].map(of);
+            assert_eq!(ids[0] == ids[1], is_same, "{check}");
+        }
+    }
 
     #[test]
     fn the_id_depends_on_every_field() {

@@ -9,7 +9,6 @@ mod events;
 pub(crate) use events::RecordedRun;
 
 use crate::record::activity::path_shape;
-use crate::spec::{Hint, Signal};
 use events::{Event, Events, Kind};
 use std::cell::LazyCell;
 use std::cmp::Reverse;
@@ -303,6 +302,4 @@ fn is_symptom(line: &str, printed: Time, at: Time, cause: &Cause) -> bool {
 /// Whether `check` verifies an application, and not ZooKeeper or the scenario.
 fn is_applications(check: &str, cause: &Cause) -> bool {
     Fingerprint::of_cause(check, cause, EnsemblePhase::Unknown).ignores_phase()
-        || Signal::of(check).is_some()
-        || Hint::ALL.iter().any(|it| it.name() == check)
 }
