@@ -168,6 +168,13 @@ def test_damage_is_found_although_a_later_restart_repairs_it(project):
     assert report["trace_hash"] in project.zabsim("replay", "saved")
 
 
+def test_a_loss_is_due_only_after_faults_that_leave_no_time_to_recover(project):
+    faults = [EXPIRE, *(fault({"pause": "app-1"}, at, lasts=2) for at in (6, 9, 12, 15, 25))]
+    program = app(REGISTER.format(recovers=False))
+    report = run(project, program, faults=faults, duration="30s", code=1)
+    assert report["violation"]["at_ms"] // 1000 == 20
+
+
 def test_a_saved_failure_reproduces_with_and_without_its_programs(project):
     report = run(project, app(REGISTER.format(recovers=False)), code=1)
     assert "Affected: app-1\n" in report["violation"]["message"]

@@ -220,8 +220,8 @@ impl InferredProperty {
         match (self.signal, count) {
             (Signal::Holder, 1) => format!("{} had no holder", quoted(subject)),
             (Signal::Holder, _) => format!("one of the claims {} had no holder", quoted(subject)),
-            (Signal::Ephemeral, 1) => format!("the ephemeral node {subject} was not restored"),
-            (Signal::Ephemeral, _) => format!("an ephemeral node {subject} was not restored"),
+            (Signal::Ephemeral, 1) => format!("the ephemeral node {subject} was missing"),
+            (Signal::Ephemeral, _) => format!("an ephemeral node {subject} was missing"),
             (Signal::Session, 1) => format!("{subject} did not reconnect to ZooKeeper"),
             (Signal::Session, _) => format!("a copy of {subject} did not reconnect to ZooKeeper"),
             (Signal::Watch, _) => format!("a watch on {subject} was not set again"),

@@ -166,10 +166,15 @@ impl Observation {
         let faults = union(self.faults.clone());
         let losses = suspicion.properties.iter().filter_map(|property| {
             let since = self.periods_of(property).last().map(|it| it.1);
-            // A program meets its bug when it reconnects, so the fault at the deadline must be over.
+            // A program meets its bug when it reconnects, so the faults at the deadline must be
+            // over. That includes each one that begins before the program has had time to recover.
             let deadline = since.map_or(self.healed, |_| self.deadline(property, since));
-            let fault = faults.iter().rfind(|it| it.0 <= deadline);
-            let due = fault.map_or(deadline, |it| deadline.max(it.1.plus(RECONNECT_US)));
+            let due = faults
+                .iter()
+                .fold(deadline, |due, (start, end)| match *start <= due {
+                    true => due.max(end.plus(RECONNECT_US)),
+                    false => due,
+                });
             let is_lost = match property.signal {
                 Signal::Process => since < Some(self.end),
                 _ => {
