@@ -182,6 +182,8 @@ impl FailedRuns {
                 runs.push(run);
             }
         }
+        // An interrupted campaign has time to save only the shortest runs.
+        runs.sort();
         runs.into_iter().map(Failed::to_save).collect()
     }
 
