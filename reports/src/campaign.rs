@@ -47,7 +47,10 @@ pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
 /// States the outcome of a campaign in a few words.
 fn result(summary: &Summary, insights: &Insights) -> String {
     let runs = counted(summary.runs, "run");
-    let failures = counted(summary.failures.len() as u64, "failure");
+    let failures = match summary.failures.len() as u64 {
+        1 => counted(1, "failure"),
+        count => counted(count, "distinct failure"),
+    };
     let is_short = insights.coverage.has_programs()
         && summary
             .scenarios

@@ -68,7 +68,7 @@ def test_each_bug_has_an_entry_and_accepting_it_leaves_the_other(project):
     found = causes(summary)
     assert sorted(found) == ["app got NoNode for delete /gone", "app got NoNode for setData /gone"]
     assert len(summary["failures"]) == 1
-    assert text.startswith("Result     FAIL: 2 failures in 24 runs\n")
+    assert text.startswith("Result     FAIL: 2 distinct failures in 24 runs\n")
     assert len({it["saved"] for it in found.values()}) == 2
     failed = summary["failures"][0]["runs"]
     assert re.search(rf"never-prints:app +FAILED +{24 - failed} +{failed} +0 +0\n", text)

@@ -49,7 +49,7 @@ public @interface ZabsimTest {
 
     /**
      * Whether to fail, instead of warning, if the hosts never connect, check nothing or meet no
-     * fault, or if a restart hides a failure.
+     * fault, or if a restart hides a programming error.
      */
     boolean strict() default false;
 
