@@ -290,7 +290,7 @@ impl Programs {
     }
 
     /// Fails the test, instead of warning, if its programs never connect, have no property or meet
-    /// no fault, or if a [restart](Self::restart) hides a programming error.
+    /// no fault, or if a [restart](Self::restart) hides a failure that no fault explains.
     pub fn strict(mut self) -> Programs {
         self.is_strict = true;
         self

@@ -113,7 +113,7 @@ def simulate(
         held_within: For a claim's name, the time after the faults end within which a host must
             hold it, as in {"leader": "30s"}.
         strict: Whether to fail, instead of warning, if the hosts never connect, check nothing or
-            meet no fault, or if a restart hides a programming error.
+            meet no fault, or if a restart hides a failure that no fault explains.
         ignore_fixtures: Autouse fixtures that the test does not need. They run only in pytest.
     """
     if test is not None and not callable(test):

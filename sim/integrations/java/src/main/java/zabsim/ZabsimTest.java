@@ -49,7 +49,7 @@ public @interface ZabsimTest {
 
     /**
      * Whether to fail, instead of warning, if the hosts never connect, check nothing or meet no
-     * fault, or if a restart hides a programming error.
+     * fault, or if a restart hides a failure that no fault explains.
      */
     boolean strict() default false;
 
