@@ -27,7 +27,7 @@
     <dependency>
       <groupId>io.github.zabsim</groupId>
       <artifactId>zabsim-junit</artifactId>
-      <version>0.1.1</version>
+      <version>0.1.2</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
