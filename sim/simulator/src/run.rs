@@ -18,6 +18,7 @@ pub(crate) mod catalog;
 mod certain_failure;
 pub(crate) mod commands;
 pub(crate) mod context;
+mod custom_schemes;
 pub(crate) mod fault_origin;
 mod history_checks;
 mod inspect;

@@ -2,7 +2,7 @@
 
 use super::history_checks::check_history;
 use super::log_search::{self, SearchOutcome};
-use super::{lost_ensembles, machine, violation_of};
+use super::{custom_schemes, lost_ensembles, machine, violation_of};
 use crate::environment::{panics, real_time};
 use crate::simulator::{Ending, Finding, Simulator};
 use std::panic::AssertUnwindSafe;
@@ -12,6 +12,7 @@ use zabsim_model::{CommittedLog, Options};
 use zabsim_types::cause::Cause;
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::{CheckReport, LIMITATION, Verdict};
+use zabsim_types::text::quoted;
 
 /// The results of the checks at the end of a run.
 #[derive(Default)]
@@ -72,7 +73,9 @@ impl FinalChecks {
         simulator.servers.release();
         simulator.checks.reset(&simulator.plan);
         let started = real_time::now();
-        let in_history = self.check_clients(simulator, options);
+        let first_report = self.reports.len();
+        let in_history = (self.check_clients(simulator, options))
+            .filter(|_| !self.blame_custom_scheme(simulator, first_report));
         self.history_time = started.elapsed();
         let in_backend = backend.report_checks(simulator, &mut self.reports);
         // A violation in the clients' history takes precedence over one that the backend found.
@@ -96,6 +99,27 @@ impl FinalChecks {
             SearchOutcome::Undecided(candidate) => self.undecided = Some(candidate),
         }
         None
+    }
+
+    /// Makes a failure of the history checks undecided, if a plugin of real servers may explain it.
+    /// Their reports start at the index `first_report`. Returns whether there is such a plugin.
+    fn blame_custom_scheme(&mut self, simulator: &Simulator, first_report: usize) -> bool {
+        let servers = simulator.plan.ensemble.real_servers.as_ref();
+        let history = simulator.recorder.history();
+        let Some(scheme) = servers.and_then(|_| custom_schemes::accepted(history)) else {
+            return false;
+        };
+        let found = diagnosis!(
+            "custom-scheme",
+            "the clients' history cannot be checked, because the servers accepted the \
+             authentication scheme {}, whose rules zabsim does not know; use `digest` in tests",
+            quoted(scheme)
+        );
+        self.undecided = Some(violation_of(LIMITATION, simulator.now.as_ms(), found));
+        self.reports.truncate(first_report);
+        self.cited_events.clear();
+        self.log = None;
+        true
     }
 
     /// Returns the reason why the run could not be simulated or checked completely, if there is one.
