@@ -123,7 +123,7 @@ fn find_installed_version(version: &str, here: &Path) -> Result<String, String> 
 /// path. Returns `None` if the directory has no ZooKeeper JAR.
 fn class_path(home: &str, here: &Path) -> Option<String> {
     let absolute = |path: &str| here.join(path).display().to_string();
-    if home.contains(':') || home.ends_with(".jar") {
+    if home.contains(':') || home.ends_with(".jar") || home.ends_with("/*") {
         let parts: Vec<String> = home.split(':').map(absolute).collect();
         return Some(parts.join(":"));
     }
@@ -173,6 +173,12 @@ mod tests {
     use super::*;
     use crate::simulator::hosts::directory::RunDirectory;
     use crate::spec::ServerProgram;
+
+    #[test]
+    fn a_wildcard_alone_is_a_class_path() {
+        let found = resolve_class_path("lib/*", Path::new("/app"));
+        assert_eq!(found.as_deref(), Ok("/app/lib/*"));
+    }
 
     #[test]
     fn missing_files_are_refused_before_a_run() {
