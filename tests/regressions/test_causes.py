@@ -452,3 +452,20 @@ def test_a_fault_that_the_program_had_long_survived_is_not_the_first_suspect(pro
     project.scenario(program, duration="20s", fault=faults)
     _, summary = campaign(project, "--seeds", "1..1")
     assert list(causes(summary)) == ["app was paused"]
+
+
+def test_explain_omits_the_connections_that_an_early_end_closes(project):
+    body = """
+def step(zk, second):
+    if second == int(name[-1]):
+        print('leads')
+        if name == 'app-2':
+            time.sleep(0.00001)
+            print('resigns')
+run(step)
+"""
+    claims = {"what": "leader", "from": "leads", "until": "resigns"}
+    project.scenario(app(body, claims=claims), servers=1)
+    _, summary = campaign(project, "--seeds", "1..1")
+    explanation = project.zabsim("explain", f"found/{summary['failures'][0]['saved']}")
+    assert "app-2 claims" in explanation and "loses its connection" not in explanation
