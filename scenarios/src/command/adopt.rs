@@ -4,7 +4,7 @@
 use super::cargo_test::{CargoFailure, read_record, text};
 use super::saved_run::{Execution, SavedRun, reject_campaign};
 use super::scenario_setup::warn_of_credentials;
-use super::{MEMORY_MIB, Output, require_directory};
+use super::{MEMORY_MIB, Output};
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
@@ -12,7 +12,7 @@ use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_reports::internal::in_words;
 use zabsim_runner::internal::run::shell_word;
 use zabsim_runner::internal::shrink::{
-    Attempt, FailingRun, Runner, Threads, comment, header_fingerprint, remarks,
+    Attempt, FailingRun, Runner, Threads, comment, header_fingerprint, is_minimal, remarks,
 };
 use zabsim_runner::internal::shrink::{CAUSE_REMARK, SITUATION_REMARK, remark};
 use zabsim_runner::internal::stored::legacy_header_describes;
@@ -115,6 +115,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     if remark(&remarks, SITUATION_REMARK).is_none() {
         body.insert_str(0, &situation_comment(&situation));
     }
+    let is_unfinished = header_fingerprint(&remarks).is_some() && !is_minimal(&file);
     let regression = match remarks.is_empty() {
         false => remarks + &body,
         true => format!(
@@ -129,10 +130,6 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             body
         ),
     };
-    if arguments.into == Path::new(REGRESSIONS) {
-        // `regression_path` reports a missing directory.
-        let _ = std::fs::create_dir_all(&arguments.into);
-    }
     let target = regression_path(&arguments.into, &scenario.plan.name)?;
     if target.exists() {
         let existing = read_bounded(&target, BYTES_MAX, "scenario")
@@ -145,6 +142,12 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         }
     } else {
         replace(&target, &regression)?;
+    }
+    if is_unfinished {
+        output.warning(&format!(
+            "{from} is not minimal, so the regression can depend on faults and source lines that \
+             do not matter\nhint: finish shrinking with `zabsim shrink`, and adopt the result"
+        ));
     }
     warn_of_credentials(&scenario, &shell_word(&target), output);
     output.print(&format!(
@@ -171,7 +174,6 @@ fn adopt_test(
     let (violation, own) = (text(&run["violation"]), failure.regressions());
     let mut into = &arguments.into;
     if into == Path::new(REGRESSIONS) {
-        std::fs::create_dir_all(&own).map_err(|it| format!("{}: {it}", own.display()))?;
         into = &own;
     }
     let test = record
@@ -250,10 +252,11 @@ fn scenario_file_of(run: &Path) -> Result<PathBuf, String> {
     ))
 }
 
-/// Returns the file for the regression `name` in the directory `into`. Fails if the directory is
-/// missing or the name is invalid.
+/// Returns the file for the regression `name` in the directory `into`. Creates that directory,
+/// and fails if the name is invalid.
 fn regression_path(into: &Path, name: &str) -> Result<PathBuf, String> {
-    require_directory(into, "a directory with --into")?;
+    std::fs::create_dir_all(into)
+        .map_err(|it| format!("cannot create {}: {it}", into.display()))?;
     let is_valid_char = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     match !name.is_empty() && name.chars().all(is_valid_char) {
         true => Ok(into.join(format!("{name}.toml"))),

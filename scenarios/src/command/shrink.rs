@@ -9,12 +9,13 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
 use zabsim_driver::internal::cargo::{self, Task};
-use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library;
 use zabsim_reports::internal::in_words;
 use zabsim_runner::internal::run::{display_seed, shell_word};
 use zabsim_runner::internal::shrink::{
-    self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, sizes,
+    self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, header_fingerprint, is_minimal,
+    sizes,
 };
 use zabsim_runner::internal::stored;
 use zabsim_simulator::internal::seed_text;
@@ -55,7 +56,7 @@ pub(super) struct Arguments {
     /// Write to this file [default: minimal.toml next to run.json, or ./NAME-SEED-minimal.toml]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Continue if the output file exists, and overwrite it if the result is smaller or fails
+    /// Start again if the output file exists, and overwrite it if the result is smaller or fails
     /// differently
     #[arg(long)]
     force: bool,
@@ -74,6 +75,18 @@ struct Failure {
     file: PathBuf,
 }
 
+impl Failure {
+    /// Continues from the output file, if shrinking a saved run has left it unfinished. Returns
+    /// `None` otherwise.
+    fn resume(&mut self) -> Option<()> {
+        let text = library::read_bounded(&self.file, BYTES_MAX, "scenario").ok()?;
+        header_fingerprint(&text).filter(|_| self.check.is_some() && !is_minimal(&self.file))?;
+        let scenario = Scenario::parse(&self.file.to_string_lossy(), &text).ok()?;
+        (self.seed, self.scenario) = (scenario.seed?, scenario);
+        Some(())
+    }
+}
+
 pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let watchdog = (arguments.watchdog.as_deref())
         .map(|text| options::positive_duration("--watchdog", text))
@@ -81,9 +94,11 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     if let Some(failure) = CargoFailure::open(arguments.run.as_ref(), output)? {
         return shrink_test(&failure, arguments, output);
     }
-    let failure = load_failure(arguments, output)?;
+    let mut failure = load_failure(arguments, output)?;
+    if arguments.force || arguments.out.is_some() || failure.resume().is_none() {
+        require_new(arguments.out.as_ref().unwrap_or(&failure.file), arguments)?;
+    }
     let file = arguments.out.as_ref().unwrap_or(&failure.file);
-    require_new(file, arguments)?;
     let threads = arguments.jobs.map_or_else(cores, usize::from);
     // A library caller has no `zabsim` binary to spawn as a worker, so use threads.
     if !output.is_binary {

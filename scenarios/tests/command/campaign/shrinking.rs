@@ -105,6 +105,21 @@ fn an_interrupted_shrink_reports_its_best_and_keeps_a_smaller_file() {
     );
 }
 
+#[test]
+fn an_unfinished_shrink_of_a_saved_run_continues_and_adopt_warns_about_it() {
+    let test_dir = TestDir::new();
+    let adopt_warns = |into: &str| {
+        let output = test_dir.assert_exit(0, &format!("adopt saved --into new/{into}"));
+        String::from_utf8_lossy(&output.stderr).contains("is not minimal")
+    };
+    test_dir.assert_exit(1, "run loss.toml --seed 1 --out saved");
+    test_dir.assert_exit(0, "shrink saved --budget 3");
+    assert!(adopt_warns("early"));
+    test_dir.assert_exit(0, "shrink saved");
+    assert!(!adopt_warns("late"));
+    test_dir.assert_rejected("shrink saved", "already exists");
+}
+
 /// `shrink` looks up programs in the current `PATH`, so its run can fail in a different way than
 /// the saved run did. `shrink` must then report an error.
 #[cfg(target_os = "linux")]

@@ -8,6 +8,7 @@ use crate::engine::run::fingerprint::EnsemblePhase;
 use crate::engine::verify::situation_comment;
 use zabsim_format::internal::format::{Expect, Scenario};
 use zabsim_reports::internal::{in_words, visible};
+use zabsim_simulator::internal::spec::{Action, Fault};
 
 /// The prefix of the comment that marks a scenario as minimal.
 pub(super) const MINIMAL: &str = "1-minimal: ";
@@ -140,7 +141,13 @@ pub fn sizes(scenario: &Scenario) -> String {
         parts.push(count(scenario.workloads.len(), "workload"));
     }
     parts.push(count(plan.ops.len() + scenario.holds.len(), "operation"));
-    parts.push(count(plan.faults.len(), "fault"));
+    // The original run does not list its random preemptions, so they would look like added faults.
+    let is_preemption = |it: &&Fault| matches!(it.action, Action::Preempt { .. });
+    let preemptions = plan.faults.iter().filter(is_preemption).count();
+    parts.push(count(plan.faults.len() - preemptions, "fault"));
+    if preemptions > 0 {
+        parts.push(count(preemptions, "preemption"));
+    }
     parts.push(format!("{} ms", plan.safety_us.div_ceil(1_000)));
     parts.join(", ")
 }
