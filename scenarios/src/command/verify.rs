@@ -30,7 +30,7 @@ Exit codes:
   0  every failure is fixed
   1  a failure still occurs
   2  invalid usage or input
-  6  undecided: no variation reached a failure's situation, or one failed in another way";
+  6  undecided: no run tested a failure, or one failed in another way";
 
 /// The interval between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
