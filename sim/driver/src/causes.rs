@@ -127,6 +127,7 @@ impl<R: Ord> Causes<R> {
             });
         }
         while join_triggers(&mut parts, passing).is_some() {}
+        while absorb_trigger(&mut parts, passing, candidates).is_some() {}
         (0..parts.len()).for_each(|index| _ = rename_single_run(&mut parts, index, passing));
         let causes = parts.iter().map(|it| it.cause(passing, candidates));
         let mut causes = Vec::from_iter(causes);
@@ -146,11 +147,9 @@ impl<'a, R: Ord> Part<'a, R> {
             passed_with(NO_FAULT, passing),
             passed_with(self.text, passing),
         );
-        // The best of many candidates looks good by chance, so its gain must pay for that choice.
-        let gain = surprise(runs, passed) - surprise(runs, passed_with);
         let evidence = if self.is_decisive {
             CauseEvidence::Decisive
-        } else if runs > 1 && gain > (candidates as f64).ln().max(CAUSE_COST) {
+        } else if is_confirmed(self.text, runs, passing, candidates) {
             CauseEvidence::Statistics {
                 passed_with,
                 passed,
@@ -226,6 +225,37 @@ fn join_triggers<'a, R>(parts: &mut Vec<Part<'a, R>>, passing: &[&PassingRuns]) 
             members,
         }),
     }
+    Some(())
+}
+
+/// Whether `text` predicts this number of failed `runs`. The best of many `candidates` looks good by
+/// chance, so its gain must pay for that choice.
+fn is_confirmed(text: &str, runs: u64, passing: &[&PassingRuns], candidates: usize) -> bool {
+    let surprise_given = |text| surprise(runs, passed_with(text, passing));
+    let gain = surprise_given(NO_FAULT) - surprise_given(text);
+    runs > 1 && gain > (candidates as f64).ln().max(CAUSE_COST)
+}
+
+/// Moves one part into another, whose circumstance all its runs have too, if that is confirmed and
+/// predicts both at least as well as two circumstances. Returns `None` if there are no such parts.
+fn absorb_trigger<R>(
+    parts: &mut Vec<Part<'_, R>>,
+    passing: &[&PassingRuns],
+    candidates: usize,
+) -> Option<()> {
+    let absorbs = |wide: &Part<'_, R>, narrow: &Part<'_, R>| {
+        let runs = count(&wide.members) + count(&narrow.members);
+        let own = |it: &Part<'_, R>| surprise(count(&it.members), passed_with(it.text, passing));
+        !wide.is_decisive
+            && !narrow.is_decisive
+            && narrow.members.iter().all(|it| it.0.contains(wide.text))
+            && is_confirmed(wide.text, runs, passing, candidates)
+            && surprise(runs, passed_with(wide.text, passing)) <= own(wide) + own(narrow)
+    };
+    let mut pairs = (0..parts.len()).flat_map(|wide| (0..wide).map(move |narrow| (wide, narrow)));
+    let (wide, narrow) = pairs.find(|(wide, narrow)| absorbs(&parts[*wide], &parts[*narrow]))?;
+    let members = parts.remove(narrow).members;
+    parts[wide - 1].members.extend(members);
     Some(())
 }
 
@@ -358,6 +388,17 @@ mod tests {
         assert_eq!(separate(&failed, &passed), causes([("c", 54)]));
         let failed = [failed, vec!["tc"; 12]].concat();
         assert_eq!(separate(&failed, &passed), causes([("c", 54), ("t", 12)]));
+    }
+
+    #[test]
+    fn a_trigger_joins_the_bug_that_predicts_its_runs_as_well() {
+        let failed = [vec!["tb"; 4], vec!["xyb"; 3]].concat();
+        let others = vec!["xy"; 30];
+        let passed = [others.clone(), vec!["tb", "tb", "b"]].concat();
+        assert_eq!(separate(&failed, &passed), causes([("b", 7)]));
+        // No passing run has `t` here, so it may be a bug of its own.
+        let passed = [others, vec!["b"; 3]].concat();
+        assert_eq!(separate(&failed, &passed), causes([("b", 3), ("t", 4)]));
     }
 
     #[test]
