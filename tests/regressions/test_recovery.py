@@ -67,6 +67,13 @@ def test_each_signal_fails_only_the_program_that_stays_broken(project, name):
     assert f'hints = {{ "{name}" = "off"' in report["violation"]["message"]
 
 
+@pytest.mark.parametrize("injected", [EXPIRE, EXPIRE_ALL])
+def test_a_client_that_never_reconnects_is_one_failure_whatever_it_held(project, injected):
+    text = "run(lambda zk, _: (create(zk, '/' + name), print('begin\\nend')), 9999)"
+    report = run(project, app(text, claims=CLAIM), faults=[injected], code=1)
+    assert report["violation"]["check"] == "lost-session"
+
+
 @pytest.mark.parametrize("signal, text", [
     ("stalled-output", "run(lambda zk, second: fresh and print('tick', second))"),
     ("early-exit", "run(lambda zk, _: fresh or sys.exit())"),

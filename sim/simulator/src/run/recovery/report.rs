@@ -44,7 +44,7 @@ pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &
     if let Some(obstacle) = &found.obstacle {
         warn(report, inputs.end, "", obstacle.clone());
     }
-    let failure = (found.losses.iter()).find(|it| it.property.level == HintLevel::Error);
+    let failure = root_failure(&found.losses);
     let Some(loss) = failure.or(found.losses.first()) else {
         return;
     };
@@ -70,6 +70,18 @@ pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &
         report.record_violation_with(name, loss.due, diagnosis, Verdict::Fail);
     }
     report.as_expected = false;
+}
+
+/// Returns the loss that fails the run, if any does. A client that never reconnects also loses its
+/// claims and nodes, depending on what it and the other copies held. That is still one problem.
+fn root_failure(losses: &[Loss]) -> Option<&Loss> {
+    let mut failures = (losses.iter()).filter(|it| it.property.level == HintLevel::Error);
+    let first = failures.next()?;
+    let is_root = |it: &&Loss| {
+        it.property.signal == Signal::Session
+            && first.property.programs.contains(&it.property.subject)
+    };
+    failures.find(is_root).or(Some(first))
 }
 
 fn check(name: String, detail: String) -> CheckReport {
