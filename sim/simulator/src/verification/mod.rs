@@ -138,7 +138,11 @@ impl Verifier {
 }
 
 /// Whether two errors have the same text, and their stack frames are versions of one source line.
+/// A panic has a line number instead of a frame, and any edit above it changes that number.
 fn is_edited(one: &str, other: &str) -> bool {
+    if without_line_number(one).is_some_and(|it| Some(it) == without_line_number(other)) {
+        return true;
+    }
     let (Some(one), Some(other)) = (one.split_once(" @ "), other.split_once(" @ ")) else {
         return false;
     };
@@ -147,6 +151,12 @@ fn is_edited(one: &str, other: &str) -> bool {
         BTreeSet::from_iter(words.filter(|it| !it.is_empty()))
     });
     one.0 == other.0 && 2 * old.intersection(&new).count() > old.union(&new).count()
+}
+
+/// Returns an error that ends in `(FILE:LINE)`, up to the end of the file's name.
+fn without_line_number(error: &str) -> Option<&str> {
+    let (text, line) = error.strip_suffix(')')?.rsplit_once(':')?;
+    line.parse::<u32>().is_ok().then_some(text)
 }
 
 /// The results of a failure's variations.
@@ -302,5 +312,18 @@ impl<T> Verification<T> {
             text.extend(list("Never met", &self.never_met));
         }
         text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_edited;
+
+    #[test]
+    fn a_panic_is_recognized_after_its_line_has_moved() {
+        let known = "two holders (tests/lock.rs:46)";
+        assert!(is_edited("two holders (tests/lock.rs:47)", known));
+        assert!(!is_edited("two holders (tests/queue.rs:46)", known));
+        assert!(!is_edited("no holder (tests/lock.rs:47)", known));
     }
 }
