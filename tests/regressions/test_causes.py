@@ -372,7 +372,7 @@ def test_verify_recognizes_an_edited_line_and_notices_an_edited_scenario(project
     project.zabsim("run", "app.toml", "--out", "saved", code=5)
     project.write("a.py", source.replace("base=10", "10"))
     output = project.zabsim("verify", "saved", "--runs", "2", code=1)
-    assert "NOT FIXED" in output and "has changed" not in output
+    assert "NOT FIXED" in output and "have changed" not in output
     project.scenario(program | {"restart": "1s"})
     assert "pass --with app.toml" in project.zabsim("verify", "saved", "--runs", "2", code=1)
 

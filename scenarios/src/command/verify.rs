@@ -323,8 +323,8 @@ fn saved_source(path: &Path, has_replacement: bool, output: &mut Output<'_>) -> 
             != (&saved.scenario.programs, &saved.scenario.accepted)
     {
         output.warning(&format!(
-            "{file} has changed since this failure, but the saved settings are being verified\n\
-             hint: if the fix is in that file, pass --with {}",
+            "the settings of {file} have changed since this failure, but the saved ones are being \
+             verified\nhint: if that change is the fix, pass --with {}",
             shell_word(file)
         ));
     }

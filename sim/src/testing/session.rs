@@ -113,7 +113,8 @@ impl Session<'_> {
                 reporter.warn(&format!("every run was skipped: {}", shown(&skip.reason)))
             }
             SetOutcome::Passed if self.variables.is_search() => {
-                reporter.print(&format!("{} runs passed", summary.runs))
+                let noun = if summary.runs == 1 { "run" } else { "runs" };
+                reporter.print(&format!("{} {noun} passed", summary.runs))
             }
             _ => {}
         }

@@ -112,7 +112,7 @@ fn an_unfinished_shrink_of_a_saved_run_continues_and_adopt_warns_about_it() {
         let output = test_dir.assert_exit(0, &format!("adopt saved --into new/{into}"));
         String::from_utf8_lossy(&output.stderr).contains("is not minimal")
     };
-    test_dir.assert_exit(1, "run loss.toml --seed 1 --out saved");
+    test_dir.assert_exit(3, "run loss.toml --seed 1 --out saved");
     test_dir.assert_exit(0, "shrink saved --budget 3");
     assert!(adopt_warns("early"));
     test_dir.assert_exit(0, "shrink saved");
