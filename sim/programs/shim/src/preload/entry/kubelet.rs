@@ -1,8 +1,9 @@
 //! Runs a pod's probes and its `preStop` hook, each in a fork of the first process, as `probes.rs`
 //! does. The simulator decides what follows from their results.
 
-use super::launcher::Repetition;
-use super::probes::{call, detach, execute, exit, sleep};
+use super::calls::call;
+use super::probes::{detach, execute, exit, sleep};
+use super::standbys::Repetition;
 use crate::preload::kernel::signal::StopHook;
 use crate::preload::prelude::*;
 use crate::protocol::Probe;

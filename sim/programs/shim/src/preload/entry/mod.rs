@@ -3,12 +3,14 @@
 
 mod backtrace;
 mod bootstrap;
+mod calls;
 mod kubelet;
 mod launcher;
 mod loader;
 mod probes;
 mod random_device;
 mod stall;
+mod standbys;
 mod startup;
 mod traps;
 mod vdso;

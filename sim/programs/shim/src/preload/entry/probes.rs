@@ -3,9 +3,9 @@
 //!
 //! Calls that block or fork are intercepted like the program's own.
 
-use super::launcher::Repetition;
+use super::calls::call;
+use super::standbys::Repetition;
 use crate::preload::prelude::*;
-use crate::preload::sys::arch;
 use crate::protocol::{END_OF_FAILED_CHECK, END_OF_PROBE, Probe};
 use std::mem::{ManuallyDrop, take};
 
@@ -13,14 +13,6 @@ use std::mem::{ManuallyDrop, take};
 const NAME: &[u8] = b"zabsim-probe";
 /// Output beyond this size is dropped.
 const OUTPUT_BYTES_MAX: usize = 1 << 20;
-
-pub(super) fn call(
-    task: &mut Task,
-    number: usize,
-    [first, second, third]: [usize; 3],
-) -> SysResult {
-    arch::decode(task.reentry().syscall(number, first, second, third))
-}
 
 pub(super) fn exit(task: &mut Task, code: usize) -> ! {
     loop {
