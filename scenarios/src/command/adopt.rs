@@ -255,13 +255,13 @@ fn scenario_file_of(run: &Path) -> Result<PathBuf, String> {
 /// Returns the file for the regression `name` in the directory `into`. Creates that directory,
 /// and fails if the name is invalid.
 fn regression_path(into: &Path, name: &str) -> Result<PathBuf, String> {
+    let is_valid_char = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    if name.is_empty() || !name.chars().all(is_valid_char) {
+        return Err(format!(
+            "invalid regression name \"{name}\"\nhint: use only letters, digits, - and _"
+        ));
+    }
     std::fs::create_dir_all(into)
         .map_err(|it| format!("cannot create {}: {it}", into.display()))?;
-    let is_valid_char = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    match !name.is_empty() && name.chars().all(is_valid_char) {
-        true => Ok(into.join(format!("{name}.toml"))),
-        false => Err(format!(
-            "invalid regression name \"{name}\"\nhint: use only letters, digits, - and _"
-        )),
-    }
+    Ok(into.join(format!("{name}.toml")))
 }

@@ -274,7 +274,7 @@ fn unshrinkable_input_is_rejected_with_the_reason() {
         ("shrink loss.toml --out loss.toml", "already"),
         ("adopt none.toml", "cannot read it"),
         ("adopt loss.toml", "has no seed"),
-        ("adopt loss.toml --seed 3 --into none/", "does not exist"),
+        ("adopt loss.toml --seed 3 --into cut.json/", "cannot create"),
         (
             "adopt loss.toml --seed 3 --into ./ --name a;b",
             "invalid regression name",
