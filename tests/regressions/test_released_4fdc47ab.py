@@ -95,7 +95,8 @@ def test_a_campaign_merges_without_loss(campaign, code, zabsim, tmp_path):
     old, new = SAMPLES / campaign, tmp_path / "merged"
     for file in old.glob("*.json"):
         lost = leaves(read(file)) - leaves(read(new / file.name))
-        assert {path for path, _ in lost} <= {("wall_ms",)}, file.name
+        # `version` names the build that wrote the file.
+        assert {path for path, _ in lost} <= {("wall_ms",), ("version",)}, file.name
     for file in old.glob("*/**/*"):
         assert file.is_dir() or file.read_bytes() == (new / file.relative_to(old)).read_bytes()
 
