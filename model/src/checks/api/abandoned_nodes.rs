@@ -64,7 +64,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             finding.examined += 1;
             if idle.session == node.owner
                 && node.exists_at(idle.zxid)
-                && !is_cleanup_rejected(history, call, node, (abandoned, idle))
+                && !is_cleanup_rejected(history, call, node, (create, abandoned, idle))
             {
                 let (process, cited) = (call.process(), [create.invoked, idle.done]);
                 finding.fail_with_events(history.time(idle.done), &cited, || {
@@ -113,21 +113,21 @@ fn idle_replies<'h, 'e>(history: &'h History<'e>) -> Vec<Vec<&'h Call<'e>>> {
     idle
 }
 
-/// Whether a server rejected a search for `node` or its deletion, between the history position
-/// `abandoned` and the reply `idle`.
+/// Whether a server rejected the deletion of `node` before the reply `idle`, or a search for it after
+/// the history position `abandoned`. An explicit release deletes the node before it drops the hold.
 fn is_cleanup_rejected(
     history: &History<'_>,
     call: &RecipeCall<'_>,
     node: &Contender,
-    (abandoned, idle): (At, &Call<'_>),
+    (create, abandoned, idle): (&Call<'_>, At, &Call<'_>),
 ) -> bool {
-    let first = (history.calls).partition_point(|request| request.invoked < abandoned);
+    let first = (history.calls).partition_point(|request| request.invoked < create.invoked);
     let later = history.calls[first..].iter();
     let mut requests = later.take_while(|request| request.invoked < idle.done);
     requests.any(|request| {
         let is_cleanup = match request.op() {
             Op::Delete { path, .. } => *path == node.path,
-            Op::GetChildren { path, .. } => **path == *call.object,
+            Op::GetChildren { path, .. } => request.invoked >= abandoned && **path == *call.object,
             _ => false,
         };
         let is_rejected = request.is_refused()
