@@ -5,10 +5,8 @@
 //!
 //! To select a state, the frontier first picks a site and then one of its states, so that a site
 //! with thousands of states does not crowd out the others. Both picks are *tournaments*: they
-//! sample a few candidates, and take the one that has been reached and selected least often. A
-//! state's count is weighted by the cost of reaching it, so that late states get fewer runs.
+//! sample a few candidates, and take the one that has been reached and selected least often.
 
-use super::yields::RUN_OVERHEAD_EVENTS;
 use crate::spec::limits::Landmark;
 use zabsim_collections::Lookup;
 use zabsim_machine::internal::Stream;
@@ -106,7 +104,7 @@ impl<Run: Clone> Frontier<Run> {
     pub(super) fn select(&mut self, stream: &mut Stream) -> Option<Start<Run>> {
         let sites = &self.sites;
         let site = tournament(stream, sites.len(), SITE_CANDIDATES, |index| {
-            (sites[index].selections + self.states[sites[index].states[0]].visits).into()
+            sites[index].selections + self.states[sites[index].states[0]].visits
         })?;
         self.select_at(site, stream)
     }
@@ -120,8 +118,7 @@ impl<Run: Clone> Frontier<Run> {
     fn select_at(&mut self, site: usize, stream: &mut Stream) -> Option<Start<Run>> {
         let site = &mut self.sites[site];
         let position = tournament(stream, site.states.len(), STATE_CANDIDATES, |position| {
-            let state = &self.states[site.states[position]];
-            u64::from(state.visits) * (state.start.landmark.events_before + RUN_OVERHEAD_EVENTS)
+            self.states[site.states[position]].visits
         })?;
         site.selections += 1;
         let state = &mut self.states[site.states[position]];
@@ -146,7 +143,7 @@ fn tournament(
     stream: &mut Stream,
     count: usize,
     candidates: u32,
-    rank: impl Fn(usize) -> u64,
+    rank: impl Fn(usize) -> u32,
 ) -> Option<usize> {
     let rounds = if count == 0 { 0 } else { candidates };
     let indices = (0..rounds).map(|_| stream.below(count as u64) as usize);
@@ -196,15 +193,6 @@ mod tests {
         let selected = selections(&mut frontier, 100);
         let lone = selected.iter().filter(|it| it.site == 2).count();
         assert!((25..=60).contains(&lone), "{lone}");
-    }
-
-    #[test]
-    fn a_state_that_is_costly_to_reach_gets_fewer_runs() {
-        let mut frontier = Frontier::new();
-        frontier.add(&(), vec![landmark(1, 1, 0), landmark(1, 2, 50_000)]);
-        let selected = selections(&mut frontier, 200);
-        let costly = selected.iter().filter(|it| it.state == 2).count();
-        assert!((10..50).contains(&costly), "{costly}");
     }
 
     #[test]

@@ -18,7 +18,7 @@ const DECAY_PER_MILLE: u64 = 970;
 const SHARE_RATIO_MAX: u128 = 4;
 
 /// The cost of deriving, starting and checking a run, expressed in simulator events.
-pub(super) const RUN_OVERHEAD_EVENTS: u64 = 2_000;
+const RUN_OVERHEAD_EVENTS: u64 = 2_000;
 
 /// The factor by which the totals are scaled, so that integer arithmetic keeps their precision.
 const SCALE: u64 = 1 << 10;
