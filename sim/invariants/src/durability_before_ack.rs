@@ -232,7 +232,9 @@ fn check_ack_new_leader(
 fn check_ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: ServerId, zxid: Zxid) {
     let history = &ensemble.server(from).disk.history;
     let tail = history.durable_tail();
-    let durable = tail == zxid || tail > zxid && (history.position(zxid).is_some());
+    // A wiped server acknowledges its snapshot late, when its log can have later transactions.
+    let is_stored = || zxid == history.base() || history.position(zxid).is_some();
+    let durable = tail == zxid || tail > zxid && is_stored();
     check_log.require(ID, durable || zxid == Zxid::ZERO, || match tail > zxid {
         true => diagnosis!(
             "acked-not-in-log",
