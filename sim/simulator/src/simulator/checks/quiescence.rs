@@ -49,7 +49,9 @@ impl Simulator {
     pub(super) fn outside_idle_quorum(&self, member: &ServerProcess) -> Option<PeerSet> {
         let leader = member.role.leader.filter(|_| member.serves())?;
         let (leader_id, voters) = (ServerId(leader.0), self.servers.voters());
-        if self.established_leader() != Some(leader_id) || !voters.contains(&leader_id) {
+        // A pending configuration does not keep a leader that the active one has removed.
+        let is_retired = !(self.servers.memberships().active().quorum()).is_voter(leader);
+        if self.established_leader() != Some(leader_id) || is_retired {
             return None;
         }
         let may_be_idle = |server: &ServerProcess| {
