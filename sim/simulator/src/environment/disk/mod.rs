@@ -65,6 +65,8 @@ pub(crate) struct Disk {
     appends: u64,
     /// The error that the process has encountered, if any, and whether it persists.
     failed: Option<(DiskError, DiskFault)>,
+    /// Whether the process has received that error. A paused process receives it late.
+    has_received_error: bool,
     /// The active slow-disk faults.
     slowdowns: Vec<Slowdown>,
     /// The error that is armed for the next fsync, if any.
@@ -100,7 +102,7 @@ struct Slowdown {
 pub(crate) enum DiskFault {
     /// Every later operation fails until the process restarts.
     Persistent,
-    /// Operations submitted after the error succeed.
+    /// Operations succeed again once the process has received the error.
     Once,
 }
 
@@ -132,6 +134,7 @@ impl Disk {
             slowed_until: Time::ZERO,
             appends: 0,
             failed: None,
+            has_received_error: false,
             slowdowns: Vec::new(),
             fail_next_sync: None,
             filled_by: Vec::new(),
@@ -153,9 +156,10 @@ impl Disk {
         op: DiskOp,
         environment: &Environment,
     ) -> Option<Time> {
-        // A one-time error ends only when the queue is empty. Operations that were queued before
-        // the error was reported depend on the failed one, so they must fail too.
-        if self.queue.is_empty() && matches!(self.failed, Some((_, DiskFault::Once))) {
+        // Operations that the process submits before it receives a one-time error depend on the
+        // failed one, so they must fail too.
+        let is_over = self.has_received_error && self.queue.is_empty();
+        if is_over && matches!(self.failed, Some((_, DiskFault::Once))) {
             self.failed = None;
         }
         let hit_full_disk = self.is_full() && matches!(op, DiskOp::Append { .. });
@@ -288,7 +292,13 @@ impl Disk {
     /// Puts the disk into the failed state and returns the error for `op`.
     fn fail(&mut self, op: &DiskOp, error: DiskError, fault: DiskFault) -> Input {
         self.failed = Some((error, fault));
+        self.has_received_error = false;
         failure_input(op, error)
+    }
+
+    /// Records that the process has received the error that [`Disk::complete`] returned.
+    pub(crate) fn receive_error(&mut self) {
+        self.has_received_error = true;
     }
 
     /// Applies an operation without producing a result.

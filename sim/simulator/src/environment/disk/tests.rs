@@ -340,8 +340,22 @@ fn a_write_succeeds_after_a_transient_error() {
     let error = submit_and_complete(&mut disk, replace(2, 2));
     assert!(matches!(error, Input::DiskFailed { .. }), "{error:?}");
     assert_eq!(*disk.durable(), before);
+    disk.receive_error();
     assert_eq!(submit_and_complete(&mut disk, replace(3, 3)), disk_done(3));
     assert_ne!(*disk.durable(), before);
+}
+
+#[test]
+fn an_append_is_lost_until_the_process_receives_a_transient_error() {
+    let mut disk = disk(1);
+    disk.fail_next_sync(DiskFault::Once);
+    let due = disk.submit(Time(0), replace(1, 1), &environment()).unwrap();
+    submit_append(&mut disk, append(1, 10));
+    assert!(matches!(disk.complete(due), Input::DiskFailed { .. }));
+    // This append would take the place of the lost one.
+    submit_append(&mut disk, append(2, 10));
+    disk.crash(Unsynced::Kept);
+    assert!(!disk.durable().contains_key(&LOG));
 }
 
 #[test]

@@ -195,14 +195,6 @@ impl Simulator {
         }
     }
 
-    /// Reports a disk failure when the server receives it. A paused server receives it only after
-    /// it resumes.
-    pub(super) fn check_failure(&mut self, server: usize, input: &Input) {
-        if let Input::Zab(zab::Input::DiskFailed { .. }) = input {
-            self.check_observation(server, &Observed::DiskFailed);
-        }
-    }
-
     /// Checks the files that a restart would read after a crash.
     pub(super) fn check_disk_after_crash(&mut self, server: usize) {
         self.check_disk(server, Checks::at_crash);

@@ -124,7 +124,10 @@ impl Simulator {
     fn step_server(&mut self, server: usize, input: Input) {
         let actor = Actor::Server(self.servers[server].id.0);
         self.record(actor, &Entry::ServerInput(&input));
-        self.check_failure(server, &input);
+        if let Input::Zab(zab::Input::DiskFailed { .. }) = input {
+            self.servers.processes[server].disk.receive_error();
+            self.check_observation(server, &Observed::DiskFailed);
+        }
         let stepping_server = self.servers.replace_stepping(Some(server));
         if self.observes_events()
             && let Input::Zab(input) = &input
