@@ -232,10 +232,13 @@ def test_a_jvm_can_install_a_part_of_its_class_path(project, classes):
     project.zabsim("run", "app.toml", "--seed", "3")
 
 
-def test_a_rehearsal_changes_no_file_outside_its_hosts(project, classes, real_directory):
+@pytest.mark.parametrize("is_linked", [False, True])
+def test_a_rehearsal_changes_no_file_outside_its_hosts(project, classes, real_directory, is_linked):
     copy = real_directory(Path.home()) / "copy"
     shutil.copytree(classes, project.directory / "classes")
     run = ["java", "-cp", "{here}/classes", "Installer", "{here}/classes/App.java", str(copy)]
+    if is_linked:
+        run = ["sh", "-c", f'ln -s {copy.parent} link; exec "$@"', "sh", *run[:-1], "link/copy"]
     project.scenario({"name": "app", "run": run})
     project.zabsim("run", "app.toml", "--seed", "3")
     assert copy.read_text() == JAVA_APP

@@ -26,22 +26,13 @@ impl Task {
             return Ok([Storage::Machine; 2]);
         }
         // Let Linux resolve both paths, because symbolic links can lead to another mount.
-        let storage = |file: fs::OwnedFd| {
-            fs::read_link(AT_FDCWD, &fs::descriptor_path(file.0)).map(|path| self.storage_of(&path))
-        };
         let no_follow = if flags & AT_SYMLINK_FOLLOW == 0 {
             O_NOFOLLOW
         } else {
             0
         };
-        let source = storage(from.open(O_PATH | no_follow, 0)?)?;
-        let mut directory = to.standalone();
-        while directory.len() > 1 && directory.ends_with(b"/") {
-            directory.pop();
-        }
-        directory.truncate(directory.len() - file_name(&directory).len());
-        directory.push(b'.');
-        let target = storage(fs::open(&directory, O_PATH)?)?;
+        let source = self.storage_of_open(&from.open(O_PATH | no_follow, 0)?)?;
+        let target = self.storage_of_open(&to.open_parent()?)?;
         let has_volume =
             matches!(source, Storage::Volume(_)) || matches!(target, Storage::Volume(_));
         // A program may always move its results out of the simulation.

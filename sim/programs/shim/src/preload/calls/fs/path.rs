@@ -118,6 +118,17 @@ impl Path {
     pub fn open(&self, flags: usize, mode: usize) -> SysResult<OwnedFd> {
         OwnedFd::new(native!(openat, self.directory, self.pointer(), flags, mode))
     }
+
+    /// Opens the directory that contains this path, with `O_PATH`.
+    pub(super) fn open_parent(&self) -> SysResult<OwnedFd> {
+        let mut directory = self.standalone();
+        while directory.len() > 1 && directory.ends_with(b"/") {
+            directory.pop();
+        }
+        directory.truncate(directory.len() - file_name(&directory).len());
+        directory.push(b'.');
+        fs::open(&directory, O_PATH)
+    }
 }
 
 pub fn file_name(path: &[u8]) -> &[u8] {
@@ -166,6 +177,24 @@ impl Kernel {
             .mounts
             .iter()
             .find(|mount| strip_directory(visible, &mount.visible).is_some())
+    }
+
+    /// Classifies an open native file.
+    pub(super) fn storage_of_open(&self, file: &OwnedFd) -> SysResult<Storage> {
+        fs::read_link(AT_FDCWD, &fs::descriptor_path(file.0)).map(|path| self.storage_of(&path))
+    }
+
+    /// Whether a symbolic link may lead `path` out of the host's own directories. A dangling link
+    /// counts, because a write would create its target.
+    fn is_linked_outside(&self, path: &Path) -> bool {
+        if path.spelling.is_none() || !matches!(path.area, Area::Private | Area::Temporary) {
+            return false;
+        }
+        let file = match path.open(O_PATH, 0) {
+            Err(_) if path.stat(AT_SYMLINK_NOFOLLOW).is_ok() => return true,
+            file => file.or_else(|_| path.open_parent()),
+        };
+        file.and_then(|it| self.storage_of_open(&it)) == Ok(Storage::Machine)
     }
 
     /// Classifies a native path that contains no symbolic links.
@@ -484,7 +513,7 @@ impl Task {
             _ => {}
         }
         let is_outside = matches!(path.area, Area::Machine | Area::Shared);
-        if is_outside && self.setup.protects_outside_files {
+        if self.setup.protects_outside_files && (is_outside || self.is_linked_outside(path)) {
             self.fail("it would change a file outside its host");
         }
         let result = self.with_privileges(path, operation)?;
