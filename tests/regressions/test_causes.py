@@ -469,3 +469,23 @@ run(step)
     _, summary = campaign(project, "--seeds", "1..1")
     explanation = project.zabsim("explain", f"found/{summary['failures'][0]['saved']}")
     assert "app-2 claims" in explanation and "loses its connection" not in explanation
+
+
+@pytest.mark.parametrize(("connected_s", "is_listed"), [(0.1, True), (2, False)])
+def test_a_disconnection_just_after_a_reconnection_is_a_circumstance(
+    project, connected_s, is_listed
+):
+    source = f"""
+    zk = Session(server)
+    for seconds in [3, {connected_s}]:
+        time.sleep(seconds)
+        zk.detach()
+        time.sleep(0.1)
+        zk.attach(server)
+    time.sleep(1)
+    print('wrong')
+    """
+    project.scenario(app(source, copies=1, expect=[{"never_prints": "^wrong"}]), servers=1)
+    output = project.zabsim("run", "app.toml", "--json", code=1)
+    assert '"app lost its connection"' in output
+    assert ("app lost its connection just after reconnecting" in output) == is_listed

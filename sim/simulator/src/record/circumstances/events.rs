@@ -16,6 +16,10 @@ use zabsim_types::{HistoryEvent, HistoryKind, Op, ProgramId, SessionChange, Sess
 /// The maximum number of characters of a line that identify it.
 const LINE_CHARS_MAX: usize = 100;
 
+/// The time after a reconnection in which a client may still be restoring its watches and
+/// credentials, in microseconds.
+const RECONNECTION_US: u64 = 500_000;
+
 /// The kinds of events, the most telling first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Kind {
@@ -226,6 +230,7 @@ impl Events {
         // The host of each session, and the time at which its process ended or closed it.
         let mut sessions = BTreeMap::<SessionId, (usize, Time)>::new();
         let (mut requests, mut disconnected) = (BTreeMap::new(), BTreeMap::new());
+        let mut reconnected = BTreeMap::new();
         let lost = |events: &mut Events, host, period| {
             events.add(host, Kind::Disconnection, "lost its connection", period);
         };
@@ -252,11 +257,19 @@ impl Events {
                 }
                 HistoryKind::Session { change } => {
                     match change {
-                        SessionChange::Disconnected => _ = disconnected.entry(host).or_insert(at),
+                        SessionChange::Disconnected => {
+                            disconnected.entry(host).or_insert(at);
+                            let since = reconnected.remove(&event.session);
+                            if since.is_some_and(|it| at.since(it) <= RECONNECTION_US) {
+                                let predicate = "lost its connection just after reconnecting";
+                                self.add(host, Kind::Disconnection, predicate, (at, at));
+                            }
+                        }
                         SessionChange::Expired => self.add_expiry(host, at),
                         SessionChange::Connected { .. } => {
                             if let Some(since) = disconnected.remove(&host) {
                                 lost(self, host, (since, at));
+                                reconnected.insert(event.session, at);
                             }
                         }
                         _ => {}
