@@ -132,7 +132,9 @@ fn logs_merges_whole_lines_in_virtual_time_and_renders_them_safely() {
     let script =
         r"printf '\033[32mINFO\033[0m\tup\007 ##[error]\n'; sleep 2; printf '%0500d\n' 7 >&2";
     let test_dir = with_scenario(
-        &(program("app", script, "") + &program("db", "sleep 1; echo ready", "copies = 2")),
+        &(program("app", script, "")
+            + &program("db", "sleep 1; echo ready", "copies = 2")
+            + "[names]\nmain_db = 'db-2'\n"),
     );
     test_dir.assert_exit(0, "run app.toml --out saved");
     let lines = |hosts: &str| {
@@ -149,7 +151,27 @@ fn logs_merges_whole_lines_in_virtual_time_and_renders_them_safely() {
         ]
     );
     assert_eq!([lines("").len(), lines("db").len()], [4, 2]);
+    assert_eq!(lines("main_db"), ["db-2 | ready"]);
     test_dir.assert_rejected("logs saved web", "hint: use app, db-1, db-2");
+}
+
+#[test]
+fn logs_prints_an_exit_before_the_restart_at_the_same_time() {
+    let script = "trap 'echo bye; exit 1' TERM; echo up; sleep 99 & wait";
+    let fault = "[[fault]]\nat = '2s'\ndo = { restart = 'app' }\n";
+    let test_dir = with_scenario(&(program("app", script, "restart = '1s'") + fault));
+    test_dir.assert_exit(0, "run app.toml --out saved");
+    let text = test_dir.printed(0, "logs saved");
+    let lines = text.lines().filter_map(|it| it.split_once("2.000s  app "));
+    assert_eq!(
+        Vec::from_iter(lines.map(|it| it.1)),
+        [
+            "| bye",
+            "* failed with exit code 1 and will restart",
+            "* starts",
+            "| up"
+        ]
+    );
 }
 
 #[test]
