@@ -199,11 +199,14 @@ pub(super) fn save(
     until: Deadline,
 ) -> Result<Option<String>, String> {
     // Saving may execute the run twice, the second time to collect its stacks.
-    let limit = (until.left().unwrap_or(Duration::MAX)).min(config.watchdog.saturating_mul(2));
+    let run_limit = config.watchdog.saturating_mul(2);
+    let limit = (until.left().unwrap_or(Duration::MAX)).min(run_limit);
+    let late = match limit < run_limit {
+        true => "the shutdown time limit passed\nhint: save it with --resume",
+        false => "the run timed out\nhint: save it with --resume",
+    };
     if limit.is_zero() {
-        return Ok(Some(
-            "the shutdown time limit passed\nhint: save it with --resume".into(),
-        ));
+        return Ok(Some(late.into()));
     }
     let request = Request::Save {
         scenario: 0,
@@ -220,7 +223,7 @@ pub(super) fn save(
             let reason = if is_saved(dir) {
                 "only its stacks are missing"
             } else {
-                "the run timed out\nhint: save it with --resume"
+                late
             };
             Ok(Some(reason.into()))
         }
