@@ -136,7 +136,7 @@ fn add_lost_connection(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) 
     let entries = || entries_of(run, subject).filter(|entry| entry.topic == Topic::Connection);
     let losses = entries().filter(|entry| {
         // The end of the run closes every connection.
-        (subject.since..run.programs_end().min(run.recording.end)).contains(&entry.at)
+        (subject.since..run.programs_end()).contains(&entry.at)
             && matches!(entry.event(), TimelineEvent::ConnectionLost { .. })
     });
     let lost = losses.min_by_key(|entry| entry.at.0.abs_diff(subject.pivot.0))?;

@@ -113,12 +113,13 @@ impl<'a> Run<'a> {
     }
 
     /// The time at which the programs were stopped, if the violation was found only then. Otherwise a
-    /// time after the violation.
+    /// time after the violation, unless the recording ends with it.
     pub(super) fn programs_end(&self) -> Time {
-        match self.is_about_data() {
+        let end = match self.is_about_data() {
             true => Time::from_ms(self.violation.at_ms),
             false => self.at.plus(1),
-        }
+        };
+        end.min(self.recording.end)
     }
 
     /// Whether the violation is that a submitted item was never processed.

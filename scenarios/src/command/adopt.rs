@@ -12,9 +12,9 @@ use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_reports::internal::in_words;
 use zabsim_runner::internal::run::shell_word;
 use zabsim_runner::internal::shrink::{
-    Attempt, FailingRun, Runner, Threads, comment, header_fingerprint, is_minimal, remarks,
+    Attempt, FailingRun, Runner, Threads, comment, header_fingerprint, remarks,
 };
-use zabsim_runner::internal::shrink::{CAUSE_REMARK, SITUATION_REMARK, remark};
+use zabsim_runner::internal::shrink::{CAUSE_REMARK, SITUATION_REMARK, is_partly_shrunk, remark};
 use zabsim_runner::internal::stored::legacy_header_describes;
 use zabsim_runner::internal::verify::situation_comment;
 use zabsim_simulator::internal::parse_seed;
@@ -115,7 +115,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     if remark(&remarks, SITUATION_REMARK).is_none() {
         body.insert_str(0, &situation_comment(&situation));
     }
-    let is_unfinished = header_fingerprint(&remarks).is_some() && !is_minimal(&file);
+    let is_unfinished = is_partly_shrunk(&remarks);
     let regression = match remarks.is_empty() {
         false => remarks + &body,
         true => format!(

@@ -14,8 +14,7 @@ use zabsim_format::internal::library;
 use zabsim_reports::internal::in_words;
 use zabsim_runner::internal::run::{display_seed, shell_word};
 use zabsim_runner::internal::shrink::{
-    self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, header_fingerprint, is_minimal,
-    sizes,
+    self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, is_partly_shrunk, sizes,
 };
 use zabsim_runner::internal::stored;
 use zabsim_simulator::internal::seed_text;
@@ -79,8 +78,8 @@ impl Failure {
     /// Continues from the output file, if shrinking a saved run has left it unfinished. Returns
     /// `None` otherwise.
     fn resume(&mut self) -> Option<()> {
-        let text = library::read_bounded(&self.file, BYTES_MAX, "scenario").ok()?;
-        header_fingerprint(&text).filter(|_| self.check.is_some() && !is_minimal(&self.file))?;
+        let text = library::read_bounded(&self.file, BYTES_MAX, "scenario").ok();
+        let text = text.filter(|it| self.check.is_some() && is_partly_shrunk(it))?;
         let scenario = Scenario::parse(&self.file.to_string_lossy(), &text).ok()?;
         (self.seed, self.scenario) = (scenario.seed?, scenario);
         Some(())

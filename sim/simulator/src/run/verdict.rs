@@ -74,8 +74,10 @@ impl FinalChecks {
         simulator.checks.reset(&simulator.plan);
         let started = real_time::now();
         let first_report = self.reports.len();
-        let in_history = (self.check_clients(simulator, options))
-            .filter(|_| !self.blame_custom_scheme(simulator, first_report));
+        let mut in_history = self.check_clients(simulator, options);
+        if in_history.is_some() && self.blame_custom_scheme(simulator, first_report) {
+            in_history = None;
+        }
         self.history_time = started.elapsed();
         let in_backend = backend.report_checks(simulator, &mut self.reports);
         // A violation in the clients' history takes precedence over one that the backend found.

@@ -48,7 +48,7 @@ pub use crate::engine::header::{CAUSE_REMARK, SITUATION_REMARK, remark, remarks}
 pub use comments::comment;
 pub use comments::{header_fingerprint, name, sizes, text};
 pub use output_file::Kept;
-pub use output_file::{is_final, is_minimal};
+pub use output_file::{is_final, is_minimal, is_partly_shrunk};
 pub use runner::{Attempt, Runner, Threads, attempt};
 pub use zabsim_driver::internal::shrink::FailingRun;
 

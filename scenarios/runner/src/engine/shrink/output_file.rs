@@ -114,6 +114,11 @@ pub fn is_minimal(file: &Path) -> bool {
     has_comment(&existing, MINIMAL)
 }
 
+/// Whether shrinking wrote `scenario`, and ended before it was 1-minimal.
+pub fn is_partly_shrunk(scenario: &str) -> bool {
+    header_fingerprint(scenario).is_some() && !has_comment(scenario, MINIMAL)
+}
+
 /// Whether one of the leading comments of `scenario` starts with `prefix`.
 fn has_comment(scenario: &str, prefix: &str) -> bool {
     let mut comments = remarks(scenario).filter_map(|line| line.strip_prefix("# "));
