@@ -72,15 +72,27 @@ fn result(summary: &Summary, insights: &Insights) -> String {
     }
 }
 
+/// Returns the number of runs per second of wall-clock time.
+fn runs_per_second(summary: &Summary) -> f64 {
+    summary.runs as f64 * 1_000.0 / summary.wall_ms.max(1) as f64
+}
+
+/// Returns the number of runs per unit of wall-clock time, and the name of that unit.
+fn run_rate(summary: &Summary) -> (f64, &'static str) {
+    match runs_per_second(summary) {
+        rate @ ..1.0 => (rate * 60.0, "minute"),
+        rate => (rate, "second"),
+    }
+}
+
 /// Appends the numbers of runs, their downtime and their coverage.
 fn render_totals(summary: &Summary, insights: &Insights, out: &mut String) {
-    let seconds = summary.wall_ms.max(1) as f64 / 1_000.0;
+    let (rate, unit) = run_rate(summary);
     line!(
         out,
-        "{} in {}: {:.1} per second, {} of virtual time",
+        "{} in {}: {rate:.1} per {unit}, {} of virtual time",
         counted(summary.runs, "run"),
         format_duration_ms(summary.wall_ms),
-        summary.runs as f64 / seconds,
         format_duration_ms(summary.virtual_ms)
     );
     if let Some(reason) = &summary.cut_short {
@@ -100,9 +112,9 @@ fn render_totals(summary: &Summary, insights: &Insights, out: &mut String) {
         };
         line!(
             out,
-            "Scenario   {}{injected}: {} runs, seeds {} to {}",
+            "Scenario   {}{injected}: {}, seeds {} to {}",
             scenario.name,
-            grouped(scenario.runs),
+            counted(scenario.runs, "run"),
             seed(&scenario.first),
             seed(&scenario.last)
         );
@@ -364,6 +376,15 @@ mod tests {
     #[test]
     fn a_failure_is_a_paragraph_with_its_commands() {
         insta::assert_snapshot!(render_campaign(&summary()));
+    }
+
+    #[test]
+    fn a_slow_campaign_counts_its_runs_per_minute() {
+        let mut summary = summary();
+        (summary.runs, summary.scenarios[0].runs, summary.wall_ms) = (1, 1, 40_000);
+        let text = render_campaign(&summary);
+        assert!(text.contains("1 run in 40 s: 1.5 per minute,"), "{text}");
+        assert!(text.contains(": 1 run, seeds"), "{text}");
     }
 
     #[test]

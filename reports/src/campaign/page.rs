@@ -4,7 +4,7 @@
 //! style keeps that text from disturbing the layout.
 
 use super::charts::{Scale, Unit, histogram, trend};
-use super::{format_duration_ms, grouped};
+use super::{counted, format_duration_ms, grouped, run_rate, runs_per_second};
 use crate::html_head::head;
 use crate::reproduce::{seed, typed};
 use crate::violation::format_message;
@@ -78,11 +78,6 @@ fn headline(summary: &Summary) -> String {
     }
 }
 
-/// Returns the number of runs per second of wall-clock time.
-fn runs_per_second(summary: &Summary) -> f64 {
-    summary.runs as f64 * 1_000.0 / summary.wall_ms.max(1) as f64
-}
-
 /// Renders the report's header: the outcome and the scenarios.
 fn heading(page: &CampaignPage<'_>) -> Markup {
     let summary = page.summary;
@@ -97,7 +92,7 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
             h1 class=(tone) { (headline(summary)) }
             @for scenario in &summary.scenarios {
                 p {
-                    b.theirs { (visible(&scenario.name)) } ", " (grouped(scenario.runs)) " runs"
+                    b.theirs { (visible(&scenario.name)) } ", " (counted(scenario.runs, "run"))
                     span.soft { ", seeds " (visible(&seed(&scenario.first))) " to " (visible(&seed(&scenario.last))) }
                     @if !scenario.planted.is_empty() { ", with " (visible(&scenario.planted.join(", "))) " injected" }
                 }
@@ -112,12 +107,11 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
 
 fn totals_section(summary: &Summary) -> Markup {
     let reached = summary.probes.len() - summary.never_reached.len();
+    let (rate, unit) = run_rate(summary);
+    let rate_label = format!("runs per {unit}");
     let mut facts = vec![
         ("runs", grouped(summary.runs)),
-        (
-            "runs per second",
-            format!("{:.1}", runs_per_second(summary)),
-        ),
+        (&rate_label, format!("{rate:.1}")),
         ("wall clock", format_duration_ms(summary.wall_ms)),
         ("virtual time", format_duration_ms(summary.virtual_ms)),
     ];
