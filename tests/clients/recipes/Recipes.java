@@ -172,6 +172,17 @@ class Recipes {
         connected();
         String came = "/came/" + round;
         client.create().creatingParentsIfNeeded().forPath(came + "/" + name);
+        // A round that one member misses must not delay the next, or the members never meet again.
+        new Thread(() -> {
+            try {
+                passBarrier(round, came);
+            } catch (Exception error) {
+                System.err.println(name + " gives up round " + round + ": " + error);
+            }
+        }).start();
+    }
+
+    private static void passBarrier(long round, String came) throws Exception {
         var barrier = new DistributedDoubleBarrier(client, "/barrier/" + round, 3);
         if (barrier.enter(3, TimeUnit.SECONDS)) {
             var synced = new CountDownLatch(1);

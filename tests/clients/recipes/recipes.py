@@ -1,6 +1,7 @@
 """Kazoo's own recipes, used with care: recipes.py RECIPE SERVERS NAME. It leads, holds and works only while its connection stands since
 before it asked, so that a breach is the library's. It knows nothing of zabsim; what it prints is judged by the scenarios beside it."""
 
+import os
 import sys
 import threading
 import time
@@ -81,15 +82,24 @@ def barrier():
         time.sleep(turn * 5 - time.time())
         connected()
         client.create(f"/came/{turn}/{name}", makepath=True)
-        gate = client.DoubleBarrier(f"/barrier/{turn}", 3, name)
+        # Kazoo's barrier has no timeout, so a round that one member misses never ends.
+        threading.Thread(target=pass_barrier, args=[turn], daemon=True).start()
+
+
+def pass_barrier(turn):
+    gate = client.DoubleBarrier(f"/barrier/{turn}", 3, name)
+    try:
         gate.enter()
         if gate.participating:
             client.sync("/came")
             came = client.get_children(f"/came/{turn}")
             print(f"{name} is in round {turn}")
             if len(came) < 3:
-                sys.exit(f"{name} is through the barrier of round {turn}, and only {came} came")
+                print(f"{name} is through the barrier of round {turn}, and only {came} came", file=sys.stderr)
+                os._exit(1)
         gate.leave()
+    except KazooException as error:
+        print(f"{name} gives up round {turn}: {error!r}", file=sys.stderr)
 
 
 def group():
