@@ -240,6 +240,9 @@ def raised_hints(runner: Runner, seeds: range) -> dict[str, str]:
                 f"seed {seed_of(report)} did not check the hints")
         raised |= {name: f"seed {seed_of(report)}: {detail}"
                    for name, detail in checks.items() if "hints.md#" in detail}
+        # The recovery checks report lost state as a violation.
+        if (violation := report["violation"]) and violation["check"].startswith("lost-"):
+            raised[violation["check"]] = f"seed {seed_of(report)}: {violation['message']}"
     return raised
 
 

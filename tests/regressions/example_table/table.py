@@ -246,7 +246,7 @@ HINTS = Suite("Check that only flawed programs raise hints. NAME can be a scenar
     *hint("herd", copies=9),
     Row("twins", hint_twin("lost-ephemeral", "flawed", copies=2, is_error=True), "python",
         expect.CampaignReportsOnce("lost-ephemeral"), Fixed(2)),
-    recipe("curator-barrier", "recipes"),
+    recipe("curator-barrier", "recipes", Known("growth", reason="every round leaves its nodes")),
     recipe("curator-election", "recipes"),
     recipe("curator-group", "recipes"),
     recipe("curator-lock", "recipes"),
@@ -254,7 +254,7 @@ HINTS = Suite("Check that only flawed programs raise hints. NAME can be a scenar
         "retried-create|deleted-ephemeral",
         reason="Curator's queue retries creates, and can delete another session's node")),
     recipe("kazoo-barrier", "python", Known(
-        "lost-ephemeral", reason="kazoo's barrier does not recreate an expired session's node")),
+        "growth|leak", reason="every round leaves its nodes, and a missed one its thread too")),
     recipe("kazoo-election", "python"),
     recipe("kazoo-group", "python"),
     recipe("kazoo-lock", "python"),
