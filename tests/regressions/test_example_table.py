@@ -133,7 +133,10 @@ def prints(**fields):
     return f"printf '{report}' $$"
 
 
-HERD = prints(client_ops={"ok": 1}, checks=[{"name": "herd", "detail": "hints.md#herd"}])
+HERD = prints(client_ops={"ok": 1}, checks=[{"name": "herd", "detail": "hints.md#herd"}],
+              violation=None)
+LOST = prints(client_ops={"ok": 1}, checks=[{"name": "herd", "detail": ""}],
+              violation={"check": "lost-watch", "message": "a watch is missing"})
 
 
 @pytest.mark.filterwarnings("ignore:all runs have the same user")
@@ -148,6 +151,7 @@ HERD = prints(client_ops={"ok": 1}, checks=[{"name": "herd", "detail": "hints.md
     (expect.PassesUnless(KNOWN), "echo another bug; exit 3", "seed=1` exited with 3"),
     (expect.PassesUnless(KNOWN, {"upgraded": 2}), "echo upgraded", "seed 1 reports"),
     (expect.NoHints(KNOWN), HERD, "unexpected hint herd"),
+    (expect.NoHints(), LOST, "unexpected hint lost-watch"),
     (expect.NoHints(), HERD.replace('"ok": 1', '"ok": 0'), "did not check the hints"),
     (expect.Raises("lost-watch"), HERD, "no seed raises lost-watch"),
 ])
