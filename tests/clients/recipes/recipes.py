@@ -5,6 +5,7 @@ import os
 import sys
 import threading
 import time
+import traceback
 
 from kazoo.client import KazooClient, KazooState
 from kazoo.exceptions import KazooException, NoNodeError
@@ -95,11 +96,14 @@ def pass_barrier(turn):
             came = client.get_children(f"/came/{turn}")
             print(f"{name} is in round {turn}")
             if len(came) < 3:
-                print(f"{name} is through the barrier of round {turn}, and only {came} came", file=sys.stderr)
-                os._exit(1)
+                sys.exit(f"{name} is through the barrier of round {turn}, and only {came} came")
         gate.leave()
     except KazooException as error:
         print(f"{name} gives up round {turn}: {error!r}", file=sys.stderr)
+    except BaseException:
+        # An exit or an exception would otherwise end only this thread.
+        traceback.print_exc()
+        os._exit(1)
 
 
 def group():
