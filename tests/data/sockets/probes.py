@@ -145,7 +145,8 @@ def closed_udp_port() -> object:
 
 @probe
 def unassigned_address() -> object:
-    return timed(lambda: tcp(TCP_SYNCNT=2).connect((UNASSIGNED, PORT)))
+    # With two retries, the last one would coincide with the failure of ARP, after 3 s.
+    return timed(lambda: tcp(TCP_SYNCNT=3).connect((UNASSIGNED, PORT)))
 
 
 @probe
