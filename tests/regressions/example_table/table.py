@@ -120,7 +120,9 @@ GALLERY = Suite("Install and run real systems. examples/README.md lists what the
     *entry("kafka/kafka", Fails("lost [1-9][0-9]* acknowledged records")),
     on_real_servers("patroni/synchronous", Passes()),
     on_real_servers("bookkeeper/bookkeeper", Passes()),
-    on_real_servers("spark/spark", Passes()),
+    on_real_servers("spark/spark", expect.PassesUnless(Known(
+        r'both hold "active" from (\S+) to \1:',
+        reason="a Spark master completes a blocked recovery before it handles its revocation"))),
     on_real_servers("solr/solr", expect.PassesUnless(Known(
         "lost [0-9]+ acknowledged documents", reason="Solr itself sometimes shows this symptom"))),
 ])
