@@ -94,6 +94,17 @@ def test_crashed_runs_do_not_confirm_a_fix(cli, monkeypatch, tmp_path, verdicts,
     assert (trial.outcome, cli.summarize([trial])) == (outcome, outcome == "absent")
 
 
+@pytest.mark.parametrize(("check", "stage", "is_shown"), [
+    ("no-holder", "stages.MessageDispa", True),
+    ("no-holder", "GenericHelixControl", False),
+    ("one-holder", "stages.MessageDispa", False),
+])
+def test_a_circumstance_separates_bugs_with_one_symptom(cli, check, stage, is_shown):
+    printed = f"controller printed '[#] ERROR org.apache.helix.controller.{stage}…'"
+    circumstances = ["controller lost its connection", printed]
+    assert cli.load_bugs()["helix-970"].is_shown_by(f"{check}: text", circumstances) == is_shown
+
+
 def test_a_release_is_locked_during_its_campaign(cli, monkeypatch, tmp_path):
     def lock():
         with (tmp_path / "kazoo-1.lock").open("w") as file:

@@ -25,6 +25,7 @@ class Failure:
     seed: int
     fingerprint: str
     text: str
+    circumstances: list[str]
 
 
 class Campaign:
@@ -63,7 +64,8 @@ class Campaign:
                 self.crashed_runs += run["verdict"] == "crashed"
                 if failure := run.get("failure"):
                     failures.append(Failure(self.runs, int(run["seed"], 16), failure["fingerprint"],
-                                            f"{failure['check']}: {failure['message']}"))
+                                            f"{failure['check']}: {failure['message']}",
+                                            failure.get("circumstances", {}).get("texts", [])))
         # A sample misses a process that is reaped during the scan.
         self.cpu_s = max(self.cpu_s, tree_cpu_s(self._process.pid))
         return failures

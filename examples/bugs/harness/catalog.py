@@ -2,6 +2,7 @@
 
 import re
 import tomllib
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -41,6 +42,12 @@ class Bug:
     symptom: str
     held_out: bool
     system: bool = False
+    circumstance: str | None = None
+
+    def is_shown_by(self, text: str, circumstances: Iterable[str]) -> bool:
+        if self.circumstance and not any(re.search(self.circumstance, it) for it in circumstances):
+            return False
+        return re.search(self.symptom, text) is not None
 
 
 def load_bugs() -> dict[str, Bug]:
@@ -52,6 +59,7 @@ def load_bugs() -> dict[str, Bug]:
                     raise ValueError(f"{bugs[name].project} also has a bug named {name}")
                 bugs[name] = Bug(name, file.parent.name, **table)
                 re.compile(bugs[name].symptom)
+                re.compile(bugs[name].circumstance or "")
         except (TypeError, ValueError, re.error) as error:
             raise CheckError(f"invalid {file.relative_to(ROOT)}: {error}") from error
     return bugs

@@ -1,7 +1,6 @@
 """Measures whether a second campaign, on new seeds, recognizes the bugs that the first found."""
 
 import json
-import re
 import time
 from contextlib import closing
 from dataclasses import dataclass
@@ -39,7 +38,7 @@ class Nights:
 
 def entries(bug: Bug, failures: list[Failure], out: Path) -> list[bool]:
     """Returns, for each entry of a campaign that lists a run with the bug, whether it is new."""
-    seeds = {failure.seed for failure in failures if re.search(bug.symptom, failure.text)}
+    seeds = {each.seed for each in failures if bug.is_shown_by(each.text, each.circumstances)}
     summary = json.loads((out / "summary.json").read_text())
     details = json.loads((out / "insights.json").read_text()).get("failures", {})
     found = []

@@ -1,6 +1,5 @@
 """Searches one release for the symptoms of several bugs, each within its own CPU budget."""
 
-import re
 import time
 from collections import defaultdict
 from dataclasses import dataclass
@@ -43,7 +42,7 @@ class Trial:
         return "present" if self.detection else "absent"
 
     def matches(self, failure: Failure) -> bool:
-        return re.search(self.bug.symptom, failure.text) is not None
+        return self.bug.is_shown_by(failure.text, failure.circumstances)
 
     def __str__(self) -> str:
         seed = f", seed {self.detection.seed}" if self.detection else ""
