@@ -139,6 +139,34 @@ def test_a_unit_test_and_its_namesake_save_their_own_runs(workspace, runner, cod
         assert "same: " in workspace.run(0, ZABSIM, "replay", run)
 
 
+@pytest.mark.slow
+def test_the_failures_that_a_release_stored_reproduce(workspace):
+    samples = ROOT / "tests/data/released-e232a93b"
+    source = (samples / "cargo-test.rs").read_text()
+    shutil.copytree(samples / "clients", workspace.directory / "my-locks/tests/clients")
+    workspace.edit(source)
+    for run in ["cargo-test", "cargo-derived"]:
+        copy = shutil.copytree(samples / run, workspace.directory / run)
+        assert "same: " in workspace.run(0, ZABSIM, "replay", copy)
+    assert "NOT FIXED" in workspace.run(1, ZABSIM, "verify", "cargo-test", "--runs=2")
+
+    shutil.copytree(samples / "cargo-derived", TARGET / "zabsim/failovers-1279")
+    for name, run, seed, symptom in [
+        ("failovers", "cargo-derived", "1279", "too many failovers"),
+        ("restart", "cargo-aimed", "63", "app failed with exit code 1"),
+    ]:
+        workspace.test(0, name, ZABSIM_SEED=seed)
+        branch = json.loads((samples / run / "test.json").read_text())["branch"]
+        assert symptom in workspace.test(101, name, ZABSIM_SEED=seed, ZABSIM_BRANCH=branch)
+
+    # Without random faults, only the regression can fail the test.
+    workspace.edit(source.replace('"standard"', '"calm"'))
+    regressions = workspace.directory / "my-locks/zabsim-regressions"
+    shutil.copytree(samples / "zabsim-regressions", regressions)
+    output = workspace.test(101, "lock")
+    assert "zabsim-regressions/bug.toml fails" in output and "both hold" in output
+
+
 @pytest.fixture
 def mocked(tmp_path):
     """Return a workspace with a saved run. Its Cargo only logs the commands that would build."""

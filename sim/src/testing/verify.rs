@@ -239,13 +239,21 @@ mod tests {
 
     #[test]
     fn a_failure_that_a_release_saved_is_read() {
-        let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("../tests/data/released-4fdc47ab/cargo-test");
-        let saved = super::SavedFailure::read(&directory).expect("the sample is valid");
-        let text = std::fs::read_to_string(directory.join(super::TEST_FILE)).expect("a sample");
-        let stored: serde_json::Value = text.parse().expect("valid JSON");
-        assert_eq!(serde_json::json!(saved.aims), stored["aims"]);
-        assert_eq!((saved.call, saved.aims.len(), saved.branch), (0, 1, None));
+        for (sample, aims) in [
+            ("4fdc47ab/cargo-test", 1),
+            ("e232a93b/cargo-test", 0),
+            ("e232a93b/cargo-aimed", 8),
+            ("e232a93b/cargo-derived", 0),
+        ] {
+            let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
+                .join(format!("../tests/data/released-{sample}"));
+            let saved = super::SavedFailure::read(&directory).expect("the sample is valid");
+            let text = std::fs::read_to_string(directory.join(super::TEST_FILE)).expect("a sample");
+            let stored: serde_json::Value = text.parse().expect("valid JSON");
+            assert_eq!(serde_json::json!(saved.aims), stored["aims"]);
+            assert_eq!(serde_json::json!(saved.branch), stored["branch"]);
+            assert_eq!((saved.call, saved.aims.len()), (0, aims), "{sample}");
+        }
     }
 
     #[test]

@@ -226,6 +226,9 @@ mod tests {
             "0efd9edc/campaign",
             "4fdc47ab/campaign",
             "4fdc47ab/programs",
+            "e232a93b/campaign",
+            "e232a93b/programs",
+            "e232a93b/accepted",
         ] {
             let old = Path::new("../../tests/data").join(format!("released-{sample}"));
             let new = tempfile::tempdir().expect("a temporary directory");

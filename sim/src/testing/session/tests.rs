@@ -189,6 +189,23 @@ fn a_branch_of_aimed_faults_is_validated_and_safe_in_quotes() {
 }
 
 #[test]
+fn the_branches_that_a_release_printed_are_followed() {
+    let app = crate::programs().start("app", 1, ["true"]);
+    for (sample, programs) in [("cargo-aimed", &app.specs[..]), ("cargo-derived", &[])] {
+        let saved = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join(format!("../tests/data/released-e232a93b/{sample}"));
+        let record = store::read_record(&saved.join(SCRIPT_FILE)).expect("a record");
+        let text = record.aimed.as_deref().unwrap_or("saved");
+        let test = ensemble(3).faults("standard", 20 * SECOND).case(programs);
+        let case = branch::follow(&test, &record.test, text, &saved).expect("a branch");
+        match record.aimed {
+            Some(ref aimed) => assert_eq!(&branch::text(&case), aimed),
+            None => assert_eq!(case.plan.faults, record.script.faults),
+        }
+    }
+}
+
+#[test]
 fn a_claim_has_a_grace_period_and_a_deadline() {
     // The first holder releases 1 s after its pause. The lock is vacant for the last 5 s.
     let test = |sim: Sim| async move {
