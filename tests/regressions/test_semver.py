@@ -17,6 +17,15 @@ pub enum Level { Low, High }
 #[derive(Clone)] pub struct Plan(u8);
 #[non_exhaustive] pub struct Options { pub jobs: u8 }
 #[doc(hidden)] pub fn old_name() {}
+impl Plan {
+    pub async fn step(&self, by: &u8) -> u8 { *by }
+    pub async fn stop(&self) {}
+    pub async fn widen(&self) -> u8 { 0 }
+    pub async fn iterate(&self) -> u8 { 0 }
+    pub async fn nest(&self) -> impl Future<Output = u8> { async { 0 } }
+    pub fn defer(&self) -> u8 { 0 }
+    pub fn wait(&self) -> impl Future<Output = u8> { async { 0 } }
+}
 """
 MANIFEST = '[package]\nname = "demo"\nedition = "2024"\n[features]\nextra = []\n'
 RUST, PACKAGES = "src/lib.rs", "sim/integrations"
@@ -24,6 +33,9 @@ ADDITIONS = [
     (RUST, "pub jobs: u8", "pub jobs: u8, pub more: u8"),
     (RUST, "fn helper()", "fn other()"),
     (RUST, "pub struct Setup", "pub use Start as Setup; pub struct Start"),
+    (RUST, "pub async fn step(&self, by: &u8) -> u8 { *by }",
+     "#[track_caller] pub fn step(&self, by: &u8) -> impl Future<Output = u8> { async { *by } }"),
+    (RUST, "async fn stop(&self) {}", "fn stop(&self) -> impl Future<Output = ()> { async {} }"),
 ]
 BREAKS = {
     "function demo::Run::inputs": (RUST, "&[Input]", "&[internal::Input]"),
@@ -35,6 +47,13 @@ BREAKS = {
     "<demo::Plan as core::clone::Clone>": (RUST, "#[derive(Clone)]", ""),
     "<demo::Plan as core::marker::Send>": (RUST, "Plan(u8)", "Plan(*const u8)"),
     "path demo::old_name": (RUST, "old_name", "new_name"),
+    "function demo::Plan::widen": (RUST, "async fn widen(&self) -> u8 { 0 }",
+                                   "fn widen(&self) -> impl Future<Output = u16> { async { 0 } }"),
+    "function demo::Plan::iterate": (RUST, "async fn iterate(&self) -> u8 { 0 }",
+                                     "fn iterate(&self) -> impl Iterator<Item = u8> { 0..1 }"),
+    "function demo::Plan::nest": (RUST, "async fn nest", "fn nest"),
+    "function demo::Plan::defer": (RUST, "defer(&self) -> u8 { 0 }",
+                                   "defer(&self) -> impl Future<Output = u8> { async { 0 } }"),
     "feature demo/extra": ("Cargo.toml", "extra", "other"),
     "zabsim.simulate(copies)": (f"{PACKAGES}/python/zabsim/simulation.py", "copies", "count"),
     "int seeds()": (f"{PACKAGES}/java/src/main/java/zabsim/ZabsimTest.java", "int s", "long s"),

@@ -2,9 +2,11 @@
 
 Every released item, field, variant, method and trait implementation must still exist with the same
 type. Re-exports and type aliases are followed across crates. A type that callers can construct or
-match exhaustively must have no new members.
+match exhaustively must have no new members. An `async fn` may become the equivalent function that
+returns `impl Future`.
 """
 
+import ast
 import json
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -19,6 +21,7 @@ Fact = tuple[str, str]
 TYPE_KINDS = {"struct", "enum", "trait", "type_alias"}
 # Stable Rust cannot name these traits.
 UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
+FUTURE = ["core", "future", "future", "Future"]
 
 
 class Api:
@@ -73,8 +76,10 @@ class Api:
 class Describer:
     """Describes the items at the released paths, in terms that do not depend on the commit."""
 
-    def __init__(self, api: Api, released_paths: set[str]) -> None:
+    def __init__(self, api: Api, released_paths: set[str], async_paths: Iterable[str] = ()) -> None:
+        """`async_paths` has the functions that the release declares as `async fn`."""
         self.api = api
+        self.async_paths = set(async_paths)
         self.items = [(path, found) for path, found in api.items() if path in released_paths]
         # A type's name is its first released path, because its definition may have moved.
         self.names: dict[int, str] = {}
@@ -113,6 +118,8 @@ class Describer:
 
     def describe(self, path: str, crate: Json, item: Json, owner: str) -> Iterator[Fact]:
         [(kind, inner)] = item["inner"].items()
+        if kind == "function" and path in self.async_paths:
+            inner = as_async(crate, inner)
         signature = inner if kind == "struct_field" else None
         if kind != "struct_field" and isinstance(inner, dict):
             signature = [inner.get(key) for key in ("generics", "bounds", "sig", "type")]
@@ -167,6 +174,27 @@ class Describer:
                 yield f"type {path}", name
                 if name == path:
                     yield from self.describe(path, *found, path)
+
+
+def async_functions(facts: Iterable[Fact]) -> Iterator[str]:
+    """Yield the path of each `async fn` in a listing."""
+    for name, text in facts:
+        if name.startswith("qualifiers of ") and ast.literal_eval(text)["is_async"]:
+            yield name.removeprefix("qualifiers of ")
+
+
+def as_async(crate: Json, function: Json) -> Json:
+    """Rewrite `fn() -> impl Future<Output = T>` as `async fn() -> T`. Keep any other function."""
+    match function["header"]["is_async"], function["sig"]["output"]:
+        case False, {"impl_trait": [{"trait_bound": {"trait": trait}}]}:
+            if crate["paths"][str(trait["id"])]["path"] != FUTURE or not trait["args"]:
+                return function
+            match trait["args"]["angle_bracketed"]["constraints"]:
+                case [{"binding": {"equality": {"type": output}}}]:
+                    header = function["header"] | {"is_async": True}
+                    signature = function["sig"] | {"output": output}
+                    return function | {"header": header, "sig": signature}
+    return function
 
 
 def member_ids(inner: Json) -> tuple[list[int], bool]:
