@@ -6,6 +6,7 @@ mod hints;
 mod on_madsim;
 mod raw_connection;
 mod recording;
+mod released_hashes;
 mod released_samples;
 
 use std::future::Future;
