@@ -42,9 +42,11 @@ pub use zabsim_client::recipes;
 /// The asynchronous ZooKeeper client that [`Sim::connect`] returns.
 pub mod client {
     pub use zabsim_client::{
-        Claim, Client, ClientError, Either, Loss, Multi, SessionState, Watch, join, join_all,
+        Call, Claim, Client, ClientError, Either, Loss, Multi, MultiRead, Notice, Notices, Outcome,
+        Reconfig, SessionState, Sleep, UntilState, Watch, WatchStream, Watched, join, join_all,
         select, select_all,
     };
+    pub use zabsim_simulator::RawConnection;
 
     #[doc(hidden)]
     pub use zabsim_client::*;
@@ -53,13 +55,22 @@ pub mod client {
 /// The values in ZooKeeper's API, and the result of a run.
 pub mod types {
     pub use zabsim_types::{
-        Acl, CreateMode, Data, ErrorCode, Perms, ServerId, SessionId, Stat, Time, WatchEvent,
-        WatchKind, ZPath, Zxid,
+        Acl, AclEntry, AddWatchMode, ClientFrame, ConnectReply, ConnectRequest, CreateMode, Data,
+        ErrorCode, Id, NamedWatches, Op, OpKind, OpResult, Perms, ProcessId, Reply, ServerFrame,
+        ServerId, SessionChange, SessionId, Stat, SyncMode, Time, WatchEvent, WatchKind,
+        WatcherType, Xid, ZPath, Zxid,
     };
 
     /// The result of a run, as found in [`RunOutcome::report`](crate::RunOutcome::report).
     pub mod run {
-        pub use zabsim_types::run::{RunReport, Verdict, Violation};
+        pub use zabsim_types::cause::Cause;
+        pub use zabsim_types::run::{
+            CheckReport, ClientOps, FaultRecord, Reached, RefusalRecord, RunReport, TimelineEntry,
+            Topic, Verdict, Violation,
+        };
+        pub use zabsim_types::timeline::{
+            ConnectionEnd, HoldEnd, HoldKind, Preemption, PreemptionScript, TimelineEvent,
+        };
 
         #[doc(hidden)]
         pub use zabsim_types::run::*;
@@ -73,8 +84,8 @@ pub mod types {
 pub mod plan {
     pub use zabsim_simulator::plan::{
         Action, ClaimOptions, DeliberateExit, Expectation, FileSource, FileSystem, Hint, HintLevel,
-        HistorySpec, HostOptions, HostTarget, Poll, PollSource, ProgramKind, Readiness,
-        RestartPolicy, Target, ViewedPart,
+        HistorySpec, HostOptions, HostTarget, Poll, PollSource, ProgramFault, ProgramKind,
+        Readiness, Requirement, RestartPolicy, SecuritySettings, Target, Unsynced, ViewedPart,
     };
 
     #[doc(hidden)]

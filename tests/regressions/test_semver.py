@@ -1,6 +1,7 @@
 """`cargo xtask semver` reports each kind of break in a small workspace, and allows additions."""
 
 import os
+import re
 import shutil
 import subprocess
 
@@ -59,6 +60,33 @@ BREAKS = {
     "int seeds()": (f"{PACKAGES}/java/src/main/java/zabsim/ZabsimTest.java", "int s", "long s"),
     "go Options.Seeds": (f"{PACKAGES}/go/simulate.go", "Seeds int", "Seeds uint"),
 }
+FACADE = """
+pub use inner::{Client, Shown as Renamed};
+#[doc(hidden)] pub use inner::*;
+"""
+INNER = """
+pub struct Client { pub field: InField, #[doc(hidden)] pub hidden: Internal }
+pub enum Shown { Variant(Vec<InVariant>) }
+impl Client {
+    pub fn documented(&self, _: String) -> Option<Shown> { None }
+    pub fn argument(&self, _: impl Into<InBound>) {}
+    pub fn unnameable(&self) -> private::Unnameable { private::Unnameable }
+    #[doc(hidden)] pub fn internal(&self, _: Internal) {}
+}
+impl Iterator for Client { type Item = InItem; fn next(&mut self) -> Option<InItem> { None } }
+mod private { pub struct Unnameable; }
+pub struct InField; pub struct InVariant; pub struct InBound; pub struct InItem;
+pub struct Internal;
+"""
+
+
+def run_semver(sources, option, code):
+    done = subprocess.run(
+        [ROOT / "tests/xtask/scripts/semver", "--sources", sources, option, sources / "api"],
+        env=os.environ | {"CARGO_TARGET_DIR": "target"}, capture_output=True, text=True,
+    )
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout
 
 
 def test_only_breaking_changes_are_reported(project):
@@ -73,14 +101,23 @@ def test_only_breaking_changes_are_reported(project):
             text = (sources / file).read_text()
             assert old in text
             project.write(file, text.replace(old, new))
-        done = subprocess.run(
-            [ROOT / "tests/xtask/scripts/semver", "--sources", sources, option, sources / "api"],
-            env=os.environ | {"CARGO_TARGET_DIR": "target"}, capture_output=True, text=True,
-        )
-        assert done.returncode == code, done.stdout + done.stderr
-        return done.stdout
+        return run_semver(sources, option, code)
 
     semver([], "--record")
     semver(ADDITIONS)
     errors = semver(BREAKS.values(), code=1)
     assert [name for name in BREAKS if name not in errors] == [], errors
+
+
+def test_a_type_without_a_page_is_reported(project):
+    sources = project.directory
+    dependency = '[workspace]\n[dependencies]\ninner.path = "inner"\n'
+    project.write("Cargo.toml", MANIFEST.replace("demo", "zabsim") + dependency)
+    project.write("inner/Cargo.toml", MANIFEST.replace("demo", "inner"))
+    project.write(RUST, FACADE)
+    project.write(f"inner/{RUST}", INNER)
+    shutil.copytree(ROOT / PACKAGES, sources / PACKAGES)
+    subprocess.run(["cargo", "generate-lockfile"], cwd=sources, check=True)
+    run_semver(sources, "--record", 0)
+    missing = re.findall(r"no rustdoc page: (\w+)", run_semver(sources, "--against", 1))
+    assert missing == ["InBound", "InField", "InItem", "InVariant", "Unnameable"]

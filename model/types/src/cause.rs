@@ -148,12 +148,14 @@ impl Cause {
     }
 
     /// The details that a report shows about the violation.
+    #[doc(hidden)]
     pub fn presentation(&self) -> Presentation {
         Presentation::clone(&self.presentation)
     }
 
     /// Changes the presentation.
     #[must_use]
+    #[doc(hidden)]
     pub fn with_presentation(mut self, edit: impl FnOnce(&mut Presentation)) -> Cause {
         edit(&mut self.presentation);
         // Round as the stored form does, so that new and saved runs have the same reports.

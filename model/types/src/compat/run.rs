@@ -179,6 +179,7 @@ impl RunReport {
     }
 
     /// Like [`RunReport::record_violation`], and also records the cause.
+    #[doc(hidden)]
     pub fn record_violation_with(
         &mut self,
         check: &str,

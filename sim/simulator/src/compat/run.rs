@@ -48,18 +48,24 @@ pub struct RunOutcome {
     /// The report, including the verdict.
     pub report: RunReport,
     /// The history of client-visible events.
+    #[doc(hidden)]
     pub history: Vec<HistoryEvent>,
     /// The options of the history checks, which describe the servers and the end of the run.
+    #[doc(hidden)]
     pub options: Options,
     /// The committed log against which the history was checked. `None` if there was no such check,
     /// as after a panic or the use of a raw connection.
+    #[doc(hidden)]
     pub log: Option<CommittedLog>,
     /// The trace, or `None` unless `keep_trace` was set.
+    #[doc(hidden)]
     pub trace: Option<Trace>,
     /// The run's diagram, or `None` unless `draw` was set.
+    #[doc(hidden)]
     pub picture: Option<Recording>,
     /// The inputs of external clients, from which the run can be replayed. `None` if the run did
     /// not accept external clients.
+    #[doc(hidden)]
     pub inputs: Option<RecordedInputs>,
     /// The output of real servers, keyed by file name, such as `s1.log`.
     pub server_logs: BTreeMap<String, Vec<u8>>,

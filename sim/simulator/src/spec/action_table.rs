@@ -134,6 +134,7 @@ macro_rules! table {
 
         impl $name {
             /// All rows of the table.
+            #[doc(hidden)]
             pub const ROWS: &[Row<$name>] = &[$(Row {
                 number: $number,
                 keys: &[$($key),+],
@@ -153,6 +154,7 @@ macro_rules! table {
             pub const EXAMPLES: &[(&str, &str)] = &[$($(($kind, $example),)*)+];
 
             /// Returns this fault's row.
+            #[doc(hidden)]
             pub fn row(&self) -> &'static Row<$name> {
                 let number = match self {
                     $($name::$variant { .. } => $number,)+
