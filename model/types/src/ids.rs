@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::ops;
 use std::time::Duration;
 
 /// A ZooKeeper transaction ID, `epoch << 32 | counter`. Zxids are totally ordered, and zero
@@ -152,6 +153,39 @@ impl Time {
     }
 }
 
+/// Saturates on overflow.
+impl ops::Add<Duration> for Time {
+    type Output = Time;
+
+    fn add(self, span: Duration) -> Time {
+        self.plus(Time::micros(span))
+    }
+}
+
+impl ops::AddAssign<Duration> for Time {
+    fn add_assign(&mut self, span: Duration) {
+        *self = *self + span;
+    }
+}
+
+/// Saturates at [`Time::ZERO`].
+impl ops::Sub<Duration> for Time {
+    type Output = Time;
+
+    fn sub(self, span: Duration) -> Time {
+        Time(self.0.saturating_sub(Time::micros(span)))
+    }
+}
+
+/// The difference is zero if the second time is later.
+impl ops::Sub for Time {
+    type Output = Duration;
+
+    fn sub(self, earlier: Time) -> Duration {
+        Duration::from_micros(self.since(earlier))
+    }
+}
+
 /// Seconds with three decimals, as timelines print it: `12.345s`.
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -168,6 +202,18 @@ impl fmt::Debug for Time {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn arithmetic_with_durations_saturates() {
+        let (mut time, second) = (Time::from_ms(500), Duration::from_secs(1));
+        assert_eq!(
+            (time - second, time + Duration::MAX),
+            (Time::ZERO, Time(u64::MAX))
+        );
+        time += second;
+        assert_eq!(time - Time::from_ms(500), second);
+        assert_eq!(Time::ZERO - time, Duration::ZERO);
+    }
 
     #[test]
     fn an_interval_prints_its_unit_once() {
