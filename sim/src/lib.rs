@@ -31,10 +31,16 @@
 pub mod testing;
 
 pub use testing::served::{Served, serve, serve_with};
-pub use testing::{Programs, Setup, Sim, check, ensemble, programs};
+pub use testing::{Programs, Setup, Sim, check, ensemble, programs, simulate};
+pub use zabsim_simulator::internal::{
+    ProcessHandle, SimRng, TestError as Error, TestResult as Result,
+};
 pub use zabsim_simulator::{PROFILES, Rules, RunOutcome};
 
 pub use zabsim_client::recipes;
+
+/// The version of `rand` whose traits [`SimRng`] implements.
+pub use rand;
 
 // Each of the following modules exports its documented items by name. A hidden glob import also
 // keeps the paths of earlier releases working. The named exports take precedence over it.

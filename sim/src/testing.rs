@@ -112,6 +112,8 @@ mod branch;
 mod call;
 mod child_process;
 mod closure;
+mod events;
+mod exercise;
 mod programs;
 mod regressions;
 mod reporter;
@@ -133,7 +135,9 @@ use session::{Session, or_fail, scripted};
 use std::future::Future;
 use std::time::Duration;
 use zabsim_driver::internal::Variables;
+use zabsim_driver::internal::cargo::Code;
 use zabsim_driver::internal::cargo::{Case, Script};
+use zabsim_simulator::internal::LocalBody;
 use zabsim_simulator::internal::spec::Plan;
 use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{ProgramSpec, RequiredHolder, Rules};
@@ -141,7 +145,27 @@ use zabsim_types::Time;
 
 /// Runs `test` on a three-server ensemble, once for each seed.
 ///
-/// See [`testing`](crate::testing) for examples, and [`ensemble`] to change the setup.
+/// See [`testing`](crate::testing) for examples, and [`ensemble`] to add random faults.
+///
+/// zabsim calls `test` on the run's own thread, so its future may hold an `Rc`. It calls `test` more
+/// than once for a seed to record, shrink or confirm a failure.
+///
+/// # Panics
+/// If the test panics or returns an error, a check fails, the run stops making progress, or `seeds`
+/// is empty.
+#[track_caller]
+pub fn simulate<F, Fut>(seeds: impl IntoIterator<Item = u64>, test: F)
+where
+    F: Fn(Sim) -> Fut + Sync,
+    Fut: Future<Output = crate::Result> + 'static,
+{
+    ensemble(3).simulate(seeds, test);
+}
+
+/// Like [`simulate`], for a body that is `Send` and returns nothing.
+///
+/// Such a test cannot run without its faults for comparison, so each claim of its
+/// [processes](Sim::process) must be held again after the faults, even if their work is done.
 ///
 /// # Panics
 /// If the test panics, a check fails, the run stops making progress, or `seeds` is empty.
@@ -214,8 +238,9 @@ impl Setup {
 
     /// Injects random faults for the given virtual duration, in addition to the test's own.
     ///
-    /// `profile` is one of [`PROFILES`](crate::PROFILES), such as `standard` or `swarm`. By default
-    /// there are no random faults.
+    /// `profile` is one of [`PROFILES`](crate::PROFILES). By default there are no random faults.
+    /// `standard` aims its faults at the requests and claims of the test's
+    /// [processes](Sim::process), and at their servers. `swarm` adds many more server faults.
     pub fn faults(mut self, profile: &str, during: Duration) -> Setup {
         self.profile = profile.to_string();
         self.plan.safety_us = Time::micros(during);
@@ -248,7 +273,7 @@ impl Setup {
         self
     }
 
-    /// Sets the time in which a client of [`check`](Self::check) must release its claim on `what`
+    /// Sets the time in which a process or a client must release its claim on `what`
     /// after a pause. The default is 100 ms. Programs have [`Programs::grace`].
     pub fn grace(mut self, what: &str, grace: Duration) -> Setup {
         self.plan
@@ -268,6 +293,25 @@ impl Setup {
     }
 
     /// Runs `test` once for each seed.
+    ///
+    /// # Panics
+    /// In the same cases as [`simulate`].
+    #[track_caller]
+    pub fn simulate<F, Fut>(self, seeds: impl IntoIterator<Item = u64>, test: F)
+    where
+        F: Fn(Sim) -> Fut + Sync,
+        Fut: Future<Output = crate::Result> + 'static,
+    {
+        let (closure, variables) = (
+            Closure::new(&self.held, &self.profile),
+            or_fail(Variables::read()),
+        );
+        let create = |sim| -> LocalBody { Box::pin(test(sim)) };
+        let code: Code<'_> = &|run| closure.prepare_local(run, &create);
+        self.run_closure(variables, &mut seeds.into_iter(), (&closure, code));
+    }
+
+    /// Like [`simulate`](Self::simulate), for a body that is `Send` and returns nothing.
     ///
     /// # Panics
     /// In the same cases as [`check`].
@@ -290,15 +334,31 @@ impl Setup {
         F: Fn(Sim) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        let closure = Closure::new(&self.held);
-        let session = Session {
+        let closure = Closure::new(&self.held, &self.profile);
+        let code: Code<'_> = &|run| closure.prepare(run, Box::new(|sim| Box::pin(test(sim))));
+        self.run_closure(variables, &mut seeds.into_iter(), (&closure, code));
+    }
+
+    fn session<'a>(&'a self, code: Code<'a>, variables: Variables) -> Session<'a> {
+        Session {
             test: self.case(&[]),
             script: self.script.as_ref(),
-            code: &|run| closure.prepare(run, Box::new(|sim| Box::pin(test(sim)))),
+            code,
             is_strict: false,
             variables,
-        };
-        session.run(&mut seeds.into_iter(), &[]);
+        }
+    }
+
+    #[track_caller]
+    fn run_closure(
+        &self,
+        variables: Variables,
+        seeds: &mut dyn Iterator<Item = u64>,
+        (closure, code): (&Closure<'_>, Code<'_>),
+    ) {
+        let code: Code<'_> = &|run| code(run);
+        let session = self.session(code, variables);
+        session.run(seeds, &[]);
         if session.variables.seed.is_none() {
             or_fail(closure.require_checked());
         }
@@ -310,7 +370,10 @@ impl Setup {
         F: FnOnce(Sim) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        let (closure, run) = (Closure::new(&self.held), self.run_of(seed, &[]));
+        let (closure, run) = (
+            Closure::new(&self.held, &self.profile),
+            self.run_of(seed, &[]),
+        );
         closure.prepare(run, Box::new(|sim| Box::pin(test(sim))))(None, false).into()
     }
 

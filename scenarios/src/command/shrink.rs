@@ -167,7 +167,7 @@ fn shrink_test(
          To         {} ({}, {} runs)\n\
          Fingerprint {}\n\
          Saved      {}\n\
-         Reproduce  paste this before `.check(` or `.run(`:\n{}\n",
+         Reproduce  paste this before `.simulate(`, `.check(` or `.run(`:\n{}\n",
         text(&result["violation"]),
         size(&failure.record.script),
         size(&script),

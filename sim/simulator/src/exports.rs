@@ -5,10 +5,17 @@ pub mod spec {
     pub use crate::spec::*;
 }
 
+pub use crate::directed::error::{Error as TestError, Result as TestResult};
+pub use crate::directed::extension::{
+    check_at_end, current_process_name, inject_action, inject_numbered,
+};
+pub use crate::directed::process::ProcessHandle;
 pub use crate::directed::raw_connection::RawConnection;
-pub use crate::directed::sim::{Sim, Task};
-pub use crate::directed::{DirectedTest, run_test};
-pub use crate::environment::executor::BoxFuture;
+pub use crate::directed::rng::SimRng;
+pub use crate::directed::sim::Sim;
+pub use crate::directed::task::Task;
+pub use crate::directed::{DirectedTest, LocalBody, ProcessFaults, TestCode, run_test};
+pub use crate::environment::executor::{BoxFuture, is_inside_runtime};
 pub use crate::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEnd, ProgramEvent,
     ProgramOrder, RecordedInputs, ServerView,
@@ -30,6 +37,7 @@ pub use crate::record::circumstances::RunCircumstances;
 pub use crate::record::downtime::add_application_downtime;
 pub use crate::record::recording::{PICTURE, recording_of_saved_run};
 pub use crate::record::stored_waits::longest_first;
+pub use crate::record::test_record::{TestCheck, TestFinding, TestRecord};
 pub use crate::record::trace::TraceLine;
 pub use crate::record::unchecked_locks::{declares_claims, unchecked_lock};
 pub use crate::record::unclaimed::Unclaimed;

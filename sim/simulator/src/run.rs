@@ -45,6 +45,7 @@ use crate::environment::server_process::Software;
 use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
 use crate::record::circumstances::RunCircumstances;
 use crate::record::redaction::Redaction;
+use crate::record::test_record::TestRecord;
 use crate::record::trace::TraceLine;
 use crate::simulator::{Branches, Ending, NOTIFY_TICKS_MAX, Simulator, TURN_US_MAX, violation_of};
 use crate::spec::limits::Captured;
@@ -133,6 +134,8 @@ pub struct RunOutcome {
     pub starting_tree: Option<Arc<InitialTree>>,
     /// The events from which the circumstances of a violation are derived.
     pub circumstances: RunCircumstances,
+    /// The facts about a test's faults and processes.
+    pub test: TestRecord,
     /// The secrets that were removed from `inputs`.
     pub(crate) redaction: Redaction,
 }
@@ -216,10 +219,15 @@ fn assert_clients_for(plan: &Plan, programs: &[Program]) {
 }
 
 /// A function that drives a simulation to its end.
-type Driver = Box<dyn FnOnce(&mut Simulator) -> Ending + Send>;
+type Driver<'a> = Box<dyn FnOnce(&mut Simulator) -> Ending + Send + 'a>;
 
 /// Creates a simulation on its own thread, drives it with `driver`, and runs the final checks.
-pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driver) -> RunOutcome {
+pub(crate) fn simulate(
+    plan: &Plan,
+    seed: u64,
+    options: RunOptions,
+    driver: Driver<'_>,
+) -> RunOutcome {
     simulate_with(plan, seed, options, false, driver)
 }
 
@@ -230,7 +238,7 @@ fn simulate_with(
     seed: u64,
     options: RunOptions,
     has_programs: bool,
-    driver: Driver,
+    driver: Driver<'_>,
 ) -> RunOutcome {
     if let Err(problem) = crate::faults::validate(plan) {
         panic!("invalid plan '{}': {problem}", plan.name);
@@ -312,15 +320,13 @@ fn software(ensemble: &Ensemble) -> Box<dyn Software> {
 }
 
 /// Calls `f` on a fresh thread.
-fn on_new_thread<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
-    let thread = std::thread::Builder::new()
-        .name("zabsim run".to_string())
-        .spawn(f)
-        .expect("the run's thread can be spawned");
-    match thread.join() {
-        Ok(value) => value,
-        Err(panic) => std::panic::resume_unwind(panic),
-    }
+fn on_new_thread<T: Send>(f: impl FnOnce() -> T + Send) -> T {
+    let result = std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().name("zabsim run".to_string());
+        let thread = thread.spawn_scoped(scope, f);
+        thread.expect("the run's thread can be spawned").join()
+    });
+    result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 /// Creates the executor for a runtime.

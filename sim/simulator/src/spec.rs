@@ -34,7 +34,9 @@ pub(crate) mod streams;
 pub(crate) use actions::DNS_MODES;
 pub use actions::{Action, ProgramFault, STAGES};
 pub(crate) use aim::SiteOccurrence;
-pub use aim::{ALL_SERVERS, Aim, FaultGoal, FaultSelection, NameFilter, aims_faults};
+pub use aim::{
+    AIMED_PROFILE, ALL_SERVERS, Aim, FaultGoal, FaultSelection, NameFilter, aims_faults,
+};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
 pub use date::Date;
@@ -125,6 +127,8 @@ pub struct Plan {
     pub relocation: Relocation,
     /// The grace periods of built-in clients' claims in microseconds, by resource. Only tests set it.
     pub claim_grace_us: Vec<(String, u64)>,
+    /// Whether a test's code creates clients and processes, so that validation cannot know them.
+    pub has_test_clients: bool,
 }
 
 /// The settings for real servers: unmodified ZooKeeper or compatible servers that replace the
@@ -242,6 +246,14 @@ pub enum ServerProgram {
 
 /// The start of the label of a fault that a test's code injects.
 pub(crate) const TEST_FAULT_PREFIX: &str = "test-";
+
+/// Limit on the virtual time of a test's body, in microseconds. A body that exceeds it is stuck.
+pub(crate) const TEST_US_MAX: u64 = 3_600_000_000;
+
+/// Returns the address in madsim's network of the test's process with this index.
+pub(crate) fn process_address(index: usize) -> std::net::Ipv4Addr {
+    std::net::Ipv4Addr::new(10, 77, (index / 250) as u8, 1 + (index % 250) as u8)
+}
 
 /// A fault: an action, its trigger and its duration.
 #[derive(Clone, PartialEq, Debug)]
@@ -495,6 +507,7 @@ impl Plan {
             start_date: None,
             relocation: Default::default(),
             claim_grace_us: Vec::new(),
+            has_test_clients: false,
         }
     }
 

@@ -55,10 +55,10 @@ pub(super) fn follow(
     if !points.is_sorted_by(|earlier, later| earlier.0 < later.0) {
         return Err("its times are out of order".into());
     }
-    let mut case = test.clone();
+    let mut case = test.with_processes();
     // The command's filter can also select tests to which the branch does not apply.
-    if !test.is_aimed() {
-        return Ok(case);
+    if !case.is_aimed() {
+        return Ok(test.clone());
     }
     case.plan.branching.points = points
         .iter()

@@ -1,9 +1,11 @@
 //! Identifies a call of `check` or `run`, so that another process can find it again.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fs;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::Deadline;
 use zabsim_driver::internal::cargo::TestCall;
 
 /// The calls that a test has made.
@@ -13,6 +15,20 @@ struct Calls {
     locations: Vec<&'static Location<'static>>,
     /// The calls that have not returned, because they panicked.
     unfinished: Vec<u32>,
+    /// The warnings that have been printed.
+    warnings: Vec<String>,
+    /// The end of the search at each location, by the index of that location.
+    deadlines: BTreeMap<u32, Deadline>,
+    /// The latest failure at each location, by the index of that location.
+    failures: BTreeMap<u32, SavedFailure>,
+}
+
+/// A failure that a call has reported.
+pub(super) struct SavedFailure {
+    /// The violated check.
+    pub(super) check: String,
+    /// The directory of its run, if it was saved.
+    pub(super) directory: Option<PathBuf>,
 }
 
 thread_local! {
@@ -56,6 +72,7 @@ pub(super) fn begin(location: &'static Location<'static>) -> TestCall {
                 .take_while(|it| **it != location)
                 .count() as u32,
             failed_calls: calls.unfinished.clone(),
+            input: None,
         };
         calls.unfinished.push(calls.count);
         calls.count += 1;
@@ -66,6 +83,25 @@ pub(super) fn begin(location: &'static Location<'static>) -> TestCall {
 /// Ends the latest call without a failure.
 pub(super) fn end() {
     CALLS.with_borrow_mut(|calls| calls.unfinished.pop());
+}
+
+/// Returns whether the test has not had `warning` before. proptest makes hundreds of calls.
+pub(super) fn is_new_warning(warning: &str) -> bool {
+    CALLS.with_borrow_mut(|calls| {
+        let is_new = !calls.warnings.iter().any(|known| known == warning);
+        calls.warnings.extend(is_new.then(|| warning.into()));
+        is_new
+    })
+}
+
+/// Returns the deadline of the first call at the location of `call`, which is `own` for that call.
+pub(super) fn shared_deadline(call: &TestCall, own: Deadline) -> Deadline {
+    CALLS.with_borrow_mut(|calls| *calls.deadlines.entry(call.location).or_insert(own))
+}
+
+/// Records the failure of `call`, and returns the previous one at its location.
+pub(super) fn replace_failure(call: &TestCall, failure: SavedFailure) -> Option<SavedFailure> {
+    CALLS.with_borrow_mut(|calls| calls.failures.insert(call.location, failure))
 }
 
 /// Returns a directory such as `target/debug`, or `None` if the executable is elsewhere, as for a

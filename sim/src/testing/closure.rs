@@ -1,14 +1,14 @@
-//! Executes the closure of `check`, and checks the deadlines of its claims.
+//! Executes the closure of `simulate` or `check`, and checks the deadlines of its claims.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock};
 use zabsim_driver::internal::cargo::Execution;
 use zabsim_model::holders::{calm, vacancy};
+use zabsim_simulator::internal::spec::AIMED_PROFILE;
 use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{
-    BoxFuture, DirectedTest, RequiredHolder, RunOptions, RunOutcome, Sim, ambient, run_test,
+    BoxFuture, LocalBody, ProcessFaults, RequiredHolder, RunOptions, RunOutcome, Sim, TestCode,
+    ambient, is_inside_runtime, run_test,
 };
-use zabsim_types::Time;
 use zabsim_types::internal::run::Verdict;
 
 /// The state that the runs of a closure share.
@@ -16,13 +16,23 @@ pub(super) struct Closure<'a> {
     /// Each deadline, and whether some run had a fault-free period that was long enough for it.
     held: Vec<(&'a RequiredHolder, AtomicBool)>,
     has_run: AtomicBool,
+    /// Whether the faults that are aimed at processes replace the generated ones.
+    replaces_faults: bool,
 }
 
 impl<'a> Closure<'a> {
-    pub(super) fn new(held: &'a [RequiredHolder]) -> Closure<'a> {
+    /// Prepares the runs of a test with these deadlines and this profile of random faults.
+    #[track_caller]
+    pub(super) fn new(held: &'a [RequiredHolder], profile: &str) -> Closure<'a> {
+        assert!(
+            !is_inside_runtime(),
+            "zabsim cannot run inside another simulation, because it starts madsim itself\n\
+             hint: use #[test] and a plain `fn` instead of #[madsim::test]"
+        );
         Closure {
             held: held.iter().map(|it| (it, false.into())).collect(),
             has_run: false.into(),
+            replaces_faults: profile == AIMED_PROFILE,
         }
     }
 
@@ -32,14 +42,20 @@ impl<'a> Closure<'a> {
         run: Variation,
         test: Box<dyn FnOnce(Sim) -> BoxFuture + '_>,
     ) -> Execution<'_> {
-        let end = Arc::new(OnceLock::new());
-        let test = DirectedTest::by(|sim| {
-            let (body, end) = (test(sim.clone()), end.clone());
-            async move {
-                body.await;
-                end.get_or_init(|| sim.now());
-            }
-        });
+        let code = TestCode::create(&run.plan, run.seed, test);
+        self.execution(run, code)
+    }
+
+    /// Returns the execution that calls `create` on the run's own thread.
+    pub(super) fn prepare_local<'b>(
+        &'b self,
+        run: Variation,
+        create: &'b (dyn Fn(Sim) -> LocalBody + Sync),
+    ) -> Execution<'b> {
+        self.execution(run, TestCode::Local(create))
+    }
+
+    fn execution<'b>(&'b self, run: Variation, code: TestCode<'b>) -> Execution<'b> {
         Box::new(move |capture, record| {
             let mut context = ambient::context();
             context.capture = capture.unwrap_or(context.capture);
@@ -48,14 +64,19 @@ impl<'a> Closure<'a> {
                 context,
                 ..RunOptions::default()
             };
-            let mut outcome = run_test(test, &run.plan, run.seed, options);
-            self.check_holders(&mut outcome, end.get().copied().unwrap_or_default());
+            let faults = run.aimed.map(|selection| ProcessFaults {
+                selection,
+                replaces_faults: self.replaces_faults,
+            });
+            let mut outcome = run_test(code, &run.plan, run.seed, faults, options);
+            self.check_holders(&mut outcome);
             outcome
         })
     }
 
-    /// Fails a run in which a resource had no holder for too long before the test returned at `end`.
-    fn check_holders(&self, outcome: &mut RunOutcome, end: Time) {
+    /// Fails a run in which a resource had no holder for too long before the test ended.
+    fn check_holders(&self, outcome: &mut RunOutcome) {
+        let end = outcome.test.end;
         self.has_run.store(true, Relaxed);
         for (held, was_checked) in &self.held {
             let periods = calm(

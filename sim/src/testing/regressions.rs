@@ -50,7 +50,7 @@ pub(super) fn select(call: &TestCall, test: &Case) -> Result<Vec<(PathBuf, Case)
 
 fn fit(record: Record, call: &TestCall, test: &Case) -> Result<Option<Case>, String> {
     let mut script = record.script;
-    if record.test.location != call.location {
+    if (record.test.location, &record.test.input) != (call.location, &call.input) {
         return Ok(None);
     }
     // After failed calls, the number belongs to proptest's shrinking, and identifies no input.

@@ -1,7 +1,8 @@
 //! Produces a test's output: failure messages, and warnings about what was not checked.
 
 use super::assertions::{checks_no_client, source};
-use super::{branch, store};
+use super::exercise::Exercise;
+use super::{branch, call, events, store};
 use std::cell::{Cell, OnceCell};
 use std::io::{self, Write};
 use std::panic::Location;
@@ -9,11 +10,9 @@ use std::path::PathBuf;
 use zabsim_driver::internal::cargo::{Case, Record, TestCall};
 use zabsim_driver::internal::{Derivable, SEED_VARIABLE, Subject, VERIFY_VARIABLE};
 use zabsim_simulator::internal::{ProgramSpec, RunOutcome, parse_seed, short_seed, unchecked_lock};
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::by_name;
-
-/// The maximum number of timeline entries in a failure message.
-const TIMELINE_LINES: usize = 20;
+use zabsim_types::visible::shown;
 
 /// Reports the runs of one call.
 pub(super) struct Reporter {
@@ -24,6 +23,8 @@ pub(super) struct Reporter {
     source: OnceCell<Option<String>>,
     /// Whether the warning about unchecked clients has been printed.
     has_warned: Cell<bool>,
+    /// The summary of the call's failure, if it repeats that of an earlier call.
+    pub(super) repeated_failure: Cell<Option<String>>,
 }
 
 /// The ways to find a run again.
@@ -42,7 +43,7 @@ pub(super) struct Address {
 pub(super) struct Failure {
     /// A one-line summary.
     pub(super) line: String,
-    /// The full message, with the last events and the commands that reproduce and explain the run.
+    /// The full message, with the events and the commands that reproduce and explain the run.
     pub(super) full: String,
     /// The directory of the run, if it was saved.
     pub(super) saved: Option<PathBuf>,
@@ -55,6 +56,7 @@ impl Reporter {
             location,
             source: OnceCell::new(),
             has_warned: Cell::new(false),
+            repeated_failure: Cell::new(None),
         }
     }
 
@@ -121,32 +123,20 @@ impl Reporter {
             ),
             None => (report.verdict.word(), "no check failed".to_string()),
         };
-        let timeline = report.timeline.iter();
-        let timeline: Vec<_> = timeline
-            .filter(|line| is_relevant(&names, report, line))
-            .collect();
-        let tail = timeline.len().saturating_sub(TIMELINE_LINES);
-        let timeline = &timeline[tail..];
-        // The last timestamp is the widest.
-        let width = timeline
-            .last()
-            .map_or(0, |entry| entry.at.to_string().len());
-        let timeline: Vec<String> = timeline
-            .iter()
-            .map(|entry| {
-                let what = entry.short_text();
-                let at = entry.at.to_string();
-                format!("  {at:>width$} {:<3} {what}", entry.who)
-            })
-            .collect();
+        let timeline = events::leading_to_failure(report, &names);
         let (seed, command) = (short_seed(case.seed), &address.command);
         let mut full = format!(
-            "seed {seed}: {word}\n{violation}\nlast events:\n{}\nreproduce with: {command}",
-            timeline.join("\n"),
+            "seed {seed}: {word}\n{}\nevents that led to it:\n{}\nreproduce with: {command}",
+            shown(&violation),
+            shown(&timeline.join("\n")),
         );
-        let script = case.with_aims(&Case::aims(outcome)).script();
+        let script = case.listed(outcome).script();
         let mut record = Record::new(&self.test, script, case.failure(outcome).as_ref());
-        record.aimed = case.is_aimed().then(|| branch::text(case));
+        let aimed = match outcome.test.has_replaced_faults {
+            true => &case.with_processes(),
+            false => case,
+        };
+        record.aimed = aimed.is_aimed().then(|| branch::text(aimed));
         let mut saved = None;
         if let Some(location) = &address.directory {
             match store::save(
@@ -169,7 +159,7 @@ impl Reporter {
         let line = format!(
             "{}: {}",
             address.name,
-            violation.lines().next().unwrap_or_default()
+            shown(violation.lines().next().unwrap_or_default())
         );
         Failure { line, full, saved }
     }
@@ -186,7 +176,23 @@ impl Reporter {
             && let Some(what) = self.unchecked(outcome)
         {
             self.has_warned.set(true);
-            self.warn(&what);
+            self.warn_once(&what);
+        }
+    }
+
+    /// Warns about the parts of a passing test that no run has exercised.
+    pub(super) fn report_exercise(&self, exercise: &Exercise) -> Result<(), String> {
+        exercise.require_names()?;
+        for warning in exercise.warnings() {
+            self.warn_once(&format!("warning: {}", shown(&warning)));
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::warn`], unless an earlier call of the test had the same warning.
+    fn warn_once(&self, warning: &str) {
+        if call::is_new_warning(warning) {
+            self.warn(warning);
         }
     }
 
@@ -212,7 +218,7 @@ impl Reporter {
             .source
             .get_or_init(|| source(self.location))
             .as_deref()?;
-        checks_no_client(source, &outcome.history).then(|| {
+        (outcome.test.checks.is_empty() && checks_no_client(source, &outcome.history)).then(|| {
             format!(
                 "only the servers were checked, because {} has no assertion and no client made \
                  a claim",
@@ -220,23 +226,6 @@ impl Reporter {
             )
         })
     }
-}
-
-/// Whether a failure message shows the timeline entry `line`. With programs, it must concern one
-/// of their `names`, and must not be later than the failure. Entries about holding a resource
-/// (`Topic::Hold`) and the output of Rust's test harness are omitted.
-fn is_relevant(names: &[String], report: &RunReport, line: &TimelineEntry) -> bool {
-    if names.is_empty() {
-        // Recovery is routine, and so is acquiring a resource without a claim.
-        return line.topic != Topic::Recovery && (line.topic != Topic::Hold || line.is_claim());
-    }
-    let end_ms = report.violation.as_ref().map(|found| found.at_ms);
-    let is_before = end_ms.is_none_or(|end_ms| line.at.as_ms() <= end_ms);
-    let is_harness_output = ["prints: ", "prints: running 1 test"]
-        .iter()
-        .any(|suffix| line.text().ends_with(suffix));
-    let concerns = |name: &String| line.who == *name || line.text().contains(name.as_str());
-    is_before && line.topic != Topic::Hold && !is_harness_output && names.iter().any(concerns)
 }
 
 /// Summarizes what was checked in a passing run.

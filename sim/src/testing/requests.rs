@@ -13,6 +13,12 @@ use zabsim_driver::internal::cargo::{
 };
 use zabsim_driver::internal::{Derivable, Options};
 
+/// Returns the record of the request in `directory`, or `None` if it is unreadable.
+#[cfg(feature = "proptest")]
+pub(super) fn requested_record(directory: &Path) -> Option<Record> {
+    Some(Request::parse(&fs::read_to_string(directory.join(REQUEST_FILE)).ok()?)?.record)
+}
+
 /// Handles the request in `directory` for one `call` of `test`.
 pub(super) fn respond(
     directory: &Path,
@@ -66,7 +72,7 @@ pub(super) fn respond(
 
 fn case_of(record: &Record, test: &Case) -> Result<Case, String> {
     let case = match (&record.aimed, record.script.seed) {
-        (Some(text), Some(seed)) if test.is_aimed() => {
+        (Some(text), Some(seed)) if test.with_processes().is_aimed() => {
             branch::follow(test, &record.test, text, Path::new("")).map(|it| it.generate(seed))
         }
         _ => test.with_script(&record.script),

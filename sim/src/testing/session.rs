@@ -1,9 +1,10 @@
-//! One call of `check` or `run`: passes the test to the driver, and translates its events.
+//! One call of `simulate`, `check` or `run`: passes the test to the driver, and translates its events.
 
-use super::call::{self, env_var};
-use super::reporter::{Address, Reporter, summary};
+use super::call::{self, SavedFailure, env_var};
+use super::exercise::Exercise;
+use super::reporter::{Address, Failure, Reporter, summary};
 use super::{branch, regressions, requests, shrinking, store, verify};
-use std::panic::Location;
+use std::panic::{Location, resume_unwind};
 use std::path::Path;
 use zabsim_driver::internal::cargo::{Case, Code, REQUEST_VARIABLE, Run, Runs, Script};
 use zabsim_driver::internal::{
@@ -54,7 +55,14 @@ impl Session<'_> {
     pub(super) fn run(&self, declared: &mut dyn Iterator<Item = u64>, warnings: &[String]) {
         let reporter = Reporter::new(call::begin(Location::caller()), Location::caller());
         warnings.iter().for_each(|it| reporter.warn(it));
-        or_fail(self.dispatch(&reporter, declared));
+        let result = self.dispatch(&reporter, declared);
+        if let (Err(message), Some(line)) = (&result, reporter.repeated_failure.take()) {
+            // The caller has caught the same failure before. proptest does so while it shrinks an
+            // input, and prints the last message itself.
+            reporter.print(&line);
+            resume_unwind(Box::new(message.clone()));
+        }
+        or_fail(result);
         call::end();
     }
 
@@ -70,7 +78,7 @@ impl Session<'_> {
         }
     }
 
-    fn dispatch(
+    pub(super) fn dispatch(
         &self,
         reporter: &Reporter,
         declared: &mut dyn Iterator<Item = u64>,
@@ -95,13 +103,24 @@ impl Session<'_> {
             })?;
         }
         let first = self.script.and_then(|it| it.seed);
-        let selection = self.variables.select(|| match self.variables.is_search() {
+        let mut selection = self.variables.select(|| match self.variables.is_search() {
             true => (1..=u64::MAX).into(),
             false => first
                 .into_iter()
                 .chain(declared.filter(|it| Some(*it) != first))
                 .collect(),
         });
+        // A loop, such as proptest's, reaches a call many times. They all share one time limit.
+        selection.deadline = call::shared_deadline(&reporter.test, selection.deadline);
+        if self.variables.is_guided() && test.with_processes().is_aimed() && !test.is_aimed() {
+            let probe = test.generate(selection.seeds.iter().next().unwrap_or_default());
+            if (self.code)(probe.variation())(None, false)
+                .test
+                .has_replaced_faults
+            {
+                test = test.with_processes();
+            }
+        }
         if selection.is_declared {
             self.run_regressions(reporter)?;
         }
@@ -148,7 +167,7 @@ impl Session<'_> {
         Ok(case)
     }
 
-    fn run_regressions(&self, reporter: &Reporter) -> Result<(), String> {
+    pub(super) fn run_regressions(&self, reporter: &Reporter) -> Result<(), String> {
         for (file, case) in regressions::select(&reporter.test, &self.test)? {
             let selection = Selection::chosen(case.seed..=case.seed);
             let result = self.run_set(reporter, &case, &selection, Source::Regression(&file));
@@ -170,9 +189,14 @@ impl Session<'_> {
             .iter()
             .next()
             .filter(|_| self.variables.is_guided());
-        let (mut lines, mut first) = (Vec::new(), None);
+        let (mut lines, mut first, mut exercise) = (Vec::new(), None, Exercise::default());
         let mut on_event = |event: Event<'_, Run>| match event {
-            Event::Run(result, run) => self.report_run(reporter, result, run, source),
+            Event::Run(result, run) => {
+                self.report_run(reporter, result, run, source);
+                if test.programs().is_empty() && result.failure().is_none() {
+                    exercise.add(&run.case, &run.outcome);
+                }
+            }
             Event::Failure(result, run) => {
                 let address = source.address(reporter, &run);
                 let known = address
@@ -183,13 +207,38 @@ impl Session<'_> {
                     .failure()
                     .filter(|it| it.reason != Reason::Violation)
                     .map(|it| &*it.summary);
+                let command = address.command.clone();
                 let failure = reporter.failure(&run.case, &run.outcome, address, reason);
                 if self.variables.is_search() {
                     // The harness would hold the message back until the test ends, hours later.
-                    reporter.warn(&failure.line);
+                    reporter.warn(&format!("{}\nreproduce with: {command}", failure.line));
                 }
                 lines.push((result.seed, failure.line.clone()));
-                first.get_or_insert((failure, run, known, reason.is_none()));
+                if first.is_some() {
+                    return;
+                }
+                let mut message = failure.full.clone();
+                if failure.saved.is_some() && !matches!(source, Source::Regression(_)) {
+                    let command = reporter.verify_command(run.case.seed);
+                    message += &format!("\nverify a fix with: {command}");
+                }
+                let is_random = test.profile().is_some() || matches!(source, Source::Branch(_));
+                let (script, threads) = (known.map(|it| it.script), self.options().threads);
+                if is_random
+                    && reason.is_none()
+                    && let Some(record) = shrinking::shrunk(
+                        &reporter.test,
+                        &run,
+                        script,
+                        self.code,
+                        threads,
+                        selection.deadline,
+                    )
+                {
+                    message += &shrinking::report(&record, failure.saved.as_deref());
+                }
+                replace_repeated(reporter, result, failure);
+                first = Some(message);
             }
         };
         // The closure shortens the lifetime of the code to that of `test`.
@@ -205,29 +254,12 @@ impl Session<'_> {
         {
             reporter.warn(&format!("warning: {}", shown(warning)));
         }
-        let Some((failure, run, known, is_violation)) = first else {
+        let Some(message) = first else {
+            if !is_regression {
+                reporter.report_exercise(&exercise)?;
+            }
             return Ok(summary);
         };
-        let mut message = failure.full;
-        if failure.saved.is_some() && !is_regression {
-            message += &format!(
-                "\nverify a fix with: {}",
-                reporter.verify_command(run.case.seed)
-            );
-        }
-        let is_random = test.profile().is_some() || matches!(source, Source::Branch(_));
-        if is_random
-            && is_violation
-            && let Some(record) = shrinking::shrunk(
-                &reporter.test,
-                &run,
-                known.map(|it| it.script),
-                self.code,
-                self.options().threads,
-            )
-        {
-            message += &shrinking::report(&record, failure.saved.as_deref());
-        }
         match self.variables.is_search() {
             true => Err(format!("{}\n\n{message}", list_failures(&summary, &lines))),
             false => Err(message),
@@ -273,6 +305,32 @@ impl Source<'_> {
             },
         }
     }
+}
+
+/// If an earlier call at the same location has violated the same check, deletes its saved run, and
+/// tells the reporter that `failure` is a repetition.
+fn replace_repeated(reporter: &Reporter, result: &RunResult, failure: Failure) {
+    let check = result
+        .failure()
+        .map(|found| found.fingerprint.check.clone())
+        .unwrap_or_default();
+    let saved = SavedFailure {
+        check: check.clone(),
+        directory: failure.saved.clone(),
+    };
+    let Some(previous) =
+        call::replace_failure(&reporter.test, saved).filter(|earlier| earlier.check == check)
+    else {
+        return;
+    };
+    if let Some(directory) = previous
+        .directory
+        .filter(|old| Some(old) != failure.saved.as_ref())
+    {
+        // A run that cannot be deleted only takes space.
+        let _ = std::fs::remove_dir_all(directory);
+    }
+    reporter.repeated_failure.set(Some(failure.line));
 }
 
 /// Lists a search's distinct failures, given the seed and a line for each.

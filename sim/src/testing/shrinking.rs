@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 use zabsim_driver::internal::Deadline;
 use zabsim_driver::internal::cargo::{
-    Case, Code, Limits, MINIMAL_FILE, Record, Run, Script, TestCall, shrink,
+    Code, Limits, MINIMAL_FILE, Record, Run, Script, TestCall, shrink,
 };
 
 /// The maximum number of runs for a test's first failure.
@@ -28,15 +28,18 @@ thread_local! {
 }
 
 /// Shrinks a failed run, unless the `known` script has the same failure. Returns `None` if no check
-/// failed.
+/// failed. Stops at the `deadline` of a search.
 pub(super) fn shrunk(
     test: &TestCall,
     run: &Run,
     known: Option<Script>,
     code: Code<'_>,
     threads: usize,
+    deadline: Deadline,
 ) -> Option<Record> {
     let failure = run.case.failure(&run.outcome)?;
+    let within =
+        |time: Duration| Deadline::after(Some(deadline.left().map_or(time, |left| left.min(time))));
     let (limits, latest) = LATEST.take().unzip();
     let limits = match limits {
         Some(limits) => Limits {
@@ -47,8 +50,8 @@ pub(super) fn shrunk(
         None => Limits {
             runs: FIRST_RUNS,
             threads,
-            deadline: Deadline::after(Some(TIME)),
-            deadline_if_short: Deadline::after(Some(TIME_IF_SHORT)),
+            deadline: within(TIME),
+            deadline_if_short: within(TIME_IF_SHORT),
         },
     };
     let reused = known.or(latest).and_then(|script| {
@@ -57,7 +60,7 @@ pub(super) fn shrunk(
         found.matches(&failure.fingerprint).then_some((case, found))
     });
     let (case, failure) = reused.unwrap_or_else(|| {
-        let listed = run.case.with_aims(&Case::aims(&run.outcome));
+        let listed = run.case.listed(&run.outcome);
         let best = shrink(&listed, &failure, code, limits, &mut |_| true);
         (best.case, best.failure)
     });
@@ -72,11 +75,16 @@ pub(super) fn report(record: &Record, saved: Option<&Path>) -> String {
         "\nshrunk to {count} fault{}",
         if count == 1 { "" } else { "s" }
     );
+    if count == 0 {
+        text += ", so the failure needs none";
+    }
     if count <= PRINTED_FAULTS_MAX {
-        text += &format!(
-            "; to reproduce, paste this before `.check(` or `.run(`:\n{}",
-            record.script.to_rust()
-        );
+        // A pasted script cannot select a generated input.
+        let advice = match record.test.input {
+            None => "; to reproduce, paste this before `.simulate(`, `.check(` or `.run(`",
+            Some(_) => "",
+        };
+        text += &format!("{advice}:\n{}", record.script.to_rust());
     }
     if let Some(saved) = saved {
         if let Err(problem) = std::fs::write(saved.join(MINIMAL_FILE), record.to_string()) {

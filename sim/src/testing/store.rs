@@ -113,7 +113,10 @@ pub(super) fn save(
     };
     save_into(location, &report, outcome)?;
     let (call, aims) = (record.test.call, Case::aims(outcome));
-    let test = serde_json::json!({ "schema": 1, "call": call, "aims": aims, "branch": branch });
+    let mut test = serde_json::json!({ "schema": 1, "call": call, "aims": aims, "branch": branch });
+    if outcome.test.has_replaced_faults {
+        test["replaced_faults"] = true.into();
+    }
     fs::write(location.join(TEST_FILE), test.to_string())?;
     fs::write(location.join(SCRIPT_FILE), record.to_string())
 }

@@ -23,6 +23,8 @@ struct SavedFailure {
     report: RunReport,
     history: Vec<HistoryEvent>,
     aims: Vec<Aim>,
+    /// Whether the aims replaced the generated faults.
+    has_replaced_faults: bool,
     /// The value of `ZABSIM_BRANCH` for a derived run.
     branch: Option<String>,
 }
@@ -42,6 +44,7 @@ impl SavedFailure {
             report,
             history,
             aims: serde_json::from_value(test["aims"].clone())?,
+            has_replaced_faults: test["replaced_faults"] == true,
             branch: test["branch"].as_str().map(String::from),
         })
     }
@@ -82,7 +85,10 @@ pub(super) fn verify(
             .map_err(|it| format!("invalid saved branch: {it}"))?,
         None => test,
     };
-    let case = case.generate(seed).with_aims(&Vec::from_iter(&saved.aims));
+    let case = case
+        .generate(seed)
+        .without_replaced(saved.has_replaced_faults)
+        .with_aims(&Vec::from_iter(&saved.aims));
     let run = ObservedRun {
         plan: &case.variation().plan,
         aims: Vec::new(),

@@ -8,7 +8,9 @@ use crate::subject::Subject;
 use std::sync::Arc;
 use zabsim_simulator::internal::account::TestSetup;
 use zabsim_simulator::internal::spec::limits::Capture;
-use zabsim_simulator::internal::spec::{Aim, Fault, FaultGoal, FaultSelection, Plan, aims_faults};
+use zabsim_simulator::internal::spec::{
+    AIMED_PROFILE, Aim, Fault, FaultGoal, FaultSelection, Plan, aims_faults,
+};
 use zabsim_simulator::internal::verification::{ObservedRun, Variation};
 use zabsim_simulator::internal::{
     ProgramSpec, RequiredHolder, RunOutcome, fault_free_start_us, validate, validate_fault_hosts,
@@ -36,6 +38,9 @@ pub struct Case {
     declared: Arc<Declared>,
     /// Whether the plan lists all faults, so that the profile adds none.
     is_listed: bool,
+    /// Whether the test's code is known to replace its generated faults with aimed ones. Only a
+    /// run shows that, by starting a process.
+    has_processes: bool,
     /// The plan, without the declared faults.
     pub plan: Plan,
     /// The seed of the run.
@@ -52,6 +57,7 @@ impl Case {
         programs: &[ProgramSpec],
         held: &[RequiredHolder],
     ) -> Case {
+        plan.has_test_clients = programs.is_empty();
         let declared = Arc::new(Declared {
             faults: std::mem::take(&mut plan.faults),
             plan: plan.clone(),
@@ -62,6 +68,7 @@ impl Case {
         Case {
             declared,
             is_listed: false,
+            has_processes: false,
             plan,
             seed: 1,
             goals: Vec::new(),
@@ -74,10 +81,21 @@ impl Case {
             seed,
             ..self.clone()
         };
-        if let Some(profile) = self.profile().filter(|_| !self.is_aimed()) {
+        if let Some(profile) = self
+            .profile()
+            .filter(|it| !aims_faults(it, self.programs()))
+        {
             case.plan.faults = faults_of_seed(self, profile, seed);
         }
         case
+    }
+
+    /// Returns the same case for code that starts processes, so that its aimed faults can be guided.
+    pub fn with_processes(&self) -> Case {
+        Case {
+            has_processes: self.programs().is_empty(),
+            ..self.clone()
+        }
     }
 
     /// Returns the test as it was declared, or `None` if it has no random faults.
@@ -119,6 +137,20 @@ impl Case {
         case
     }
 
+    /// Returns the same run without its generated faults, if aimed ones have `replaced` them.
+    pub fn without_replaced(&self, replaced: bool) -> Case {
+        let mut case = self.clone();
+        case.plan
+            .faults
+            .retain(|fault| !(replaced && fault.generated));
+        case
+    }
+
+    /// Returns the case that lists the faults which this case had in `outcome`.
+    pub fn listed(&self, outcome: &RunOutcome) -> Case {
+        (self.without_replaced(outcome.test.has_replaced_faults)).with_aims(&Case::aims(outcome))
+    }
+
     /// Returns the case of a variation of [`Self::variation`].
     pub(super) fn with_variation(&self, variation: &Variation) -> Case {
         let mut case = self.clone();
@@ -142,7 +174,8 @@ impl Case {
     pub fn variation(&self) -> Variation {
         let mut plan = self.plan.clone();
         plan.faults = [&self.declared.faults[..], &plan.faults].concat();
-        let aimed = self.is_aimed().then(|| FaultSelection {
+        let may_start_processes = self.programs().is_empty() && self.profile().is_some();
+        let aimed = (self.is_aimed() || may_start_processes).then(|| FaultSelection {
             goals: self.goals.clone(),
             ..FaultSelection::default()
         });
@@ -155,10 +188,12 @@ impl Case {
 
     /// Describes the failure in this case's `outcome`, if a check failed.
     pub fn failure(&self, outcome: &RunOutcome) -> Option<FailingRun> {
-        FailingRun::of(
+        let mut failure = FailingRun::of(
             &self.observed(&self.variation().plan, outcome),
             outcome.inputs.as_ref(),
-        )
+        )?;
+        failure.aims.extend_from_slice(&outcome.test.aims);
+        Some(failure)
     }
 
     pub(super) fn observed<'a>(
@@ -181,12 +216,19 @@ impl Case {
             .inputs
             .iter()
             .flat_map(|it| it.aims())
-            .map(|it| it.1)
+            .map(|(_, aim)| aim)
+            .chain(outcome.test.aims.iter().map(|(_, aim)| aim))
             .collect()
     }
 
     pub(super) fn validate(&self) -> Result<(), String> {
-        for fault in &self.plan.faults {
+        // The names of a closure's processes are known only after a run.
+        for fault in self
+            .plan
+            .faults
+            .iter()
+            .filter(|_| !self.plan.has_test_clients)
+        {
             validate_fault_hosts(fault, self.programs())
                 .map_err(|it| format!("fault `{}`: {it}", fault.label))?;
         }
@@ -258,8 +300,9 @@ impl Derivable for Case {
     }
 
     fn is_aimed(&self) -> bool {
-        self.profile()
-            .is_some_and(|it| aims_faults(it, self.programs()))
+        self.profile().is_some_and(|it| {
+            aims_faults(it, self.programs()) || self.has_processes && it == AIMED_PROFILE
+        })
     }
 
     fn goals_mut(&mut self) -> &mut Vec<FaultGoal> {

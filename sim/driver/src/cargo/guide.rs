@@ -41,7 +41,7 @@ pub(super) fn derive(subject: &Case, chosen: Move<Arc<Case>>, seed: u64) -> Opti
         Move::Generate(_) | Move::Mutate(..) => return None,
     };
     let mut case = case?;
-    if case.programs().is_empty() {
+    if case.programs().is_empty() && !case.is_aimed() {
         end_new_faults_in_time(&mut case, &parent.plan.faults)?;
     }
     Some(Arc::new(case))

@@ -41,6 +41,8 @@ pub struct TestCall {
     pub location: u32,
     /// The earlier calls that panicked. They determine how proptest has shrunk the input.
     pub failed_calls: Vec<u32>,
+    /// The text from which `strategy::check` generates its input again. `None` for other calls.
+    pub input: Option<String>,
 }
 
 impl TestCall {
@@ -112,6 +114,7 @@ impl Record {
                 call: it.require("call", count)?,
                 location: it.require("location", count)?,
                 failed_calls: it.require("failed_calls", |it| list(it, count))?,
+                input: it.get("input", text)?,
             },
             script: Script::read(&document)?,
             aimed: it.get("aimed", text)?,
@@ -148,6 +151,9 @@ impl fmt::Display for Record {
         }
         if let Some(branch) = &self.aimed {
             writeln!(f, "aimed = {}", quoted(branch))?;
+        }
+        if let Some(input) = &test.input {
+            writeln!(f, "input = {}", quoted(input))?;
         }
         if let Some(features) = &test.features {
             writeln!(f, "features = {}", json!(features))?;

@@ -188,7 +188,7 @@ impl Request {
             .map(in_words);
         let mut response = verification_json(&result, violation.as_deref());
         if let Some((case, outcome)) = failed {
-            let script = case.with_aims(&Case::aims(outcome)).script();
+            let script = case.listed(outcome).script();
             response["text"]["file"] =
                 Record::new(&record.test, script, case.failure(outcome).as_ref())
                     .to_string()

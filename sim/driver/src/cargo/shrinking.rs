@@ -10,6 +10,9 @@ use zabsim_types::fingerprint::Fingerprint;
 /// The number of faults up to which a script is short.
 const SHORT_FAULTS_MAX: usize = 3;
 
+/// The number of seeds with which a removal is tried before the rounds.
+const REMOVAL_SEEDS: u64 = 4;
+
 /// The resources for shrinking.
 #[derive(Clone, Copy, Default)]
 pub struct Limits {
@@ -19,7 +22,7 @@ pub struct Limits {
     pub threads: usize,
     /// The end of the search.
     pub deadline: Deadline,
-    /// The end of the search once the script is short.
+    /// The end of the search once the script is short, and no fault can be removed.
     pub deadline_if_short: Deadline,
 }
 
@@ -41,6 +44,8 @@ struct Cases<'a> {
     earliest_us: u64,
     /// The number of faults of the best case.
     faults: Cell<usize>,
+    /// Whether the search has tried to remove each fault of a short script.
+    has_tried_removals: Cell<bool>,
 }
 
 /// Shrinks a `case` that lists its faults and has this `failure`. Calls `on_improved` with each
@@ -57,6 +62,7 @@ pub fn shrink(
         limits,
         earliest_us: case.earliest_us(),
         faults: Cell::new(0),
+        has_tried_removals: Cell::new(false),
     };
     let describe = |best: &Found<Case>| {
         let mut case = best.scenario.clone();
@@ -114,7 +120,9 @@ impl Trials<Case> for Cases<'_> {
 
     fn is_over(&self) -> bool {
         match self.faults.get() {
-            ..=SHORT_FAULTS_MAX => !self.limits.deadline_if_short.admits(1),
+            ..=SHORT_FAULTS_MAX if self.has_tried_removals.get() => {
+                !self.limits.deadline_if_short.admits(1)
+            }
             _ => !self.limits.deadline.admits(1),
         }
     }
@@ -135,5 +143,8 @@ impl Passes<Case> for Cases<'_> {
         // The limits may be tight, and the known seed is the most likely to fail again.
         shrinker.remove_faults(|_| 1);
         shrinker.remove_branching();
+        // One fault less explains more than any shorter time, so it gets the longer deadline.
+        shrinker.remove_faults(|_| REMOVAL_SEEDS);
+        self.has_tried_removals.set(true);
     }
 }

@@ -74,6 +74,7 @@ impl Released for Plan {
             start_date: None,
             relocation: Default::default(),
             claim_grace_us: Vec::new(),
+            has_test_clients: false,
         }
     }
 

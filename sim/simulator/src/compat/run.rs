@@ -7,7 +7,7 @@ use super::live::Live;
 use super::plan_type::Plan;
 use super::program::ProgramSpec;
 use crate::directed::sim::Sim;
-use crate::directed::{DirectedTest, run_test};
+use crate::directed::{DirectedTest, TestCode, run_test};
 use crate::environment::external::ExternalSettings;
 use crate::environment::program::Program;
 use crate::run::{self as engine, Runtime, Trace};
@@ -102,6 +102,7 @@ impl RunOutcome {
             server_logs: self.server_logs.clone(),
             captured: Default::default(),
             circumstances: Default::default(),
+            test: Default::default(),
             redaction: Default::default(),
             starting_tree: ambient::starting_tree().map(|start| start.tree().clone()),
         };
@@ -228,14 +229,30 @@ impl DirectedTest {
             draw,
             ..RunOptions::default()
         };
-        run_test(self, &plan.to_engine(), seed, options.into_engine()).into()
+        run_test(
+            TestCode::Created(self),
+            &plan.to_engine(),
+            seed,
+            None,
+            options.into_engine(),
+        )
+        .into()
     }
 }
 
 impl Sim {
     /// Injects any fault that a [`plan`](crate::plan) can contain. `lasts` is its duration, if it
     /// has one. Returns a description of its effect, or `None` if it had no target.
-    pub async fn fault(&self, action: Action, lasts: Option<Duration>) -> Option<String> {
-        self.inject(action.to_engine(), lasts).await
+    #[track_caller]
+    pub fn fault(
+        &self,
+        action: Action,
+        lasts: Option<Duration>,
+    ) -> impl Future<Output = Option<String>> {
+        self.inject(
+            action.to_engine(),
+            lasts,
+            Some(std::panic::Location::caller()),
+        )
     }
 }

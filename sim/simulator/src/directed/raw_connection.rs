@@ -5,7 +5,7 @@
 //! history of client operations. A run that uses a raw connection therefore skips the history
 //! checks and checks only the server invariants.
 
-use crate::simulator::test_requests::{Mailbox, TestChannel, TestRequest, TestResponse};
+use crate::simulator::test_requests::{Caller, Mailbox, TestChannel, TestRequest, TestResponse};
 use std::task::Poll;
 use zabsim_types::{ClientFrame, ServerFrame, ServerId};
 
@@ -19,8 +19,12 @@ pub struct RawConnection {
 
 impl RawConnection {
     /// Connects to `server` and waits until the attempt has succeeded or failed.
-    pub(crate) async fn open(channel: TestChannel, server: ServerId) -> RawConnection {
-        match channel.request(TestRequest::Connect(server)).await {
+    pub(crate) async fn open(
+        channel: TestChannel,
+        server: ServerId,
+        caller: Caller,
+    ) -> RawConnection {
+        match channel.request(TestRequest::Connect(server, caller)).await {
             TestResponse::Connected(mailbox) => {
                 mailbox.settled().await;
                 RawConnection { channel, mailbox }

@@ -1,17 +1,25 @@
 //! The API through which a test controls its simulation.
 
 use super::raw_connection::RawConnection;
-use crate::simulator::test_requests::{PendingRequest, TestChannel, TestRequest, TestResponse};
-use crate::spec::{Action, Target, Unsynced};
+use crate::simulator::test_requests::{
+    Caller, PendingRequest, TestChannel, TestRequest, TestResponse,
+};
+use crate::spec::{Action, ProgramFault, Target, Unsynced};
+use std::cell::RefCell;
 use std::future::Future;
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll, Waker};
+use std::panic::Location;
 use std::time::Duration;
 use zabsim_client::Client;
 use zabsim_types::{ServerId, Time};
 
+thread_local! {
+    /// The channel of the test that this thread runs, if any. Each run has its own thread.
+    static CURRENT: RefCell<Option<TestChannel>> = const { RefCell::new(None) };
+}
+
 /// A test's handle to the simulation. Clones refer to the same simulation.
+///
+/// Servers are numbered from 1. A method that names another server fails the test.
 #[derive(Clone)]
 pub struct Sim {
     /// Carries the test's requests to the simulator.
@@ -19,16 +27,49 @@ pub struct Sim {
 }
 
 impl Sim {
-    /// Starts a client process and opens its session.
+    /// Returns the simulation in which the caller runs, so that a process needs no `Sim` argument.
+    ///
+    /// # Panics
+    /// Outside a simulation.
+    #[track_caller]
+    pub fn current() -> Sim {
+        let channel = CURRENT.with_borrow(Clone::clone);
+        Sim {
+            channel: channel.expect(OUTSIDE),
+        }
+    }
+
+    pub(super) fn set_current(channel: TestChannel) {
+        CURRENT.set(Some(channel));
+    }
+
+    /// Panics unless the caller runs in this simulation. A value that is not `Send` cannot enter it
+    /// from another thread.
+    #[track_caller]
+    pub(super) fn require_run_thread(&self) {
+        assert!(Sim::current().channel.is(&self.channel), "{OUTSIDE}");
+    }
+
+    /// Returns the seed with which the run started. A guided run starts with the seed of the run
+    /// that it was derived from.
+    pub fn seed(&self) -> u64 {
+        self.channel.seed()
+    }
+
+    /// Creates a client and opens its session. Random faults spare it, unless it is created by a
+    /// [process](Self::process).
     pub async fn connect(&self) -> Client {
         let client = self.client().await;
         client.open().await;
         client
     }
 
-    /// Starts a client process without opening a session.
+    /// Like [`connect`](Self::connect), without opening a session.
     pub async fn client(&self) -> Client {
-        match self.request(TestRequest::Client).await {
+        match self
+            .request(TestRequest::Client(self.channel.current_process()))
+            .await
+        {
             TestResponse::Client(client) => client,
             other => unreachable!("expected a client, got {other:?}"),
         }
@@ -61,60 +102,77 @@ impl Sim {
         leader
     }
 
+    /// Waits until the random and the scripted faults have ended, heals all faults, and waits for a
+    /// leader. Call it before you check the final state.
+    pub async fn after_faults(&self) {
+        self.request(TestRequest::EndOfFaults).await;
+        self.leader().await;
+    }
+
     /// Crashes a server and its machine. Unsynced writes are lost, kept or torn, depending on the
     /// seed. The server is not restarted automatically.
-    pub async fn crash(&self, server: u8) {
-        let target = Target::Server(ServerId(server));
+    #[track_caller]
+    pub fn crash(&self, server: u8) -> impl Future<Output = ()> {
+        self.crash_server(ServerId(server), FOREVER)
+    }
+
+    /// Like [`crash`](Self::crash), and restarts the server after `downtime`.
+    #[track_caller]
+    pub fn crash_server(&self, server: ServerId, downtime: Duration) -> impl Future<Output = ()> {
         let action = Action::Crash {
-            target,
+            target: Target::Server(server),
             after_effects: 0,
             unsynced: Unsynced::Drawn,
         };
-        self.inject(action, Some(FOREVER)).await;
+        self.inject_here(action, Some(downtime))
     }
 
     /// Restarts a server that is down.
-    pub async fn restart(&self, server: u8) {
+    #[track_caller]
+    pub fn restart(&self, server: u8) -> impl Future<Output = ()> {
         let target = Target::Server(ServerId(server));
-        self.inject(Action::Restart { target }, None).await;
+        self.inject_here(Action::Restart { target }, None)
     }
 
     /// Pauses a server for `duration`, as a long garbage collection would.
-    pub async fn pause(&self, server: u8, duration: Duration) {
+    #[track_caller]
+    pub fn pause(&self, server: u8, duration: Duration) -> impl Future<Output = ()> {
         let target = Target::Server(ServerId(server));
-        self.inject(Action::Pause { target }, Some(duration)).await;
+        self.inject_here(Action::Pause { target }, Some(duration))
     }
 
     /// Cuts the links between groups of servers until [`heal`](Self::heal). A server that is in two
-    /// groups reaches both.
-    pub async fn partition(&self, groups: &[&[u8]]) {
+    /// groups reaches both. A single group is cut off from all other servers.
+    #[track_caller]
+    pub fn partition(&self, groups: &[&[u8]]) -> impl Future<Output = ()> {
         let servers = |group: &&[u8]| {
             let ids = group.iter().map(|&id| Target::Server(ServerId(id)));
             ids.collect::<Vec<_>>()
         };
-        let groups = groups.iter().map(servers).collect();
-        self.inject(Action::Partition { groups }, None).await;
+        let mut groups = Vec::from_iter(groups.iter().map(servers));
+        groups.extend((groups.len() == 1).then(|| vec![Target::Rest]));
+        self.inject_here(Action::Partition { groups }, None)
     }
 
     /// Partitions a client from all servers for `duration`.
     pub async fn cut_client(&self, client: &Client, duration: Duration) {
-        let cut = |clients| Action::ClientCut { clients };
-        self.inject_client_fault(client, cut, Some(duration)).await;
-    }
-
-    /// Pauses a client process for `duration`, as a long garbage collection would. The client sends
-    /// and receives nothing, and is not notified of the pause.
-    pub async fn pause_client(&self, client: &Client, duration: Duration) {
-        let pause = |clients| Action::ClientPause { clients };
-        self.inject_client_fault(client, pause, Some(duration))
+        self.inject_client_fault(client, ProgramFault::Cut, Some(duration))
             .await;
     }
 
-    /// Crashes a client process. Its session remains until it expires, and its pending futures
+    /// Pauses a client for `duration`. It sends and receives nothing, and is not notified of the
+    /// pause. A task that waits for anything else keeps running, so use a [process](Self::process)
+    /// to pause your own code.
+    pub async fn pause_client(&self, client: &Client, duration: Duration) {
+        self.inject_client_fault(client, ProgramFault::Pause, Some(duration))
+            .await;
+    }
+
+    /// Crashes a client. Its session remains until it expires, and its pending futures
     /// never complete.
     pub async fn crash_client(&self, client: &Client) {
-        let crash = |clients| Action::ClientCrash { clients };
-        self.inject_client_fault(client, crash, None).await;
+        self.inject_client_fault(client, ProgramFault::Crash, None)
+            .await;
     }
 
     /// Makes the leader expire a client's session immediately, as an administrator can. The client
@@ -124,24 +182,37 @@ impl Sim {
         self.request(TestRequest::Expire(client.clone())).await;
     }
 
-    /// Injects the fault that `action` builds from the client's number.
     async fn inject_client_fault(
         &self,
         client: &Client,
-        action: fn(Vec<u32>) -> Action,
+        fault: ProgramFault,
         lasts: Option<Duration>,
     ) {
         let lasts_us = lasts.map(Time::micros);
-        self.request(TestRequest::ClientFault(client.clone(), action, lasts_us))
+        self.request(TestRequest::ClientFault(client.clone(), fault, lasts_us))
             .await;
+    }
+
+    /// Like [`Self::inject`], for the line of the test that has made the call.
+    #[track_caller]
+    fn inject_here(&self, action: Action, lasts: Option<Duration>) -> impl Future<Output = ()> {
+        let caller = Some(Location::caller());
+        async move {
+            self.inject(action, lasts, caller).await;
+        }
     }
 
     /// Injects a fault. `lasts` is its duration, if it has one.
     /// Returns a description of its effect, or `None` if it had no target.
-    pub(crate) async fn inject(&self, action: Action, lasts: Option<Duration>) -> Option<String> {
+    pub(crate) async fn inject(
+        &self,
+        action: Action,
+        lasts: Option<Duration>,
+        caller: Caller,
+    ) -> Option<String> {
         let lasts_us = lasts.map(Time::micros);
         match self
-            .request(TestRequest::Fault(Box::new(action), lasts_us))
+            .request(TestRequest::Fault(Box::new(action), lasts_us, caller))
             .await
         {
             TestResponse::Injected(what) => what,
@@ -151,43 +222,23 @@ impl Sim {
 
     /// Ends all active faults and restarts every server that is down.
     pub async fn heal(&self) {
-        self.inject(Action::Heal, None).await;
+        self.inject(Action::Heal, None, None).await;
     }
 
     /// Opens a [`RawConnection`] to `server`.
-    pub async fn raw_connection(&self, server: u8) -> RawConnection {
-        RawConnection::open(self.channel.clone(), ServerId(server)).await
+    #[track_caller]
+    pub fn raw_connection(&self, server: u8) -> impl Future<Output = RawConnection> {
+        RawConnection::open(
+            self.channel.clone(),
+            ServerId(server),
+            Some(Location::caller()),
+        )
     }
 
     /// The former name of `raw_connection`.
     #[doc(hidden)]
     pub async fn wire(&self, server: u8) -> RawConnection {
         self.raw_connection(server).await
-    }
-
-    /// Spawns a task that runs concurrently with the test. A panic in the task fails the test.
-    pub fn spawn<T: Send + 'static>(
-        &self,
-        future: impl Future<Output = T> + Send + 'static,
-    ) -> Task<T> {
-        let slot = Arc::new(Mutex::new(Slot {
-            value: None,
-            waker: None,
-        }));
-        let task = Task { slot: slot.clone() };
-        self.channel
-            .command(TestRequest::Spawn(Box::pin(async move {
-                let value = future.await;
-                let waker = {
-                    let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
-                    slot.value = Some(value);
-                    slot.waker.take()
-                };
-                if let Some(waker) = waker {
-                    waker.wake();
-                }
-            })));
-        task
     }
 
     fn request(&self, request: TestRequest) -> PendingRequest {
@@ -198,36 +249,6 @@ impl Sim {
 /// A fault duration that outlasts any test.
 const FOREVER: Duration = Duration::from_secs(1_000_000);
 
-/// A handle to a spawned task. Awaiting it yields the task's result.
-pub struct Task<T> {
-    slot: Arc<Mutex<Slot<T>>>,
-}
-
-/// Passes a spawned task's result to its [`Task`] handle.
-struct Slot<T> {
-    value: Option<T>,
-    waker: Option<Waker>,
-}
-
-impl<T> Task<T> {
-    /// Whether the task has finished and its result has not been taken yet.
-    pub fn is_done(&self) -> bool {
-        let slot = self.slot.lock().unwrap_or_else(PoisonError::into_inner);
-        slot.value.is_some()
-    }
-}
-
-impl<T> Future for Task<T> {
-    type Output = T;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        let mut slot = self.slot.lock().unwrap_or_else(PoisonError::into_inner);
-        match slot.value.take() {
-            Some(value) => Poll::Ready(value),
-            None => {
-                slot.waker = Some(context.waker().clone());
-                Poll::Pending
-            }
-        }
-    }
-}
+/// The message for a call that needs a running simulation.
+const OUTSIDE: &str = "this code does not run in the simulation\n\
+                       hint: move the call into the test's `async` block";

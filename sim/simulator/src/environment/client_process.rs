@@ -42,6 +42,8 @@ pub(crate) struct ClientProcess {
     pub(crate) external: Option<Box<ExternalClient>>,
     /// Whether a test controls this client, in which case the simulator does nothing on its behalf.
     pub(crate) is_test_client: bool,
+    /// The index of the test's process that the client belongs to, if any.
+    pub(crate) test_process: Option<usize>,
     /// Whether the process is up, including while it is paused.
     pub(crate) alive: bool,
     /// Number of active faults that pause the client.
@@ -76,6 +78,12 @@ impl ClientProcess {
             Some(external) => external.session,
             None => self.session.id(),
         }
+    }
+
+    /// Returns the index of the program or of the test's process that the client belongs to, if any.
+    pub(crate) fn owner(&self) -> Option<usize> {
+        let program = || Some(self.external.as_ref()?.program?.0 as usize - 1);
+        self.test_process.or_else(program)
     }
 
     /// Returns the server to which the session is attached, if any.

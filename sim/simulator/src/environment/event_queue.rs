@@ -66,6 +66,10 @@ pub(crate) enum Event {
     ScriptedOp { op: u32 },
     /// The test that drives the run wakes from the sleep that it requested with `request_id`.
     WakeTest { request_id: u32 },
+    /// The simulator looks at the test's processes, and may aim a fault at one.
+    PollProcesses,
+    /// A test's process starts or resumes, if no fault prevents that any longer.
+    UpdateProcess { index: u32 },
 
     // Faults. Each firing of a fault is an injection, and has its own number.
     /// The fault `Plan::faults[fault]` fires.

@@ -40,7 +40,7 @@ pub(crate) use validate::validate_command;
 pub use validate::{Invalid, Part, PlanEntry, SERVERS_MAX, validate, validate_entries};
 
 use crate::spec::fields::{Field, Unnamed};
-use crate::spec::{EventPattern, Fault, Plan, Target, Trigger};
+use crate::spec::{Action, EventPattern, Fault, Plan, Target, Trigger};
 use pattern::{CLASSES, class_of, names_match};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -82,8 +82,6 @@ pub(crate) struct Nemesis {
     clients: u32,
     /// The numbers of the clients that a test created. Raw connections leave gaps between them.
     test_clients: Vec<u32>,
-    /// The number of faults in the plan. Later entries of `faults` were added during the run.
-    planned_faults: usize,
     /// The time from which trigger times are measured, or `None` while the triggers are suspended.
     origin: Option<Time>,
 }
@@ -134,7 +132,6 @@ impl Nemesis {
             ops: ops.collect(),
             clients: plan.clients,
             test_clients: Vec::new(),
-            planned_faults: plan.faults.len(),
             origin: Some(Time::ZERO),
         };
         for index in 0..nemesis.faults.len() {
@@ -193,8 +190,7 @@ impl Nemesis {
         self.clients += 1;
     }
 
-    /// Registers a test's client by its one-based number. A fault that names no client can select a
-    /// test's client only if the fault was added during the run.
+    /// Registers a test's client by its one-based number. A generated fault never selects it.
     pub(crate) fn add_test_client(&mut self, number: u32) {
         self.test_clients.push(number);
     }
@@ -212,6 +208,30 @@ impl Nemesis {
             fired_at: None,
         });
         self.faults.len() - 1
+    }
+
+    /// Replaces the action of a fault that has not fired.
+    pub(crate) fn set_action(&mut self, index: FaultIndex, action: Action) {
+        self.faults[index].fault.action = action;
+    }
+
+    /// Disarms the generated faults and returns them, or returns `None` if one of them has fired.
+    /// The caller must unschedule those that have a fixed time.
+    pub(crate) fn cancel_generated(&mut self) -> Option<Vec<FaultIndex>> {
+        let generated = (0..self.faults.len()).filter(|index| self.faults[*index].fault.generated);
+        let generated = Vec::from_iter(generated);
+        if generated
+            .iter()
+            .any(|index| self.faults[*index].fired_at.is_some())
+        {
+            return None;
+        }
+        self.armed.retain(|(_, index)| !generated.contains(index));
+        for dormant in &mut self.dormant {
+            dormant.retain(|Reverse((_, index))| !generated.contains(index));
+        }
+        self.dormant_count = self.dormant.iter().map(BinaryHeap::len).sum();
+        Some(generated)
     }
 
     /// Whether the fault with this label has fired. The search is fastest for a recent fault.
@@ -378,7 +398,7 @@ impl Nemesis {
     /// result is all clients or a random one, depending on the action.
     pub(crate) fn clients(&mut self, index: FaultIndex) -> Vec<u32> {
         let mut all: Vec<u32> = (1..=self.clients).collect();
-        if index >= self.planned_faults {
+        if !self.faults[index].fault.generated {
             all.extend_from_slice(&self.test_clients);
         }
         let Entry {

@@ -114,9 +114,16 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
         labels: &labels,
     };
     for (index, fault) in plan.faults.iter().enumerate() {
-        scope.check_fault(fault).map_err(|(part, problem)| {
-            fault_error(index, part, format!("fault `{}`: {problem}", fault.label))
-        })?;
+        // A test creates its clients during the run, and only scripts may name them.
+        let clients = match plan.has_test_clients && !fault.generated {
+            true => u32::MAX,
+            false => scope.clients,
+        };
+        (Scope { clients, ..scope })
+            .check_fault(fault)
+            .map_err(|(part, problem)| {
+                fault_error(index, part, format!("fault `{}`: {problem}", fault.label))
+            })?;
     }
     check_no_cycles(&plan.faults, &labels)
         .map_err(|(index, problem)| fault_error(index, Part::Trigger, problem))?;
@@ -422,6 +429,7 @@ impl Scope<'_> {
         require((1..=self.clients).contains(&client), || {
             match self.clients {
                 0 => format!("client {client} does not exist; there are no clients"),
+                u32::MAX => format!("client {client} does not exist; clients are numbered from 1"),
                 clients => {
                     format!("client {client} does not exist; the clients are 1 to {clients}")
                 }

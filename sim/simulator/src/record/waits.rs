@@ -14,6 +14,9 @@ use zabsim_types::{
 /// A client whose request fails this many times in a row is considered to be polling.
 const POLLING_FAILURES_MIN: u32 = 3;
 
+/// Returns the name of a client.
+type Name<'a> = &'a dyn Fn(ProcessId) -> String;
+
 /// The event that a client is waiting for.
 pub(crate) struct Wait {
     pub(crate) since: Time,
@@ -38,17 +41,18 @@ impl Wait {
 }
 
 /// Describes what `client` is waiting for, or returns `None` if the history shows no wait.
-/// `crashed` lists the clients that have crashed.
+/// `crashed` lists the clients that have crashed, and `name` returns the name of a client.
 pub(crate) fn describe_wait(
     history: &[HistoryEvent],
     client: ProcessId,
     crashed: &BTreeSet<ProcessId>,
+    name: Name<'_>,
 ) -> Option<Wait> {
     let mut waits = WaitTracker::default();
     for event in history {
         waits.add_history_event(event, event.process == client);
     }
-    waits.describe(crashed)
+    waits.describe(crashed, name)
 }
 
 /// Consecutive requests for the same path that failed with the same error.
@@ -191,18 +195,18 @@ impl<'a> WaitTracker<'a> {
     }
 
     /// Returns the tracked client's wait, choosing in the order given in the module documentation.
-    fn describe(&self, crashed: &BTreeSet<ProcessId>) -> Option<Wait> {
+    fn describe(&self, crashed: &BTreeSet<ProcessId>, name: Name<'_>) -> Option<Wait> {
         if let Some((object, (since, what))) =
             self.wanted.in_order().min_by_key(|(_, (since, _))| *since)
         {
             let holder = match self.holders.get(*object) {
                 Some((holder, at)) if crashed.contains(holder) => format!(
-                    "c{} has held it since {at} and crashed without releasing it",
-                    holder.0
+                    "{} has held it since {at} and crashed without releasing it",
+                    name(*holder)
                 ),
                 Some((holder, at)) => format!(
-                    "c{} has held it since {at} and has not released it",
-                    holder.0
+                    "{} has held it since {at} and has not released it",
+                    name(*holder)
                 ),
                 None => format!("{object} has no known holder"),
             };
@@ -229,7 +233,7 @@ impl<'a> WaitTracker<'a> {
                     "has retried \"{}\" since {since}, and failed {count} times with {error}",
                     describe_op(op)
                 ),
-                blocker: self.describe_creator(op.path(), crashed),
+                blocker: self.describe_creator(op.path(), crashed, name),
                 facts: Facts::of(op),
                 is_watch: false,
             });
@@ -255,7 +259,7 @@ impl<'a> WaitTracker<'a> {
         Some(Wait {
             since: *since,
             what: format!("has waited for a watch event on {path} since {since}"),
-            blocker: self.describe_creator(Some(path), crashed),
+            blocker: self.describe_creator(Some(path), crashed, name),
             facts: Facts::of(path),
             is_watch: true,
         })
@@ -266,13 +270,17 @@ impl<'a> WaitTracker<'a> {
         &self,
         path: Option<&ZPath>,
         crashed: &BTreeSet<ProcessId>,
+        name: Name<'_>,
     ) -> Option<String> {
         let (creator, at) = self.creators.get(path?)?;
         let suffix = match crashed.contains(creator) {
             true => " and has crashed",
             false => "",
         };
-        Some(format!("c{} created that node at {at}{suffix}", creator.0))
+        Some(format!(
+            "{} created that node at {at}{suffix}",
+            name(*creator)
+        ))
     }
 }
 
@@ -328,7 +336,10 @@ mod tests {
 
     fn wait_text(history: &[HistoryEvent], client: u32, crashed: &[u32]) -> Option<String> {
         let crashed = crashed.iter().map(|client| ProcessId(*client)).collect();
-        describe_wait(history, ProcessId(client), &crashed).map(|wait| wait.describe("it"))
+        describe_wait(history, ProcessId(client), &crashed, &|id| {
+            format!("c{}", id.0)
+        })
+        .map(|wait| wait.describe("it"))
     }
 
     #[test]

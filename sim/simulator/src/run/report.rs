@@ -48,6 +48,7 @@ pub(super) fn conclude(
         }
     }
     simulator.capture_landmarks();
+    simulator.capture_process_opportunities();
     let checks_started = real_time::now();
     let options = check_options(&simulator, &ending);
     let checks = FinalChecks::run(&mut simulator, &options, &mut ending);
@@ -105,6 +106,7 @@ pub(super) fn conclude(
     let (plan, seed) = (simulator.plan.clone(), simulator.branches.run_seed);
     let redaction = std::mem::take(&mut simulator.recorder.redaction);
     let capture = simulator.recorder.trace().capture.clone();
+    let test = simulator.take_test_record();
     let (hash, lines) = simulator.finish();
     let wall = started.elapsed();
     let seed = format!("{seed:#018x}");
@@ -202,6 +204,7 @@ pub(super) fn conclude(
         captured: Default::default(),
         starting_tree,
         circumstances,
+        test,
         redaction,
     }
 }

@@ -4,6 +4,7 @@ use super::history_checks::check_history;
 use super::log_search::{self, SearchOutcome};
 use super::{custom_schemes, lost_ensembles, machine, violation_of};
 use crate::environment::{panics, real_time};
+use crate::record::test_record::TestCheck;
 use crate::simulator::{Ending, Finding, Simulator};
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
@@ -82,6 +83,27 @@ impl FinalChecks {
         let in_backend = backend.report_checks(simulator, &mut self.reports);
         // A violation in the clients' history takes precedence over one that the backend found.
         self.violation = self.violation.take().or(in_history).or(in_backend);
+        (simulator.perform_test_checks().into_iter()).for_each(|check| self.add_test_check(check));
+    }
+
+    /// Adds a check of a test's own code. It has the lowest precedence, because a fault of the
+    /// servers or an overlap of claims may explain its finding.
+    fn add_test_check(&mut self, check: TestCheck) {
+        let finding = check.finding.as_ref();
+        self.reports.push(CheckReport {
+            name: check.name.clone(),
+            ok: finding.is_none_or(|found| !found.is_proven),
+            examined: check.examined,
+            detail: finding.map_or(check.items.into(), |found| found.diagnosis.message.clone()),
+            cause: None,
+        });
+        if let Some(found) = check.finding {
+            let first = match found.is_proven {
+                true => &mut self.violation,
+                false => &mut self.undecided,
+            };
+            first.get_or_insert(violation_of(&check.name, found.at.as_ms(), found.diagnosis));
+        }
     }
 
     /// Checks the clients' history, and returns its first violation.

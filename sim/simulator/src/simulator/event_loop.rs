@@ -109,6 +109,8 @@ impl Simulator {
             Event::WakeClient { client, sleep_id } => self.wake_client(client as usize, sleep_id),
             Event::ReopenSession { client } => self.reopen_session(client as usize),
             Event::WakeTest { request_id } => self.wake_test(request_id),
+            Event::PollProcesses => self.poll_processes(),
+            Event::UpdateProcess { index } => self.update_process(index as usize),
             Event::ScriptedOp { op } => self.scripted_op_due(op as usize),
             Event::FireFault { fault } => self.fire_fault(fault as usize, Ends::default()),
             Event::EndFault { injection } => self.undo(injection as usize),

@@ -36,6 +36,9 @@ impl Simulator {
 
     /// Applies a network fault, and returns the number of connections that it has reset.
     pub(super) fn order_network(&mut self, order: NetworkOrder<'_>) -> usize {
+        if self.has_test_processes() {
+            self.order_nodes(&order);
+        }
         let hosts = self.hosts.as_mut();
         let Some(resets) = hosts.and_then(|it| it.order_network(self.now, order, &self.servers))
         else {

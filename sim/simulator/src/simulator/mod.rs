@@ -36,7 +36,7 @@ mod servers;
 pub(crate) use branches::Branches;
 pub use checkpoints::Checkpoints;
 pub use clients::put_in_order;
-pub(crate) use clients::test_requests;
+pub(crate) use clients::{TestMode, test_requests};
 pub(crate) use control::Ending;
 pub(crate) use faults::TURN_US_MAX;
 pub(crate) use hosts::{Preloads, StartImages};

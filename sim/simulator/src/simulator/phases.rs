@@ -6,7 +6,7 @@ use crate::environment::client_process::ClientProcess;
 use crate::environment::network::Node;
 use crate::environment::server_process::ServerProcess;
 use crate::faults::View;
-use crate::record::waits::describe_wait;
+use crate::record::waits::{Wait, describe_wait};
 use std::collections::BTreeSet;
 use zabsim_collections::CompactCollect;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
@@ -52,6 +52,7 @@ impl Simulator {
         self.servers.disarm_faults();
         self.undo_all();
         self.heal_hosts();
+        self.heal_nodes();
         for server in 0..self.servers.len() {
             if self.servers[server].stays_broken {
                 continue;
@@ -73,7 +74,7 @@ impl Simulator {
     pub(crate) fn disrupted_periods(&self) -> Vec<(Time, Time)> {
         const BACKOFF_US_MAX: u64 = 120_000_000;
         let mut periods = self.faults.periods(self.now);
-        if self.programs().is_empty() {
+        if self.programs().is_empty() || self.has_test_processes() {
             return periods;
         }
         let limit = match self.faults.are_healed() {
@@ -224,15 +225,13 @@ impl Simulator {
             Some(leader) => format!("{leader} leads"),
             None => self.diagnose_no_leader().message,
         };
-        let crashed = self.crashed_clients();
         let alive = self.clients.iter().filter(|client| client.alive);
         let waits: Vec<_> = alive
-            .filter_map(|client| {
-                let wait = describe_wait(self.recorder.history(), client.id, &crashed)?;
-                Some((client.name(), wait))
-            })
+            .filter_map(|client| Some((self.client_name(client.id), self.wait_of(client.id)?)))
             .collect();
-        let mut clauses = vec![overdue, leadership];
+        let mut clauses = vec![overdue];
+        clauses.extend(self.describe_abandoned_tasks());
+        clauses.push(leadership);
 
         // The condensed message, which the test prints, names only the longest wait and the servers
         // that are not idle.
@@ -315,7 +314,7 @@ impl Simulator {
             1 => "has received 1 response".to_string(),
             more => format!("has received {more} responses"),
         };
-        let wait = describe_wait(self.recorder.history(), client.id, &self.crashed_clients());
+        let wait = self.wait_of(client.id);
         let facts = wait.as_ref().map(|wait| wait.facts.clone());
         let (waits, since, what) = match wait {
             Some(wait) => (wait.describe(&who), Some(wait.since), wait.what),
@@ -334,6 +333,20 @@ impl Simulator {
         .with_presentation(|shown| {
             shown.timed_out = true;
             shown.waiting.push(WaitingClient::new(who, since, what));
+        })
+    }
+
+    /// Describes what a client is waiting for, or returns `None` if the history shows no wait.
+    pub(super) fn wait_of(&self, client: ProcessId) -> Option<Wait> {
+        let (history, crashed) = (self.recorder.history(), self.crashed_clients());
+        describe_wait(history, client, &crashed, &|id| self.client_name(id))
+    }
+
+    /// Returns the name of a client's process if a test has named it, and otherwise one like `c1`.
+    fn client_name(&self, id: ProcessId) -> String {
+        let client = &self.clients[id.0 as usize - 1];
+        (client.test_process).map_or(client.name(), |index| {
+            self.programs()[index].name().to_string()
         })
     }
 

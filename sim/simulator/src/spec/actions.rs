@@ -625,6 +625,21 @@ impl Blank for ProgramFault {
 }
 
 impl ProgramFault {
+    /// Returns the same fault for the built-in clients with these numbers, or `None` if they have
+    /// no such fault.
+    pub(crate) fn on_clients(&self, clients: Vec<u32>) -> Option<Action> {
+        Some(match *self {
+            ProgramFault::Crash => Action::ClientCrash { clients },
+            ProgramFault::Pause => Action::ClientPause { clients },
+            ProgramFault::Reset => Action::ClientMove { clients, to: None },
+            ProgramFault::Cut => Action::ClientCut { clients },
+            ProgramFault::Delay { extra_us } => Action::ClientDelay { clients, extra_us },
+            ProgramFault::Stall => Action::ClientStall { clients },
+            ProgramFault::Expire => Action::ClientExpire { clients },
+            ProgramFault::ClockJump { .. } => return None,
+        })
+    }
+
     /// Whether the fault affects a program's processes or clock.
     pub(crate) fn affects_machine(&self) -> bool {
         matches!(

@@ -60,10 +60,13 @@ impl NameFilter {
     }
 }
 
+/// The profile whose faults are all aimed, if the run has programs or processes.
+pub const AIMED_PROFILE: &str = "standard";
+
 /// Whether the random faults of `profile` are aimed at `programs`, instead of being generated
 /// before the run.
 pub fn aims_faults(profile: &str, programs: &[ProgramSpec]) -> bool {
-    profile == "standard" && !programs.is_empty()
+    profile == AIMED_PROFILE && !programs.is_empty()
 }
 
 /// One choice of an aimed fault. Saved runs store it, so its fields must keep their meaning. Times

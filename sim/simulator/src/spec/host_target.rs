@@ -4,6 +4,7 @@
 use super::fields::Field;
 use super::{Action, EventPattern, Target, Trigger};
 use std::fmt;
+use zabsim_types::ServerId;
 
 /// A set of hosts, resolved when a fault fires. Convert it into a [`Target`] to use it in a fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -106,16 +107,25 @@ impl Trigger {
 impl Action {
     /// Returns the host targets in all of the action's fields.
     pub fn host_targets(&self) -> Vec<HostTarget> {
+        Vec::from_iter(self.targets().iter().filter_map(Target::as_hosts).cloned())
+    }
+
+    /// Returns the servers that the action names by their IDs.
+    pub(crate) fn servers(&self) -> Vec<ServerId> {
+        Vec::from_iter(
+            self.targets()
+                .into_iter()
+                .filter_map(|target| match target {
+                    Target::Server(id) => Some(id),
+                    _ => None,
+                }),
+        )
+    }
+
+    /// Returns the targets in all of the action's fields, with lists flattened.
+    fn targets(&self) -> Vec<Target> {
         let mut found = Vec::new();
-        let mut add = |target: &Target| {
-            found.extend(
-                target
-                    .members()
-                    .into_iter()
-                    .filter_map(Target::as_hosts)
-                    .cloned(),
-            );
-        };
+        let mut add = |target: &Target| found.extend(target.members().into_iter().cloned());
         for keyed in self.clone().fields() {
             match keyed.field {
                 Field::Servers(target)

@@ -30,6 +30,9 @@ pub(crate) const CLIENT_SERVERS: &str = "client servers";
 pub(crate) const CLIENT_GUID: &str = "client guid";
 /// All random choices of a client's program.
 pub(crate) const WORKLOAD: &str = "workload";
+/// The random numbers of a test's own code. The index is the hash of the process's name, plus the
+/// number of the generator.
+pub(crate) const TEST_CODE: &str = "test code";
 /// Thread scheduling and random numbers of an unmodified program. The index identifies the copy of
 /// the program.
 pub(crate) const PROGRAM: &str = "program";

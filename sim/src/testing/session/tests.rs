@@ -54,7 +54,7 @@ fn a_printed_script_reproduces_the_failure_and_is_reused() {
         (record.test.call, &record.test.failed_calls[..]),
         (1, &[0][..])
     );
-    let closure = Closure::new(&[]);
+    let closure = Closure::new(&[], "standard");
     let code: Code<'_> = &|run| closure.prepare(run, Box::new(|sim| Box::pin(test(sim))));
     let case = disturbed()
         .case(&[])
@@ -99,7 +99,7 @@ fn a_search_reports_each_distinct_failure_once() {
 
 #[test]
 fn a_guided_run_reproduces_from_its_record() {
-    let (test, closure) = (disturbed().case(&[]), Closure::new(&[]));
+    let (test, closure) = (disturbed().case(&[]), Closure::new(&[], "standard"));
     let code: Code<'_> =
         &|run| closure.prepare(run, Box::new(|sim| Box::pin(expect_no_failover(sim))));
     let options = Options {

@@ -104,6 +104,8 @@ fn no_run_parameter_is_a_thread_local() {
             "sim/server/src/encoding/txn/recent",
             // The released `during` methods.
             "sim/simulator/src/compat/ambient",
+            // The handle that `Sim::current` returns.
+            "sim/simulator/src/directed/sim",
         ]
     );
 }

@@ -1,8 +1,9 @@
 //! A minimal executor that needs no async runtime.
 
-use super::run_queue::{RunQueue, TaskWaker};
-use super::{BoxFuture, Executor};
+use super::run_queue::{Pauses, RunQueue, TaskWaker};
+use super::{BoxFuture, CurrentProcess, Executor};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Waker};
 
 /// An executor that polls tasks directly, in wake-up order.
@@ -10,6 +11,9 @@ use std::task::{Context, Waker};
 pub(crate) struct Bare {
     tasks: Vec<Task>,
     run_queue: RunQueue,
+    pauses: Pauses,
+    /// The process of the task that was polled last.
+    current: Arc<AtomicU32>,
 }
 
 /// A spawned future and the process that owns it.
@@ -36,6 +40,10 @@ impl Executor for Bare {
     fn run_until_idle(&mut self) {
         while let Some(index) = self.run_queue.take() {
             let task = &mut self.tasks[index];
+            if self.pauses.holds(task.process, index) {
+                continue;
+            }
+            self.current.store(task.process, Ordering::Relaxed);
             task.task_waker.mark_dequeued();
             let Some(future) = task.future.as_mut() else {
                 continue;
@@ -47,7 +55,17 @@ impl Executor for Bare {
         }
     }
 
+    fn set_paused(&mut self, process: u32, is_paused: bool) {
+        self.pauses.set(process, is_paused, &self.run_queue);
+    }
+
+    fn current_process(&self) -> CurrentProcess {
+        let current = self.current.clone();
+        Arc::new(move || current.load(Ordering::Relaxed))
+    }
+
     fn kill(&mut self, process: u32) {
+        self.set_paused(process, false);
         for task in &mut self.tasks {
             if task.process == process {
                 task.future = None;

@@ -14,13 +14,19 @@
 //! madsim does not reveal its next timer deadline. The clock therefore advances in steps of one
 //! millisecond, which is also madsim's shortest sleep, until a timer has woken a task.
 
-use super::run_queue::{RunQueue, TaskWaker};
-use super::{BoxFuture, Executor, SimulatorView};
+mod network;
+
+use super::run_queue::{Pauses, RunQueue, TaskWaker};
+use super::{BoxFuture, CurrentProcess, Executor, NodeStatus, Nodes, SimulatorView, TEST_PROCESS};
 use crate::environment::panics;
-use madsim::runtime::{NodeHandle, Runtime};
+use madsim::net::NetSim;
+use madsim::runtime::{Handle, NodeHandle, Runtime};
+use madsim::task::NodeId;
 use madsim::time::TimeHandle;
+use network::Network;
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::net::Ipv4Addr;
 use std::panic::AssertUnwindSafe;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,6 +47,11 @@ pub(crate) struct Madsim {
     now: Time,
     /// The madsim node of each client process, by process number.
     nodes: BTreeMap<u32, NodeHandle>,
+    /// The node of each named process. It keeps its ID and its address when the process restarts.
+    named: Arc<Mutex<BTreeMap<u32, NodeId>>>,
+    /// The addresses and links of the named processes, or `None` before the first one.
+    network: Option<Network>,
+    pauses: Pauses,
     /// The managed tasks, in the order of spawning.
     tasks: Vec<Task>,
     /// The managed tasks that have been woken, as indexes into `tasks`.
@@ -56,6 +67,7 @@ pub(crate) struct Madsim {
 
 /// The executor's handle to a managed task.
 struct Task {
+    process: u32,
     task_waker: Arc<TaskWaker>,
     permit: Arc<Mutex<Permit>>,
 }
@@ -110,6 +122,9 @@ impl Madsim {
             runtime,
             now: Time::ZERO,
             nodes: BTreeMap::new(),
+            named: Arc::default(),
+            network: None,
+            pauses: Pauses::default(),
             tasks: Vec::new(),
             run_queue: RunQueue::default(),
             managed: Arc::default(),
@@ -131,6 +146,27 @@ impl Madsim {
         let managed = Arc::strong_count(&self.managed) - 1;
         self.has_unmanaged_tasks = self.runtime.handle().metrics().num_tasks() > managed;
         result.map_err(|message| self.panic = Some(message)).ok()
+    }
+
+    fn named_node(&self, process: u32) -> Option<NodeId> {
+        self.named.lock().ok()?.get(&process).copied()
+    }
+
+    /// Returns the running node of `process`. Creates or restarts it if necessary.
+    fn node(&mut self, process: u32) -> NodeHandle {
+        if let Some(node) = self.nodes.get(&process) {
+            return node.clone();
+        }
+        let (handle, named) = (self.runtime.handle(), self.named_node(process));
+        if let Some(id) = named.filter(|id| handle.is_exit(id)) {
+            handle.restart(id);
+        }
+        let node = (named.and_then(|id| handle.get_node(id)))
+            .unwrap_or_else(|| handle.create_node().name(format!("c{process}")).build());
+        self.nodes.insert(process, node.clone());
+        let probe = named.and_then(|_| self.network.as_ref()?.connect_probe(process));
+        probe.into_iter().for_each(|task| self.spawn(process, task));
+        node
     }
 
     fn run_all_ready(&mut self) {
@@ -190,11 +226,7 @@ impl Madsim {
 
 impl Executor for Madsim {
     fn spawn(&mut self, process: u32, future: BoxFuture) {
-        let runtime = &self.runtime;
-        let node = self
-            .nodes
-            .entry(process)
-            .or_insert_with(|| runtime.create_node().name(format!("c{process}")).build());
+        let node = self.node(process);
         let task_waker = self.run_queue.add_task(self.tasks.len());
         let permit = Arc::<Mutex<Permit>>::default();
         node.spawn(Managed {
@@ -203,7 +235,11 @@ impl Executor for Madsim {
             permit: permit.clone(),
             _alive: self.managed.clone(),
         });
-        self.tasks.push(Task { task_waker, permit });
+        self.tasks.push(Task {
+            process,
+            task_waker,
+            permit,
+        });
     }
 
     fn run_until_idle(&mut self) {
@@ -212,6 +248,9 @@ impl Executor for Madsim {
         }
         while let Some(index) = self.run_queue.take() {
             let task = &self.tasks[index];
+            if self.pauses.holds(task.process, index) {
+                continue;
+            }
             task.task_waker.mark_dequeued();
             let waker = {
                 let mut permit = task.permit.lock().expect("the mutex is not poisoned");
@@ -226,7 +265,34 @@ impl Executor for Madsim {
         }
     }
 
+    fn set_paused(&mut self, process: u32, is_paused: bool) {
+        self.pauses.set(process, is_paused, &self.run_queue);
+        match self.named_node(process) {
+            Some(id) if is_paused => self.runtime.handle().pause(id),
+            Some(id) => self.runtime.handle().resume(id),
+            None => {}
+        }
+    }
+
+    fn current_process(&self) -> CurrentProcess {
+        let named = self.named.clone();
+        Arc::new(move || {
+            let find = || {
+                let id = Handle::try_current().ok().map(|_| madsim::plugin::node())?;
+                let named = named.lock().ok()?;
+                Some(*named.iter().find(|(_, node)| **node == id)?.0)
+            };
+            find().unwrap_or(TEST_PROCESS)
+        })
+    }
+
+    fn nodes(&mut self) -> Option<&mut dyn Nodes> {
+        Some(self)
+    }
+
     fn kill(&mut self, process: u32) {
+        // Otherwise madsim would drop the paused tasks while it holds its own locks.
+        self.set_paused(process, false);
         if let Some(node) = self.nodes.remove(&process) {
             self.runtime.handle().kill(node.id());
             // madsim drops a killed task the next time it would poll it.
@@ -249,6 +315,60 @@ impl Executor for Madsim {
     }
 }
 
+/// The executor process that stands for the servers in madsim's network.
+const ENSEMBLE_PROCESS: u32 = u32::MAX;
+
+impl Madsim {
+    /// Calls `act` with the network and the node of a named process.
+    fn with_node<T>(&mut self, process: u32, act: impl FnOnce(&mut Network, NodeId) -> T) -> T {
+        let id = self.named_node(process).expect("the process has a node");
+        act(self.network.as_mut().expect("a node has a network"), id)
+    }
+}
+
+impl Nodes for Madsim {
+    fn add(&mut self, process: u32, name: &str, address: Ipv4Addr) {
+        if self.network.is_none() {
+            let net = self.runtime.block_on(async { NetSim::current() });
+            let ensemble = self.runtime.create_node().name(network::ENSEMBLE).build();
+            let network = Network::new(net, self.node(TEST_PROCESS).id(), ensemble.id());
+            self.nodes.insert(ENSEMBLE_PROCESS, ensemble);
+            self.spawn(ENSEMBLE_PROCESS, network.accept_probes());
+            self.network = Some(network);
+        }
+        let id = self.runtime.create_node().name(name).build().id();
+        if let Ok(mut named) = self.named.lock() {
+            named.insert(process, id);
+        }
+        self.with_node(process, |network, id| {
+            network.add(process, id, name, address)
+        });
+    }
+
+    fn status(&mut self, process: u32) -> NodeStatus {
+        let handle = self.runtime.handle().clone();
+        self.with_node(process, |network, id| NodeStatus {
+            is_killed: handle.is_exit(id),
+            ..network.probe(process)
+        })
+    }
+
+    fn unclog(&mut self, process: u32) {
+        self.with_node(process, |network, id| network.unclog(id));
+    }
+
+    fn set_blocked(&mut self, from: u32, to: u32, is_blocked: bool) {
+        let to = self.with_node(to, |_, id| id);
+        self.with_node(from, |network, from| {
+            network.set_blocked(from, to, is_blocked)
+        });
+    }
+
+    fn has_traffic(&self) -> bool {
+        self.network.as_ref().is_some_and(Network::has_traffic)
+    }
+}
+
 impl Drop for Madsim {
     /// Kills all tasks. Unfinished tasks and the runtime refer to each other, so each run would
     /// otherwise leak 19 KiB.
@@ -257,6 +377,7 @@ impl Drop for Madsim {
             return;
         }
         for node in std::mem::take(&mut self.nodes).into_values() {
+            self.runtime.handle().resume(node.id());
             self.runtime.handle().kill(node.id());
         }
         self.panic = None;

@@ -21,6 +21,7 @@ pub(crate) use madsim::Madsim;
 
 use crate::environment::panics;
 use std::future::Future;
+use std::net::Ipv4Addr;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -43,6 +44,17 @@ pub(crate) trait Executor {
     /// `run_until_idle`.
     fn kill(&mut self, process: u32);
 
+    /// Pauses or resumes all tasks of a process, whatever they wait for. A kill ends the pause.
+    fn set_paused(&mut self, process: u32, is_paused: bool);
+
+    /// Returns a function that tells a task the number of its process.
+    fn current_process(&self) -> CurrentProcess;
+
+    /// Returns the runtime's own network, or `None` if it has none.
+    fn nodes(&mut self) -> Option<&mut dyn Nodes> {
+        None
+    }
+
     /// Advances the executor's own clock, if it has one, toward `limit`.
     ///
     /// Stops early if a timer wakes a task or creates work for the simulator, and returns the time
@@ -56,6 +68,49 @@ pub(crate) trait Executor {
     fn panic(&self) -> Option<&str> {
         None
     }
+}
+
+/// Returns the number of the process whose task is running. The result is [`TEST_PROCESS`] for a task
+/// that belongs to no other process.
+pub(crate) type CurrentProcess = Arc<dyn Fn() -> u32 + Send + Sync>;
+
+/// The executor process in which a test's body runs.
+pub(crate) const TEST_PROCESS: u32 = 0;
+
+/// A runtime's network, in which each named process of a test is a node.
+pub(crate) trait Nodes {
+    /// Creates the node of a process, before its first task.
+    fn add(&mut self, process: u32, name: &str, address: Ipv4Addr);
+
+    /// Returns the faults that the test has injected into a node through the runtime.
+    fn status(&mut self, process: u32) -> NodeStatus;
+
+    /// Reconnects a node that the test has cut off through the runtime.
+    fn unclog(&mut self, process: u32);
+
+    /// Blocks or opens the path from one process to another.
+    fn set_blocked(&mut self, from: u32, to: u32, is_blocked: bool);
+
+    /// Whether the test's code has sent a message.
+    fn has_traffic(&self) -> bool;
+}
+
+/// The state of a node in the runtime.
+#[derive(Clone, Copy, Default, Debug)]
+pub(crate) struct NodeStatus {
+    pub(crate) is_killed: bool,
+    /// Whether the path from the node to the servers is clogged.
+    pub(crate) cannot_send: bool,
+    /// Whether the path from the servers to the node is clogged.
+    pub(crate) cannot_receive: bool,
+}
+
+/// Whether the caller runs inside a madsim runtime, which cannot start the thread of a run.
+pub fn is_inside_runtime() -> bool {
+    #[cfg(feature = "madsim")]
+    return ::madsim::runtime::Handle::try_current().is_ok();
+    #[cfg(not(feature = "madsim"))]
+    false
 }
 
 /// Returns the executor for a test: madsim with the run's seed if it is available.
@@ -300,6 +355,25 @@ mod tests {
     fn every_executor_runs_woken_tasks_and_kills_processes() {
         for runtime in [Runtime::Bare, Runtime::default()] {
             check_run_and_kill(executor(runtime).as_mut());
+        }
+    }
+
+    #[test]
+    fn every_executor_holds_the_tasks_of_a_paused_process() {
+        for runtime in [Runtime::Bare, Runtime::default()] {
+            let (mut executor, log) = (executor(runtime), Arc::new(Mutex::new(Vec::new())));
+            let gate = Arc::new(Mutex::new((false, None)));
+            executor.spawn(1, gated_program(gate.clone(), log.clone(), 1));
+            executor.run_until_idle();
+            executor.set_paused(1, true);
+            open_gate(&gate);
+            executor.spawn(1, gated_program(gate.clone(), log.clone(), 11));
+            executor.spawn(2, gated_program(gate.clone(), log.clone(), 2));
+            executor.run_until_idle();
+            assert_eq!(*log.lock().unwrap(), [2]);
+            executor.set_paused(1, false);
+            executor.run_until_idle();
+            assert_eq!(*log.lock().unwrap(), [2, 1, 11]);
         }
     }
 

@@ -41,6 +41,30 @@ impl RunQueue {
     }
 }
 
+/// The paused processes, each with its tasks that were woken during the pause, in order.
+#[derive(Default)]
+pub(super) struct Pauses(Vec<(u32, Vec<usize>)>);
+
+impl Pauses {
+    /// Starts or ends the pause of `process`. At the end, queues its woken tasks again.
+    pub(super) fn set(&mut self, process: u32, is_paused: bool, run_queue: &RunQueue) {
+        let position = self.0.iter().position(|(paused, _)| *paused == process);
+        match (position, run_queue.0.lock()) {
+            (None, _) if is_paused => self.0.push((process, Vec::new())),
+            (Some(position), Ok(mut queue)) if !is_paused => {
+                queue.extend(self.0.remove(position).1);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether `process` is paused, and then keeps `task` until the end of the pause.
+    pub(super) fn holds(&mut self, process: u32, task: usize) -> bool {
+        let pause = self.0.iter_mut().find(|(paused, _)| *paused == process);
+        pause.map(|(_, woken)| woken.push(task)).is_some()
+    }
+}
+
 impl TaskWaker {
     /// Marks the task as about to run, so that the next wake-up queues it again.
     pub(super) fn mark_dequeued(&self) {

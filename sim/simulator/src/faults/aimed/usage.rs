@@ -10,9 +10,13 @@ use crate::spec::programs::{Lapse, ProgramSpec};
 use crate::spec::{ALL_SERVERS, FaultSelection, Plan, RestartPolicy, STOP_TIMEOUT_US};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::ServerId;
+use zabsim_types::cause::without_copy_number;
 use zabsim_types::internal::fault_coverage::{
     ANY_TIME, FaultCoverage, SITES_MAX, SiteCoverage, Trial,
 };
+
+/// The maximum number of timeouts of a copy, if they come from leases.
+const TIMEOUTS_MAX: usize = 3;
 
 /// The resources that one copy has used.
 pub(crate) struct CopyUsage {
@@ -38,6 +42,44 @@ pub(crate) struct CopyUsage {
     pub(super) latest_sites: [u64; 2],
     /// The time of its latest update of ZooKeeper in microseconds, or zero.
     updated_us: u64,
+}
+
+impl CopyUsage {
+    /// Creates a copy that has no traits and has done nothing.
+    fn new(name: String, program: usize, group: usize) -> CopyUsage {
+        CopyUsage {
+            name,
+            program,
+            group,
+            traits: BTreeSet::new(),
+            peers: BTreeSet::new(),
+            timeouts_us: BTreeSet::new(),
+            stop_timeout_us: STOP_TIMEOUT_US,
+            familiar: BTreeSet::new(),
+            latest_request: String::new(),
+            requested_us: 0,
+            latest_sites: [0; 2],
+            updated_us: 0,
+        }
+    }
+}
+
+/// Returns the traits that every copy has because of the servers.
+fn ensemble_traits(plan: &Plan) -> impl Iterator<Item = Trait> {
+    let ensemble = &plan.ensemble;
+    let is_built_in = ensemble.real_servers.is_none();
+    // Without these conditions, nothing limits the loss of disks.
+    let is_redundant = ensemble.voters >= 3
+        && ensemble.groups.is_empty()
+        && ensemble.weights.is_empty()
+        && !ensemble.is_opaque()
+        && plan.heals_completely();
+    let traits = [
+        is_built_in.then_some(Trait::BuiltIn),
+        is_redundant.then_some(Trait::Redundant),
+        (is_built_in && is_redundant && ensemble.reconfig_enabled).then_some(Trait::Reconfigurable),
+    ];
+    traits.into_iter().flatten()
 }
 
 /// The history of one site of a program.
@@ -104,19 +146,13 @@ fn are_replicas(one: &ProgramSpec, other: &ProgramSpec) -> bool {
 impl Usage {
     pub(super) fn new(plan: &Plan, programs: &[ProgramSpec], selection: FaultSelection) -> Usage {
         let (mut copies, ensemble) = (Vec::new(), &plan.ensemble);
-        let is_built_in = ensemble.real_servers.is_none();
-        // Without these conditions, nothing limits the loss of disks.
-        let is_redundant = ensemble.voters >= 3
-            && ensemble.groups.is_empty()
-            && ensemble.weights.is_empty()
-            && !ensemble.is_opaque()
-            && plan.heals_completely();
         for (program, spec) in programs.iter().enumerate() {
             let restarts = matches!(
                 spec.host.restart_on,
                 RestartPolicy::Failure | RestartPolicy::Always
             );
             let traits = [
+                Some(Trait::Kernel),
                 (!spec.host.protected).then_some(Trait::Machine),
                 (restarts && spec.restart_us.is_some()).then_some(Trait::Restarts),
                 (plan.clients > 0).then_some(Trait::Ensemble),
@@ -126,10 +162,6 @@ impl Usage {
                     .then_some(Trait::Controlled),
                 ensemble.has_pods().then_some(Trait::ServerPods),
                 spec.host.security.tls.is_some().then_some(Trait::Tls),
-                is_built_in.then_some(Trait::BuiltIn),
-                is_redundant.then_some(Trait::Redundant),
-                (is_built_in && is_redundant && ensemble.reconfig_enabled)
-                    .then_some(Trait::Reconfigurable),
             ];
             let group = programs[..program]
                 .iter()
@@ -139,19 +171,17 @@ impl Usage {
                 Some(Lapse::AfterUs(us)) => Some(us),
                 _ => None,
             });
-            copies.extend(spec.names().into_iter().map(|name| CopyUsage {
-                name,
-                program,
-                group,
-                traits: traits.into_iter().flatten().collect(),
-                peers: BTreeSet::new(),
-                timeouts_us: leases_us.clone().collect(),
-                stop_timeout_us: spec.host.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US),
-                familiar: BTreeSet::new(),
-                latest_request: String::new(),
-                requested_us: 0,
-                latest_sites: [0; 2],
-                updated_us: 0,
+            copies.extend(spec.names().into_iter().map(|name| {
+                CopyUsage {
+                    traits: traits
+                        .into_iter()
+                        .flatten()
+                        .chain(ensemble_traits(plan))
+                        .collect(),
+                    timeouts_us: leases_us.clone().collect(),
+                    stop_timeout_us: spec.host.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US),
+                    ..CopyUsage::new(name, program, group)
+                }
             }));
         }
         let servers = (1..=plan.ensemble.servers() as u8).map(ServerId);
@@ -165,6 +195,33 @@ impl Usage {
             programs: Vec::from_iter(programs.iter().map(|it| (it.name.clone(), BTreeMap::new()))),
             servers: servers.filter(is_allowed).collect(),
             selection,
+        }
+    }
+
+    /// Adds a test's process as the next copy. Names that differ only in their final number belong
+    /// to one program.
+    pub(crate) fn add_process(&mut self, plan: &Plan, name: &str) {
+        let stem = without_copy_number(name);
+        let known = self
+            .programs
+            .iter()
+            .position(|(program, _)| program == stem);
+        let program = known.unwrap_or(self.programs.len());
+        (self.programs).extend(known.is_none().then(|| (stem.into(), BTreeMap::new())));
+        self.copies.push(CopyUsage {
+            traits: ensemble_traits(plan)
+                .chain([Trait::Machine, Trait::Ensemble])
+                .collect(),
+            ..CopyUsage::new(name.into(), program, program)
+        });
+    }
+
+    /// Records that `copy` has claimed a resource for a limited time.
+    pub(crate) fn observe_lease(&mut self, copy: usize, lease_us: u64) {
+        let timeouts_us = &mut self.copies[copy].timeouts_us;
+        // A holder may compute each lease from the time that remains.
+        if timeouts_us.len() < TIMEOUTS_MAX {
+            timeouts_us.insert(lease_us);
         }
     }
 

@@ -21,7 +21,7 @@ use zabsim_types::{
 pub(crate) enum Claimant {
     /// A simulated client, by index.
     Client(usize),
-    /// A named holder: an unmodified program, or a holder that a control command names.
+    /// A named holder: an unmodified program, a test's process, or one that a control command names.
     Named(Arc<str>),
 }
 
@@ -372,14 +372,10 @@ impl Simulator {
     }
 
     /// Returns the claimant for a client, or `None` for an external client that no program owns.
-    fn claimant_of(&self, client: usize) -> Option<Claimant> {
-        match &self.clients[client].external {
-            None => Some(Claimant::Client(client)),
-            Some(external) => {
-                let index = external.program?.0 as usize - 1;
-                let program = self.clients.external.as_ref()?.programs.get(index)?;
-                Some(Claimant::Named(program.name().clone()))
-            }
+    pub(super) fn claimant_of(&self, client: usize) -> Option<Claimant> {
+        match self.clients[client].owner() {
+            Some(index) => Some(Claimant::Named(self.programs().get(index)?.name().clone())),
+            None => (self.clients[client].external.is_none()).then_some(Claimant::Client(client)),
         }
     }
 

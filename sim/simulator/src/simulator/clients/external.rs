@@ -5,7 +5,6 @@
 mod connections;
 
 use super::Clients;
-use super::program_events::ProgramProcess;
 use crate::environment::client_process::{ClientProcess, ExternalClient};
 use crate::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, RecordedInputs, ServerView,
@@ -45,8 +44,6 @@ pub(crate) struct External {
     recorded_bytes: u64,
     /// The time at which the driver stopped supplying inputs.
     end: Time,
-    /// The unmodified programs, in ID order.
-    pub(super) programs: Vec<ProgramProcess>,
     /// The programs' connections that servers have accepted and the driver has not taken yet.
     pub(super) accepted: Vec<ConnectionId>,
     /// The indexes of the programs whose sessions a leader has expired, until the driver takes them.
@@ -124,7 +121,6 @@ impl External {
             inputs: Vec::new(),
             recorded_bytes: 0,
             end: Time::ZERO,
-            programs: Vec::new(),
             accepted: Vec::new(),
             expiries: Vec::new(),
             orders: Vec::new(),

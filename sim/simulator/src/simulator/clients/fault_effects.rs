@@ -10,7 +10,7 @@ use zabsim_types::{ClientFrame, ProgramId, SessionId};
 impl Simulator {
     /// Returns the faults that are active on a program.
     pub(in crate::simulator) fn program_faults(&mut self, index: usize) -> &mut ActiveFaults {
-        &mut self.clients.external_mut().programs[index].faults
+        &mut self.clients.programs[index].faults
     }
 
     /// Holds the frames of an external client until a matching [`Self::unstall_client`].
@@ -40,6 +40,9 @@ impl Simulator {
 
     /// Queues an instruction for the host of the program at `index`.
     pub(in crate::simulator) fn order_program(&mut self, index: usize, order: HostOrder) {
+        if self.has_test_processes() {
+            return self.order_process(index, order);
+        }
         let program = ProgramId(index as u32 + 1);
         let external = self.clients.external_mut();
         external.orders.push((program, order));
@@ -48,14 +51,12 @@ impl Simulator {
 
     /// Issues an instruction for every program, whether or not it is running.
     pub(in crate::simulator) fn order_all(&mut self, order: HostOrder) {
-        let all = (self.clients.external.as_ref()).map_or(0, |external| external.programs.len());
-        (0..all).for_each(|index| self.order_program(index, order));
+        (0..self.programs().len()).for_each(|index| self.order_program(index, order));
     }
 
     /// Whether `client` belongs to the program at index `index`.
     fn is_client_of(&self, index: usize, client: usize) -> bool {
-        let external = self.clients[client].external.as_ref();
-        external.and_then(|external| external.program) == Some(ProgramId(index as u32 + 1))
+        self.clients[client].owner() == Some(index)
     }
 
     pub(in crate::simulator) fn clients_of(&self, index: usize) -> Vec<usize> {
@@ -109,7 +110,7 @@ impl Simulator {
                 external.is_some_and(|external| {
                     let program = external
                         .program
-                        .map(|id| &state.programs[id.0 as usize - 1]);
+                        .map(|id| &self.clients.programs[id.0 as usize - 1]);
                     external.stalls > 0 || program.is_some_and(|program| program.faults.stalls > 0)
                 })
             })

@@ -9,12 +9,14 @@ mod script;
 mod sessions;
 mod setup;
 mod test_driver;
+mod test_processes;
 pub(crate) mod test_requests;
 
 pub(super) use claims::Claimant;
 pub(super) use program_events::PathFault;
 pub use sessions::put_in_order;
 pub(super) use setup::RECONNECT_US;
+pub(crate) use test_driver::TestMode;
 
 use crate::environment::client_process::ClientProcess;
 use crate::environment::executor::{Executor, StepCounter};
@@ -23,9 +25,11 @@ use crate::environment::scripted_ops::ScriptedOps;
 use crate::environment::wire_connection::WireConnection;
 use claims::Claims;
 use external::External;
+use program_events::ProgramProcess;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use test_driver::TestDriver;
+use test_processes::TestProcesses;
 use test_requests::Mailbox;
 use zabsim_client::ReadyList;
 use zabsim_collections::Lookup;
@@ -65,6 +69,10 @@ pub(crate) struct Clients {
     wire_connections: Option<Lookup<u32, WireConnection>>,
     /// The state of the async test, or `None` if no test drives the run.
     test_driver: Option<TestDriver>,
+    /// The hosts that faults can name, in ID order: the unmodified programs or the test's processes.
+    programs: Vec<ProgramProcess>,
+    /// The code and the progress of the test's processes.
+    test_processes: TestProcesses,
     /// The external clients, or `None` if the run does not accept any.
     external: Option<Box<External>>,
 }
@@ -97,6 +105,8 @@ impl Clients {
             raw_connections: BTreeMap::new(),
             wire_connections: encodes_frames.then(Lookup::new),
             test_driver: None,
+            programs: Vec::new(),
+            test_processes: TestProcesses::default(),
             external: None,
         }
     }
@@ -134,5 +144,6 @@ impl Clients {
             client.port.kill();
         }
         drop(self.executor);
+        self.test_driver.into_iter().for_each(TestDriver::shut_down);
     }
 }

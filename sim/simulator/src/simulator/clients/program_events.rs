@@ -14,7 +14,7 @@ use crate::spec::programs::Lapse;
 use crate::spec::programs::is_progress_report;
 use failures::{CrashLoop, Exit};
 use std::sync::Arc;
-use zabsim_types::cause::LastOutput;
+use zabsim_types::cause::{LastOutput, without_copy_number};
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::timeline::TimelineEvent;
@@ -24,7 +24,7 @@ use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
 /// then no longer clears `ProgramProcess::last_failure`.
 const FAILURES_MAX: u32 = 3;
 
-/// The state of one copy of an unmodified program.
+/// The state of one copy of an unmodified program, or of a test's process.
 #[derive(Debug, Default)]
 pub(crate) struct ProgramProcess {
     name: Arc<str>,
@@ -100,6 +100,21 @@ impl PathFault {
 }
 
 impl ProgramProcess {
+    /// Describes a test's process, which is a copy of the program that its name starts with.
+    pub(super) fn of_test(name: &str) -> ProgramProcess {
+        ProgramProcess {
+            name: name.into(),
+            program: without_copy_number(name).into(),
+            has_started: true,
+            ..ProgramProcess::default()
+        }
+    }
+
+    /// Records that a test's process has ended permanently, without a failure.
+    pub(super) fn finish(&mut self, now: Time) {
+        self.end = Some(Exit::new(now, &ProgramEnd::Exited(0), &self.output));
+    }
+
     pub(in crate::simulator) fn name(&self) -> &Arc<str> {
         &self.name
     }
@@ -127,7 +142,7 @@ impl Simulator {
             return self.host_event(id, host_event.clone(), event);
         }
         let (now, is_healed) = (self.now, self.faults.are_healed());
-        let programs = &mut self.clients.external_mut().programs;
+        let programs = &mut self.clients.programs;
         if let ProgramEvent::Starts(name) = event
             && programs.len() < id.0 as usize
         {
@@ -210,10 +225,7 @@ impl Simulator {
     }
 
     pub(in crate::simulator) fn programs(&self) -> &[ProgramProcess] {
-        self.clients
-            .external
-            .as_ref()
-            .map_or(&[], |external| &external.programs)
+        &self.clients.programs
     }
 
     /// Handles a host's event. `recorded` is the same event in its encoded form, for the trace.
@@ -225,7 +237,7 @@ impl Simulator {
             delays_faults,
         } = event
         {
-            self.clients.external_mut().programs.push(ProgramProcess {
+            self.clients.programs.push(ProgramProcess {
                 name: name.into(),
                 program,
                 is_protected: protected,
@@ -237,7 +249,7 @@ impl Simulator {
             return;
         }
         let (now, summary) = (self.now, describe_program_event(recorded));
-        let program = &mut self.clients.external_mut().programs[id.0 as usize - 1];
+        let program = &mut self.clients.programs[id.0 as usize - 1];
         program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
         let name = program.name.clone();
         match event {
@@ -300,8 +312,7 @@ impl Simulator {
                 self.log_text(Topic::Process, name, summary);
             }
             HostEvent::SharesMachine(index) => {
-                self.clients.external_mut().programs[id.0 as usize - 1].machine =
-                    Some(index as usize)
+                self.clients.programs[id.0 as usize - 1].machine = Some(index as usize)
             }
             HostEvent::Upgraded(_)
             | HostEvent::ProbeFailed { .. }
@@ -310,7 +321,7 @@ impl Simulator {
             | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),
             HostEvent::EndedEarly => {
                 // A later restart might have succeeded.
-                for program in &mut self.clients.external_mut().programs {
+                for program in &mut self.clients.programs {
                     (program.last_failure).take_if(|_| program.failures_since_heal < FAILURES_MAX);
                 }
                 self.log_text(Topic::Phase, "", summary);
@@ -377,7 +388,7 @@ impl Simulator {
         let Some(id) = external.and_then(|external| external.program) else {
             return;
         };
-        let program = &mut self.clients.external_mut().programs[id.0 as usize - 1];
+        let program = &mut self.clients.programs[id.0 as usize - 1];
         if std::mem::take(&mut program.faults.expired) {
             let claimant = Claimant::Named(program.name.clone());
             self.end_unaware_span(&claimant);
@@ -402,17 +413,11 @@ impl Simulator {
 
     /// Returns each program's name and clients, for the diagram.
     pub(crate) fn program_lanes(&self) -> Vec<ProgramLane> {
-        let programs = self
-            .clients
-            .external
-            .iter()
-            .flat_map(|external| &external.programs);
-        let lanes = (1..).map(ProgramId).zip(programs).map(|(id, program)| {
-            let is_owned = |client: &&crate::environment::client_process::ClientProcess| {
-                let external = client.external.as_ref();
-                external.is_some_and(|external| external.program == Some(id))
-            };
-            let clients = self.clients.iter().filter(is_owned);
+        let lanes = self.programs().iter().enumerate().map(|(index, program)| {
+            let clients = self
+                .clients
+                .iter()
+                .filter(|client| client.owner() == Some(index));
             ProgramLane {
                 name: program.name.to_string(),
                 clients: clients.map(|client| client.id).collect::<Vec<ProcessId>>(),

@@ -109,7 +109,10 @@ impl Simulator {
             self.check_dropped_connection(client, link, reason);
         }
         for effect in effects.drain(..) {
-            self.perform_client_effect(client, effect);
+            match self.clients[client].test_process {
+                Some(index) => self.perform_process_effect(index, client, effect),
+                None => self.perform_client_effect(client, effect),
+            }
         }
         self.clients.effects = effects;
         self.clients.has_runnable_tasks = true;
@@ -118,7 +121,7 @@ impl Simulator {
     /// Performs one effect of a session. `Try` and the `Trial` effects concern the probe, a second
     /// connection on which a read-only session looks for a read-write server. `TrialTake` makes the
     /// probe the main connection.
-    fn perform_client_effect(&mut self, client: usize, effect: Effect) {
+    pub(super) fn perform_client_effect(&mut self, client: usize, effect: Effect) {
         self.record(self.client_actor(client), &Entry::ClientEffect(&effect));
         self.check_client_effect(client, &effect);
         let node = self.client_node(client);
@@ -388,6 +391,7 @@ impl Simulator {
                 ));
                 return;
             }
+            self.update_test_clocks();
             self.clients.executor.run_until_idle();
             if cfg!(feature = "madsim")
                 && let Some(message) = self.clients.executor.panic()
@@ -397,6 +401,9 @@ impl Simulator {
                         .with_error(message),
                 );
             }
+            if self.has_test_processes() {
+                self.handle_process_exits();
+            }
             let mut from = 0;
             while let Some(client) = self.clients.with_commands.next(from) {
                 self.perform_commands(client as usize);
@@ -404,6 +411,7 @@ impl Simulator {
             }
             if self.clients.step_counter.take_ended() {
                 (0..self.clients.len()).for_each(|client| self.check_program_end(client));
+                self.check_test_tasks();
             }
             self.handle_requests();
         }
@@ -439,7 +447,7 @@ impl Simulator {
     }
 
     /// Performs the commands that the client's program has issued through its port.
-    fn perform_commands(&mut self, client: usize) {
+    pub(super) fn perform_commands(&mut self, client: usize) {
         let process = &self.clients.processes[client];
         // Do not skip a paused client. If a response triggered the pause, the program still handles
         // that response. The requests that it then makes are queued until it resumes.
@@ -449,7 +457,10 @@ impl Simulator {
         let mut commands = std::mem::take(&mut self.clients.commands);
         process.port.take_commands(&mut commands);
         for command in commands.drain(..) {
-            self.perform_command(client, command);
+            // A fault can crash a test's process between two commands.
+            if self.clients[client].alive || self.clients[client].test_process.is_none() {
+                self.perform_command(client, command);
+            }
         }
         self.clients.commands = commands;
     }
@@ -488,10 +499,18 @@ impl Simulator {
                     grace_us: grace.map(|it| it.1),
                     ..end.into()
                 };
-                self.claim(Claimant::Client(client), what, terms);
+                match self.clients[client].test_process {
+                    Some(index) => self.claim_in_process(index, client, what, terms),
+                    None => self.claim(Claimant::Client(client), what, terms),
+                }
             }
             Command::Claim { what, end: None } => {
-                self.release(Claimant::Client(client), what);
+                if let Some(who) = self
+                    .claimant_of(client)
+                    .filter(|_| !self.is_retired(client))
+                {
+                    self.release(who, what);
+                }
             }
         }
     }
@@ -547,6 +566,11 @@ impl Simulator {
 
     /// Kills a client process, and records the outcomes of its in-flight requests as unknown.
     pub(crate) fn crash_client(&mut self, client: usize) {
+        self.terminate_client(client, Termination::Process);
+    }
+
+    /// Like [`Self::crash_client`], with a choice of the effect on the client's connections.
+    pub(super) fn terminate_client(&mut self, client: usize, termination: Termination) {
         let node = self.client_node(client);
         let process = &mut self.clients.processes[client];
         if !process.alive {
@@ -567,7 +591,7 @@ impl Simulator {
         // Dropping the client's tasks may have woken others.
         self.clients.has_runnable_tasks = true;
         self.net
-            .terminate(&mut self.queue, self.now, node, Termination::Process);
+            .terminate(&mut self.queue, self.now, node, termination);
         for call in std::mem::take(&mut self.clients.processes[client].open_calls) {
             let kind = HistoryKind::Info {
                 id: call,

@@ -73,6 +73,7 @@ impl Simulator {
             program: None,
             external: None,
             is_test_client: false,
+            test_process: None,
             alive: true,
             pause_count: 0,
             inbox: VecDeque::new(),

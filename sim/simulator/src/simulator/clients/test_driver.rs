@@ -2,92 +2,257 @@
 //! inject a fault, and this module performs them as they arrive.
 
 mod executor_clock;
+mod faults;
 
 use crate::environment::event_queue::Event;
-use crate::environment::executor::{BoxFuture, Outcome, guarded};
+use crate::environment::executor::{BoxFuture, Outcome, TEST_PROCESS, guarded};
 use crate::environment::network::{Item, LinkKind, Node};
+use crate::record::test_record::{TestCheck, TestRecord};
 use crate::record::trace::{Actor, Entry};
-use crate::simulator::clients::test_requests::{Mailbox, TestChannel, TestRequest, TestResponse};
+use crate::simulator::clients::test_requests::{
+    Caller, Mailbox, TestChannel, TestRequest, TestResponse, executor_process,
+};
 use crate::simulator::{Ending, Simulator};
-use crate::spec::{Action, TEST_FAULT_PREFIX};
-use zabsim_client::{Client, Input};
+use zabsim_client::Input;
 use zabsim_types::diagnosis;
-use zabsim_types::internal::run::{FaultRecord, Topic};
-use zabsim_types::{ClientFrame, ServerId};
+use zabsim_types::{ClientFrame, ServerId, Time};
 
 /// The simulator's state for a running test.
 pub(super) struct TestDriver {
-    channel: TestChannel,
-    /// The outcomes of the test's body and of the tasks that it spawned.
-    tasks: Vec<Outcome>,
+    pub(super) channel: TestChannel,
+    /// The test's body and its other tasks, until they have ended.
+    tasks: Vec<TestTask>,
     /// The IDs of the requests that are waiting for an established leader.
     leader_requests: Vec<u32>,
+    /// The IDs of the requests that are waiting for the end of the faults.
+    pub(super) heal_requests: Vec<u32>,
     /// Number of faults that the test has requested. It numbers their labels.
     requested_fault_count: u32,
+    /// Whether the test has injected a fault since the heal, so that it needs another one.
+    pub(super) needs_heal: bool,
+    /// The checks of the test's own models, for the end of the run.
+    pub(super) checks: Vec<Box<dyn FnOnce() -> TestCheck + Send>>,
+    pub(super) mode: TestMode,
+    pub(super) record: TestRecord,
 }
 
-/// The executor process in which the test runs.
-pub(super) const TEST_PROCESS: u32 = 0;
+/// The differences between the ways to run a test.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct TestMode {
+    /// Whether every task reads the current time. Otherwise the clocks of the test and its clients
+    /// advance only with their own events, on which the traces of earlier releases depend.
+    pub(crate) has_exact_clocks: bool,
+    /// Whether this is a control run, which ignores the faults that the test requests.
+    pub(crate) is_control: bool,
+}
+
+/// A task of a test.
+struct TestTask {
+    outcome: Outcome,
+    /// The index of its process, or `None` for the test's body and the tasks that it spawns.
+    process: Option<usize>,
+    spawned_at: Caller,
+}
+
+impl TestDriver {
+    /// Drops the requests that were never performed. They must not outlive the run's thread.
+    pub(super) fn shut_down(self) {
+        while self.channel.has_requests() {
+            drop((
+                self.channel.take(self.channel.now()),
+                self.channel.take_exits(),
+            ));
+        }
+    }
+
+    /// Forgets the tasks of a process, which the executor has dropped.
+    pub(super) fn forget_tasks(&mut self, process: usize) {
+        self.tasks.retain(|task| task.process != Some(process));
+    }
+}
 
 impl Simulator {
-    /// Runs a test until it ends or the run halts. Fails if it exceeds `limit_us` microseconds of
-    /// virtual time.
+    /// Runs a test's body until it ends or the run halts. Fails if it exceeds `limit_us`
+    /// microseconds of virtual time.
     pub(crate) fn run_test(
         &mut self,
         channel: TestChannel,
         body: BoxFuture,
+        mode: TestMode,
         limit_us: u64,
     ) -> Result<(), Ending> {
-        let (future, outcome) = guarded(body, &self.clients.step_counter);
+        channel.attach(self.clients.executor.current_process());
         self.clients.test_driver = Some(TestDriver {
             channel,
-            tasks: vec![outcome.clone()],
+            tasks: Vec::new(),
             leader_requests: Vec::new(),
+            heal_requests: Vec::new(),
             requested_fault_count: 0,
+            needs_heal: false,
+            checks: Vec::new(),
+            mode,
+            record: TestRecord::default(),
         });
-        self.clients.executor.spawn(TEST_PROCESS, future);
-        self.clients.has_runnable_tasks = true;
+        let outcome = self.spawn_test_task(body, None, None);
         self.run_programs();
-        let end = self.now.plus(limit_us);
-        while !outcome.ended() && !self.control.is_halted() {
-            if !self.fire_executor_timers(end) && !self.handle_next(end) {
-                return Err(self.timeout_ending(limit_us));
-            }
+        let is_finished = self.run_test_until(self.now.plus(limit_us), |_| outcome.ended());
+        if is_finished && !self.control.is_halted() {
+            self.test_driver().record.end = self.now;
         }
-        Ok(())
+        match is_finished {
+            true => Ok(()),
+            false => Err(Ending::Stuck(self.test_timeout(limit_us))),
+        }
     }
 
-    /// Returns the ending of a test that is still waiting after `limit_us` microseconds.
-    fn timeout_ending(&self, limit_us: u64) -> Ending {
-        Ending::Stuck(self.test_timeout(limit_us))
+    /// Handles events and timers until `is_done` holds or the run halts. Returns false if neither
+    /// happens by `end`.
+    pub(super) fn run_test_until(
+        &mut self,
+        end: Time,
+        is_done: impl Fn(&Simulator) -> bool,
+    ) -> bool {
+        while !is_done(self) && !self.control.is_halted() {
+            if !self.fire_executor_timers(end) && !self.handle_next(end) {
+                return false;
+            }
+        }
+        true
+    }
+
+    pub(super) fn test_driver(&mut self) -> &mut TestDriver {
+        (self.clients.test_driver.as_mut()).expect("a test drives the run")
+    }
+
+    /// Adds a task to the process with this index, or to the test's body.
+    pub(super) fn spawn_test_task(
+        &mut self,
+        future: BoxFuture,
+        process: Option<usize>,
+        spawned_at: Caller,
+    ) -> Outcome {
+        let (future, outcome) = guarded(future, &self.clients.step_counter);
+        self.test_driver().tasks.push(TestTask {
+            outcome: outcome.clone(),
+            process,
+            spawned_at,
+        });
+        (self.clients.executor).spawn(process.map_or(TEST_PROCESS, executor_process), future);
+        self.clients.has_runnable_tasks = true;
+        outcome
+    }
+
+    /// Halts the run if a task of the test has panicked or spins.
+    pub(super) fn check_test_tasks(&mut self) {
+        let Some(test_driver) = &mut self.clients.test_driver else {
+            return;
+        };
+        for task in test_driver
+            .tasks
+            .extract_if(.., |task| task.outcome.ended())
+        {
+            let who =
+                (task.process).map_or("the test", |index| self.clients.programs[index].name());
+            if let Some(message) = task.outcome.take_panic() {
+                self.control.halt_at_panic(
+                    diagnosis!("test-panicked", "{who} panicked: {message}").with_error(&message),
+                );
+            }
+            if task.outcome.is_livelocked() {
+                self.control.halt_at_livelock(diagnosis!(
+                    "test-spins",
+                    "virtual time cannot advance at {}: {who} keeps waking itself and never waits",
+                    self.now
+                ));
+            }
+        }
+    }
+
+    /// Halts the run as a failed assertion does.
+    pub(super) fn fail_test(&mut self, message: &str) {
+        (self.control).halt_at_panic(diagnosis!("test-panicked", "{message}").with_error(message));
+    }
+
+    /// If a test's own clients have crashed, names them and the tasks that may still wait for them.
+    pub(in crate::simulator) fn describe_abandoned_tasks(&self) -> Option<String> {
+        let crashed =
+            (self.clients.iter()).filter(|client| !client.alive && client.owner().is_none());
+        let crashed = Vec::from_iter(crashed.map(|client| client.name())).join(" and ");
+        let tasks = self.clients.test_driver.as_ref()?.tasks.iter();
+        let places = tasks
+            .filter(|task| task.process.is_none())
+            .filter_map(|task| task.spawned_at);
+        let mut places = Vec::from_iter(places.map(|at| format!("{}:{}", at.file(), at.line())));
+        places.dedup();
+        let tasks = match &places[..] {
+            [] => String::new(),
+            places => format!(
+                ", and the task from {} has not finished",
+                places.join(" and ")
+            ),
+        };
+        (!crashed.is_empty())
+            .then(|| format!("a future of the crashed client {crashed} never completes{tasks}"))
+    }
+
+    /// Lets the tasks that are about to run read the current time.
+    #[inline]
+    pub(super) fn update_test_clocks(&self) {
+        if (self.clients.test_driver.as_ref()).is_some_and(|driver| driver.mode.has_exact_clocks) {
+            self.set_task_clocks();
+        }
     }
 
     /// Performs the test's pending requests. A request for the leader waits until one is
     /// established.
     pub(in crate::simulator) fn handle_requests(&mut self) {
-        let Some(test_driver) = &mut self.clients.test_driver else {
+        let Some(test_driver) = &self.clients.test_driver else {
             return;
         };
-        for task in &test_driver.tasks {
-            if let Some(message) = task.take_panic() {
-                self.control.halt_at_panic(
-                    diagnosis!("test-panicked", "the test panicked: {message}")
-                        .with_error(&message),
-                );
-            }
-            if task.is_livelocked() {
-                self.control.halt_at_livelock(diagnosis!(
-                    "test-spins",
-                    "virtual time cannot advance at {}: the test keeps waking itself and never \
-                     waits",
-                    self.now
-                ));
-            }
-        }
         let channel = test_driver.channel.clone();
         for (request_id, request) in channel.take(self.now) {
             self.handle_request(&channel, request_id, request);
         }
+    }
+
+    /// Completes the requests with these IDs, which have no result.
+    pub(super) fn complete_requests(&mut self, request_ids: Vec<u32>) {
+        request_ids.into_iter().for_each(|id| self.wake_test(id));
+    }
+
+    /// Creates a client for the test's body, or for the process with this index.
+    pub(super) fn new_test_client(&mut self, owner: Option<usize>) -> usize {
+        let client = self.new_client();
+        if owner.is_none() {
+            self.faults.add_test_client(client as u32 + 1);
+        }
+        let process = &mut self.clients.processes[client];
+        process.port.set_now(self.now);
+        (process.is_test_client, process.test_process) = (true, owner);
+        process.session.abandon_after_lost_close();
+        owner.inspect(|index| self.add_process_client(*index, client));
+        client
+    }
+
+    /// Takes the record of the test's run, which is empty if there is no test.
+    pub(crate) fn take_test_record(&mut self) -> TestRecord {
+        let test_driver = self.clients.test_driver.as_mut();
+        TestRecord {
+            has_planned_faults: self.faults.has_planned_fired(),
+            ..test_driver.map_or_else(Default::default, |driver| {
+                std::mem::take(&mut driver.record)
+            })
+        }
+    }
+
+    /// Performs the checks of the test's own code.
+    pub(crate) fn perform_test_checks(&mut self) -> Vec<TestCheck> {
+        let Some(test_driver) = &mut self.clients.test_driver else {
+            return Vec::new();
+        };
+        let checks = Vec::from_iter(test_driver.checks.drain(..).map(|check| check()));
+        test_driver.record.checks.clone_from(&checks);
+        checks
     }
 
     /// Completes the requests that are waiting for a leader, if one is established.
@@ -111,18 +276,18 @@ impl Simulator {
         }
     }
 
-    /// Performs one request. The response is immediate, except for a sleep or a wait for the
-    /// leader.
+    /// Performs one request. The response is immediate, unless the request is to wait.
     fn handle_request(&mut self, channel: &TestChannel, request_id: u32, request: TestRequest) {
         let response = match request {
-            TestRequest::Client => {
-                let client = self.new_client();
-                self.faults.add_test_client(client as u32 + 1);
-                let process = &mut self.clients.processes[client];
-                process.port.set_now(self.now);
-                process.is_test_client = true;
-                process.session.abandon_after_lost_close();
-                TestResponse::Client(process.port.client())
+            // The process has crashed or exited since it made the request.
+            TestRequest::Client(Some(index)) | TestRequest::Spawn(_, Some(index), _)
+                if !self.is_process_running(index) =>
+            {
+                return;
+            }
+            TestRequest::Client(owner) => {
+                let client = self.new_test_client(owner);
+                TestResponse::Client(self.clients[client].port.client())
             }
             TestRequest::Sleep(micros) => {
                 let event = Event::WakeTest { request_id };
@@ -136,18 +301,27 @@ impl Simulator {
                 self.complete_leader_requests();
                 return;
             }
-            TestRequest::Fault(action, lasts_us) => {
-                TestResponse::Injected(self.inject_for_test(*action, lasts_us))
+            TestRequest::EndOfFaults => {
+                self.test_driver().heal_requests.push(request_id);
+                return self.start_polling();
             }
-            TestRequest::ClientFault(client, action, lasts_us) => {
-                // Give an unknown client a number that matches no target. An empty list would
-                // instead select other clients.
-                let unused = self.clients.len() as u32 + 1;
-                let clients = vec![self.client_number(&client).unwrap_or(unused)];
-                TestResponse::Injected(self.inject_for_test(action(clients), lasts_us))
+            TestRequest::Fault(action, lasts_us, caller) => {
+                if !self.require_servers(action.servers(), caller) {
+                    return;
+                }
+                TestResponse::Injected(self.inject_requested(*action, lasts_us, caller))
+            }
+            TestRequest::ClientFault(client, fault, lasts_us) => {
+                TestResponse::Injected(self.inject_into_client(&client, fault, lasts_us))
+            }
+            TestRequest::NumberedFault(number, fault, lasts_us) => {
+                TestResponse::Injected(self.inject_by_number(number, fault, lasts_us))
             }
             TestRequest::Expire(client) => TestResponse::Injected(self.expire_for_test(&client)),
-            TestRequest::Connect(server) => {
+            TestRequest::Connect(server, caller) => {
+                if !self.require_servers(vec![server], caller) {
+                    return;
+                }
                 TestResponse::Connected(self.open_raw_connection(server))
             }
             TestRequest::Send(link, frame) => {
@@ -158,14 +332,21 @@ impl Simulator {
                 self.close_raw_connection(link);
                 TestResponse::Done
             }
-            TestRequest::Spawn(future) => {
-                let (future, outcome) = guarded(future, &self.clients.step_counter);
-                if let Some(test_driver) = &mut self.clients.test_driver {
-                    test_driver.tasks.push(outcome);
-                }
-                self.clients.executor.spawn(TEST_PROCESS, future);
+            TestRequest::Spawn(future, process, caller) => {
+                self.spawn_test_task(future, process, caller);
                 TestResponse::Done
             }
+            TestRequest::Process(name, code) => {
+                self.add_process(&name, code);
+                TestResponse::Done
+            }
+            TestRequest::Finished(index) => return self.await_process(index, request_id),
+            TestRequest::Check(check) => {
+                self.test_driver().checks.push(check);
+                self.test_driver().mode.has_exact_clocks = true;
+                TestResponse::Done
+            }
+            TestRequest::Fail(message) => return self.fail_test(&message),
         };
         channel.respond(self.now, request_id, response);
         self.clients.has_runnable_tasks = true;
@@ -183,37 +364,6 @@ impl Simulator {
 
     pub(crate) fn has_test_driver(&self) -> bool {
         self.clients.test_driver.is_some()
-    }
-
-    /// Returns the one-based number by which faults refer to a test's client, or `None` if the
-    /// client is not part of this run.
-    fn client_number(&self, client: &Client) -> Option<u32> {
-        let mut clients = (1..).zip(self.clients.iter());
-        let found = clients.find(|(_, process)| client.belongs_to(&process.port));
-        found.map(|(number, _)| number)
-    }
-
-    /// Expires a client's session. Returns a description, or `None` if that is not possible now.
-    fn expire_for_test(&mut self, client: &Client) -> Option<String> {
-        let number = self.client_number(client)?;
-        let what = self.expire_session_now(client.session())?;
-        self.recorder.add_fault(FaultRecord {
-            at_ms: self.now.as_ms(),
-            kind: "client-expire".to_string(),
-            what: what.clone(),
-        });
-        self.log_text(Topic::Fault, "", format!("{what} of c{number}"));
-        Some(what)
-    }
-
-    /// Injects a test's fault. Returns its effect or the reason for a refusal, or `None` if it had
-    /// no target.
-    fn inject_for_test(&mut self, action: Action, lasts_us: Option<u64>) -> Option<String> {
-        let test_driver = self.clients.test_driver.as_mut()?;
-        test_driver.requested_fault_count += 1;
-        let label = format!("{TEST_FAULT_PREFIX}{}", test_driver.requested_fault_count);
-        let result = self.inject_unplanned(label, action, lasts_us)?;
-        Some(result.unwrap_or_else(|reason| reason))
     }
 }
 

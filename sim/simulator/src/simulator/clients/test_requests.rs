@@ -1,39 +1,88 @@
 //! Carries requests from a test to the simulator, and the results back.
 
-use crate::environment::executor::BoxFuture;
-use crate::spec::Action;
+use crate::environment::executor::{BoxFuture, CurrentProcess, TEST_PROCESS};
+use crate::record::test_record::TestCheck;
+use crate::spec::{Action, ProgramFault};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::future::Future;
+use std::panic::Location;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use zabsim_client::{Client, Input};
 use zabsim_types::{ClientFrame, ServerFrame, ServerId, Time};
 
-/// A request from a test to the simulator.
+/// The place in a test's source code from which a request comes, if it is known.
+pub(crate) type Caller = Option<&'static Location<'static>>;
+
+/// Creates the main task of a test's process from its client, at each start.
+pub(crate) type ProcessCode = Box<dyn Fn(Client) -> BoxFuture + Send>;
+
+/// The executor process of a test's first named process. Lower numbers belong to clients.
+const FIRST_NAMED_PROCESS: u32 = 1 << 31;
+
+/// Returns the executor process of the test's process with this index.
+pub(crate) fn executor_process(index: usize) -> u32 {
+    FIRST_NAMED_PROCESS + index as u32
+}
+
+/// A request from a test to the simulator. An index identifies one of the test's processes, and
+/// `None` stands for its body.
 pub(crate) enum TestRequest {
-    /// Create a client process.
-    Client,
+    /// Create a client that belongs to this process.
+    Client(Option<usize>),
     /// Sleep for this many microseconds.
     Sleep(u64),
     /// Wait for an established leader.
     Leader,
+    /// Wait for the end of the planned faults, and heal all faults.
+    EndOfFaults,
     /// Inject a fault, with an optional duration in microseconds.
-    Fault(Box<Action>, Option<u64>),
-    /// Inject the fault that the function builds from this client's number, with an optional
-    /// duration in microseconds.
-    ClientFault(Client, fn(Vec<u32>) -> Action, Option<u64>),
+    Fault(Box<Action>, Option<u64>, Caller),
+    /// Inject a fault into this client, with an optional duration in microseconds.
+    ClientFault(Client, ProgramFault, Option<u64>),
+    /// Like `ClientFault`, for the process that this number selects, or without processes for the
+    /// client. Every number selects one.
+    NumberedFault(usize, ProgramFault, Option<u64>),
     /// Expire this client's session.
     Expire(Client),
-    /// Spawn a concurrent task.
-    Spawn(BoxFuture),
+    /// Spawn a concurrent task in this process.
+    Spawn(BoxFuture, Option<usize>, Caller),
+    /// Start the next process, which has this name.
+    Process(String, ProcessCode),
+    /// Wait until this process has ended permanently.
+    Finished(usize),
+    /// Perform this check at the end of the run.
+    Check(Box<dyn FnOnce() -> TestCheck + Send>),
+    /// Fail the test with this message.
+    Fail(String),
     /// Open a raw connection to this server.
-    Connect(ServerId),
+    Connect(ServerId, Caller),
     /// Send a frame on the raw connection with this link number.
     Send(u32, ClientFrame),
     /// Close the raw connection with this link number.
     Close(u32),
+}
+
+/// The way in which the main task of a test's process has ended.
+pub(crate) enum ProcessEnd {
+    Returned,
+    /// The task returned an error with this message.
+    Failed {
+        message: String,
+        /// Whether a fault can cause an error of this type.
+        is_transient: bool,
+    },
+    /// The task was dropped before it finished.
+    Killed,
+}
+
+/// The end of a main task.
+pub(crate) struct ProcessExit {
+    /// The client that the task received, which identifies the process and its start.
+    pub(crate) client: Client,
+    pub(crate) end: ProcessEnd,
 }
 
 /// The simulator's response to a test's request.
@@ -80,6 +129,16 @@ struct Inner {
     unawaited: BTreeSet<u32>,
     /// The task that waits for each response, by request ID.
     wakers: BTreeMap<u32, Waker>,
+    /// The seed with which the run starts.
+    seed: u64,
+    /// The names of the test's processes, in order of their creation.
+    names: Vec<String>,
+    /// The exits that the simulator has not taken yet.
+    exits: Vec<ProcessExit>,
+    /// The number of random streams that each executor process has created.
+    streams: BTreeMap<u32, u64>,
+    /// `None` until the run starts.
+    current_process: Option<CurrentProcess>,
 }
 
 impl TestChannel {
@@ -96,9 +155,73 @@ impl TestChannel {
         self.lock().now = now;
     }
 
+    pub(crate) fn seed(&self) -> u64 {
+        self.lock().seed
+    }
+
+    pub(crate) fn set_seed(&self, seed: u64) {
+        self.lock().seed = seed;
+    }
+
+    /// Connects the channel to the executor of the run.
+    pub(crate) fn attach(&self, current_process: CurrentProcess) {
+        self.lock().current_process = Some(current_process);
+    }
+
+    /// Whether both handles refer to the same channel.
+    pub(crate) fn is(&self, other: &TestChannel) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    /// Returns the index of the process whose task is running, or `None` for the test's body.
+    pub(crate) fn current_process(&self) -> Option<usize> {
+        let inner = self.lock();
+        let current = (inner.current_process.as_ref()).filter(|_| !inner.names.is_empty())?;
+        Some(current().checked_sub(FIRST_NAMED_PROCESS)? as usize)
+    }
+
+    /// Returns the name of the process whose task is running, or `None` for the test's body.
+    pub(crate) fn current_name(&self) -> Option<String> {
+        let index = self.current_process()?;
+        Some(self.lock().names[index].clone())
+    }
+
+    /// Counts a new random stream of the running process, and returns its number.
+    pub(crate) fn next_stream(&self) -> u64 {
+        let process = self
+            .current_process()
+            .map_or(TEST_PROCESS, executor_process);
+        let mut inner = self.lock();
+        let count = inner.streams.entry(process).or_default();
+        *count += 1;
+        *count
+    }
+
+    /// Returns the names of the processes so far.
+    pub(crate) fn names(&self) -> Vec<String> {
+        self.lock().names.clone()
+    }
+
+    /// Requests a new process, and returns its index.
+    pub(crate) fn add_process(&self, name: String, code: ProcessCode) -> usize {
+        self.command(TestRequest::Process(name.clone(), code));
+        let mut inner = self.lock();
+        inner.names.push(name);
+        inner.names.len() - 1
+    }
+
+    pub(crate) fn report_exit(&self, exit: ProcessExit) {
+        self.lock().exits.push(exit);
+    }
+
+    pub(crate) fn take_exits(&self) -> Vec<ProcessExit> {
+        std::mem::take(&mut self.lock().exits)
+    }
+
     /// Whether the test has made requests that the simulator has not taken yet.
     pub(crate) fn has_requests(&self) -> bool {
-        !self.lock().requests.is_empty()
+        let inner = self.lock();
+        !inner.requests.is_empty() || !inner.exits.is_empty()
     }
 
     /// Queues a request, which the simulator receives when the test next awaits.

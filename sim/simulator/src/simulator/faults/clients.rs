@@ -7,7 +7,7 @@ use crate::environment::event_queue::Event;
 use crate::environment::network::{Item, LinkKind, Node};
 use crate::simulator::Simulator;
 use crate::spec::streams;
-use crate::spec::{Action, Target};
+use crate::spec::{Action, Target, Unsynced};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::Input;
 use zabsim_machine::internal::Stream;
@@ -26,14 +26,35 @@ pub(super) enum Disruption {
 }
 
 impl Simulator {
-    /// Crashes the target clients permanently.
+    /// Makes a scripted fault on `"any"` select the clients of a test that has no processes. The
+    /// script was read before the test showed which of the two it has.
+    pub(super) fn retarget_to_test_clients(&mut self, fault: usize) {
+        if let Action::Program {
+            programs,
+            fault: kind,
+        } = &self.plan.faults[fault].action
+            && self.plan.has_test_clients
+            && programs.is_empty()
+            && self.programs().is_empty()
+            && !self.clients.is_empty()
+            && let Some(action) = kind.on_clients(Vec::new())
+        {
+            self.faults.nemesis.set_action(fault, action.clone());
+            self.plan.faults[fault].action = action;
+        }
+    }
+
+    /// Crashes the target clients permanently. A test's process restarts when the fault ends.
     pub(super) fn kill_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
         self.apply_to_clients(context, &clients, "kills", |simulator, client| {
             match simulator.clients[client].external {
                 // The simulator cannot kill an external process, so it resets the connection.
                 Some(_) => simulator.break_external(client),
-                None => simulator.crash_client(client),
+                None => match simulator.clients[client].test_process {
+                    Some(index) => simulator.crash_program(context, index, Unsynced::Kept),
+                    None => simulator.crash_client(client),
+                },
             }
         })
     }
@@ -45,6 +66,9 @@ impl Simulator {
                 // The simulator cannot pause an external process, so it cuts the client off. The
                 // servers cannot tell the difference.
                 return simulator.disrupt_client(context.injection, client, Disruption::Cut);
+            }
+            if let Some(index) = simulator.clients[client].test_process {
+                return simulator.pause_program(context, index);
             }
             simulator.pause_client(client);
             simulator.undo_later(context, Undo::ResumeClient(client));

@@ -97,6 +97,12 @@ impl Simulator {
     ) -> Option<String> {
         let mut programs =
             self.resolve_programs(context, action.machine_target()?, &BTreeSet::new());
+        // A test's process has neither a disk nor a wall clock.
+        let affects_tasks = matches!(
+            action,
+            Action::Crash { .. } | Action::Pause { .. } | Action::Restart { .. }
+        );
+        programs.retain(|_| affects_tasks || !self.has_test_processes());
         // Only a pause or a kill needs a running process. The other faults affect the machine,
         // which keeps its disk and clock while it is down.
         let needs_process = matches!(

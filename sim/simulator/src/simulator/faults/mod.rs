@@ -36,7 +36,7 @@ use crate::environment::network::Node;
 use crate::faults::damage_budget::Damage;
 use crate::faults::{Ends, RETRY_US};
 use crate::record::trace::{Actor, Entry, FaultStage};
-use crate::spec::{Action, Fault, Trigger};
+use crate::spec::{Action, Fault, TEST_US_MAX, Trigger};
 use clients::Disruption;
 use network::Flap;
 use periods::Period;
@@ -191,7 +191,12 @@ impl Simulator {
     /// Fires the fault at this index in the plan, or schedules a retry if it has no target. `ends`
     /// has the sender and receiver of the triggering event.
     pub(crate) fn fire_fault(&mut self, fault: usize, ends: Ends) {
-        if !self.faults.are_healed() && self.apply_fault(fault, ends).is_none() {
+        if self.faults.are_healed() {
+            return;
+        }
+        if self.apply_fault(fault, ends).is_some() {
+            self.faults.has_planned_fired = true;
+        } else {
             self.faults
                 .awaiting_target_since
                 .entry(fault)
@@ -209,6 +214,7 @@ impl Simulator {
         fault: usize,
         ends: Ends,
     ) -> Option<Result<String, String>> {
+        self.retarget_to_test_clients(fault);
         let Fault {
             action, lasts_us, ..
         } = self.plan.faults[fault].clone();
@@ -247,9 +253,11 @@ impl Simulator {
         self.faults.injections[injection].action = outcome.applied.join("; ");
         self.record_lasting(injection);
         if let Some(lasts) = lasts_us {
-            let injection = injection as u32;
-            self.queue
-                .push(self.now.plus(lasts), Event::EndFault { injection });
+            let (injection, end) = (injection as u32, self.now.plus(lasts));
+            self.queue.push(end, Event::EndFault { injection });
+            if lasts < TEST_US_MAX {
+                self.faults.last_end = self.faults.last_end.max(end);
+            }
         }
         for (at, op) in self.faults.nemesis.ops_after(fault, self.now) {
             self.schedule_op(at, op);
@@ -512,6 +520,7 @@ impl Simulator {
             Action::Mark => Some("is reached".to_string()),
             Action::Heal => {
                 self.undo_all();
+                self.heal_nodes();
                 if let Some(hosts) = &mut self.hosts {
                     hosts.end_preemptions(&mut self.queue, self.now, &self.plan);
                 }

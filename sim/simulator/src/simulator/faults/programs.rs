@@ -83,8 +83,21 @@ impl Simulator {
         fault: &ProgramFault,
     ) -> bool {
         let claimant = Claimant::Named(self.programs()[index].name().clone());
+        let is_test_process = self.has_test_processes();
         let faults = self.program_faults(index);
         match fault {
+            // A test's process has built-in clients, and no wall clock.
+            ProgramFault::ClockJump { .. } if is_test_process => return false,
+            ProgramFault::Stall if is_test_process => {
+                let host = (self.servers.len() + index) as Node;
+                let paths = Vec::from_iter((0..self.servers.len() as Node).map(|to| (host, to)));
+                self.impair(context, &paths, Impairment::Stall);
+            }
+            ProgramFault::Reset if is_test_process => {
+                for server in 0..self.servers.len() {
+                    self.reset_pair(self.servers.len() + index, server, false);
+                }
+            }
             ProgramFault::Crash => self.crash_program(context, index, Unsynced::Kept),
             ProgramFault::Pause => self.pause_program(context, index),
             ProgramFault::Cut => self.impair_ensemble_paths(context, index, Impairment::Block),
@@ -117,6 +130,9 @@ impl Simulator {
                     .into_iter()
                     .filter(|id| self.expire_session_now(*id).is_some());
                 let has_ended = ended.count() > 0;
+                if has_ended && is_test_process {
+                    self.begin_early_expiry_window();
+                }
                 // The program is unaware of the expiry until its connection closes, so excuse its
                 // claims until then. A program without a connection is not excused, because it must
                 // already assume that its session may have expired.

@@ -44,6 +44,10 @@ pub(crate) struct Faults {
     pub(super) overloads: BTreeMap<usize, super::overload::Overload>,
     /// The periods in which an overload was the only active fault, up to its end.
     pub(crate) pure_overloads: Vec<(Time, Time)>,
+    /// Whether a fault's trigger has fired it.
+    pub(super) has_planned_fired: bool,
+    /// The latest time at which a fault's duration ends, without those that outlast any run.
+    pub(super) last_end: Time,
     /// The time at which faults stopped firing, or `None` during the safety phase.
     healed_at: Option<Time>,
 }
@@ -70,6 +74,8 @@ impl Faults {
             backups: BTreeMap::new(),
             overloads: BTreeMap::new(),
             pure_overloads: Vec::new(),
+            has_planned_fired: false,
+            last_end: Time::ZERO,
             healed_at: None,
         }
     }
@@ -92,6 +98,26 @@ impl Faults {
     pub(in crate::simulator) fn begin(&mut self, queue: &mut Queue, now: Time) {
         self.nemesis.resume_triggers(now);
         self.schedule(queue);
+    }
+
+    /// Keeps the plan's generated faults from firing. Returns false, and changes nothing, if one of
+    /// them has fired.
+    pub(in crate::simulator) fn cancel_generated(&mut self, queue: &mut Queue) -> bool {
+        let Some(cancelled) = self.nemesis.cancel_generated() else {
+            return false;
+        };
+        self.awaiting_target_since
+            .retain(|fault, _| !cancelled.contains(fault));
+        queue.retain(|event| match event {
+            Event::FireFault { fault } => !cancelled.contains(&(*fault as usize)),
+            _ => true,
+        });
+        true
+    }
+
+    /// The time by which the faults that have fired with a duration will all have ended.
+    pub(in crate::simulator) fn last_end(&self) -> Time {
+        self.last_end
     }
 
     /// The time from which the faults' times count, or `None` while they are postponed.
@@ -118,6 +144,11 @@ impl Faults {
     /// Whether any fault has taken effect so far.
     pub(crate) fn has_any_fired(&self) -> bool {
         !self.injections.is_empty() || !self.applied.is_empty()
+    }
+
+    /// Whether a fault of the plan has fired. Those of tests and control commands do not count.
+    pub(in crate::simulator) fn has_planned_fired(&self) -> bool {
+        self.has_planned_fired
     }
 
     /// The end of the safety phase, or zero if it has not ended.

@@ -24,6 +24,16 @@ struct TaskView<'a> {
 impl SimulatorView for TaskView<'_> {
     fn set_time(&self, now: Time) {
         self.step_counter.next_step();
+        self.set_clocks(now);
+    }
+
+    fn has_work(&self) -> bool {
+        !self.clients_with_commands.is_empty() || self.test.is_some_and(TestChannel::has_requests)
+    }
+}
+
+impl TaskView<'_> {
+    fn set_clocks(&self, now: Time) {
         for client in self.clients {
             if client.alive && client.pause_count == 0 {
                 client.port.set_now(now);
@@ -33,13 +43,20 @@ impl SimulatorView for TaskView<'_> {
             test.set_now(now);
         }
     }
-
-    fn has_work(&self) -> bool {
-        !self.clients_with_commands.is_empty() || self.test.is_some_and(TestChannel::has_requests)
-    }
 }
 
 impl Simulator {
+    /// Sets the clocks of the test and of its running clients to the current time.
+    pub(super) fn set_task_clocks(&self) {
+        let view = TaskView {
+            clients: &self.clients.processes,
+            clients_with_commands: &self.clients.with_commands,
+            test: (self.clients.test_driver.as_ref()).map(|driver| &driver.channel),
+            step_counter: &self.clients.step_counter,
+        };
+        view.set_clocks(self.now);
+    }
+
     /// Advances the executor's clock to the next event, or to `until` if that is earlier.
     ///
     /// If a timer wakes a task before then, stops at that time, runs the tasks and returns `true`.

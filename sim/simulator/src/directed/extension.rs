@@ -1,0 +1,32 @@
+//! The operations from which the `zabsim` crate builds its models and its strategies. They are
+//! functions, so that they add no method to the released [`Sim`].
+
+use super::sim::Sim;
+use crate::record::test_record::TestCheck;
+use crate::simulator::test_requests::TestRequest;
+use crate::spec::{Action, ProgramFault};
+use send_wrapper::SendWrapper;
+use std::time::Duration;
+use zabsim_types::Time;
+
+/// Makes the run perform `check` when it has ended.
+pub fn check_at_end(sim: &Sim, check: impl FnOnce() -> TestCheck + 'static) {
+    let check = SendWrapper::new(check);
+    (sim.channel).command(TestRequest::Check(Box::new(|| check.take()())));
+}
+
+/// Returns the name of the process whose task is running, or `None` for the test's body.
+pub fn current_process_name(sim: &Sim) -> Option<String> {
+    sim.channel.current_name()
+}
+
+/// Injects `action` for the duration `lasts`.
+pub async fn inject_action(sim: &Sim, action: Action, lasts: Duration) {
+    sim.inject(action, Some(lasts), None).await;
+}
+
+/// Injects `fault` into the process that `number` selects, or without processes into a client.
+pub async fn inject_numbered(sim: &Sim, number: usize, fault: ProgramFault, lasts: Duration) {
+    let request = TestRequest::NumberedFault(number, fault, Some(Time::micros(lasts)));
+    sim.channel.request(request).await;
+}

@@ -1,0 +1,48 @@
+//! The facts about a test's run that are not part of its report.
+
+use crate::spec::Aim;
+use zabsim_types::Time;
+use zabsim_types::cause::Diagnosis;
+
+/// What a test's run did with its faults and its processes. It is empty for any other run.
+#[derive(Clone, Debug, Default)]
+pub struct TestRecord {
+    /// The names of the test's processes.
+    pub processes: Vec<String>,
+    /// The faults that the run aimed at the processes, each with the time of its choice.
+    pub aims: Vec<(Time, Aim)>,
+    /// Whether aimed faults replaced the generated faults of the plan.
+    pub has_replaced_faults: bool,
+    /// Whether a random or scripted fault has fired, as opposed to one that the test's code injects.
+    pub has_planned_faults: bool,
+    /// The results of the checks of the test's own code.
+    pub checks: Vec<TestCheck>,
+    /// The time at which the test's body and its processes had all stopped.
+    pub end: Time,
+    /// The source locations of the test's partitions that separated nothing.
+    pub idle_partitions: Vec<String>,
+}
+
+/// The result of a check of the test's own code.
+#[derive(Clone, Debug)]
+pub struct TestCheck {
+    /// The name of the check in reports.
+    pub name: String,
+    /// The number of items that it examined.
+    pub examined: u64,
+    /// The plural noun for those items.
+    pub items: &'static str,
+    /// The problem, or `None` if the check passed.
+    pub finding: Option<TestFinding>,
+}
+
+/// A problem that a [`TestCheck`] has found.
+#[derive(Clone, Debug)]
+pub struct TestFinding {
+    /// The time of the violation.
+    pub at: Time,
+    /// The cause and the message.
+    pub diagnosis: Diagnosis,
+    /// False if the check reached a limit before it could decide.
+    pub is_proven: bool,
+}

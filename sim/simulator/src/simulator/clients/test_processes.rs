@@ -1,0 +1,296 @@
+//! The life cycle of a test's *processes*: async code that faults can pause, cut off and crash.
+//!
+//! Faults treat a process as an unmodified program, so both have an entry in `Clients::programs` with
+//! the same index. A fault changes that entry, and [`Simulator::update_process`] then applies the
+//! entry to the process's tasks and clients. Each start of a process creates a new client.
+
+mod ending;
+mod nodes;
+mod sites;
+
+use super::claims::Claimant;
+use super::program_events::ProgramProcess;
+use super::test_requests::{ProcessCode, ProcessEnd, ProcessExit, executor_process};
+use crate::environment::event_queue::Event;
+use crate::environment::host_event::HostOrder;
+use crate::environment::network::Termination;
+use crate::simulator::Simulator;
+use crate::spec::{Unsynced, process_address};
+use nodes::{BlockedPath, NodeFaults};
+use sites::Aiming;
+use zabsim_types::internal::run::Topic;
+use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{Op, ProgramId, Time};
+
+/// The time from a process's transient error to its restart, in microseconds.
+const RESTART_US: u64 = 1_000_000;
+
+/// The interval of [`Event::PollProcesses`] in microseconds. It is prime, so that timed faults do not
+/// keep a fixed phase with the test's own timers.
+const POLL_US: u64 = 97_003;
+
+/// The processes of a test.
+#[derive(Default)]
+pub(super) struct TestProcesses {
+    all: Vec<TestProcess>,
+    aiming: Aiming,
+    /// The paths between processes that faults have blocked.
+    blocked: Vec<BlockedPath>,
+    is_polling: bool,
+    /// Whether a fault is firing in the middle of a client's step, so that no task may run.
+    is_at_site: bool,
+}
+
+struct TestProcess {
+    code: ProcessCode,
+    /// The clients of the current start, beginning with the one that its code received. It is empty
+    /// while the process is down.
+    clients: Vec<usize>,
+    is_paused: bool,
+    /// Whether the process has ended permanently.
+    has_finished: bool,
+    /// The earliest time of the next start.
+    restart_at: Time,
+    /// The transient errors that the process has returned, with their times.
+    errors: Vec<(Time, String)>,
+    /// The IDs of the requests that wait for the process to finish.
+    waiters: Vec<u32>,
+    node_faults: NodeFaults,
+}
+
+impl Simulator {
+    #[inline]
+    pub(crate) fn has_test_processes(&self) -> bool {
+        !self.clients.test_processes.all.is_empty()
+    }
+
+    fn process(&mut self, index: usize) -> &mut TestProcess {
+        &mut self.clients.test_processes.all[index]
+    }
+
+    /// Whether the process has tasks. A paused process counts as running.
+    pub(super) fn is_process_running(&self, index: usize) -> bool {
+        !self.clients.test_processes.all[index].clients.is_empty()
+    }
+
+    /// Whether `client` belongs to a process that has since exited or restarted.
+    pub(super) fn is_retired(&self, client: usize) -> bool {
+        let all = &self.clients.test_processes.all;
+        (self.clients[client].test_process)
+            .is_some_and(|index| !all[index].clients.contains(&client))
+    }
+
+    /// Adds a process, and starts it.
+    pub(super) fn add_process(&mut self, name: &str, code: ProcessCode) {
+        let index = self.clients.programs.len();
+        self.clients.programs.push(ProgramProcess::of_test(name));
+        self.clients.test_processes.all.push(TestProcess {
+            code,
+            clients: Vec::new(),
+            is_paused: false,
+            has_finished: false,
+            restart_at: Time::ZERO,
+            errors: Vec::new(),
+            waiters: Vec::new(),
+            node_faults: NodeFaults::default(),
+        });
+        let test_driver = self.test_driver();
+        test_driver.mode.has_exact_clocks = true;
+        test_driver.record.processes.push(name.into());
+        if let Some(nodes) = self.clients.executor.nodes() {
+            nodes.add(executor_process(index), name, process_address(index));
+        }
+        self.aim_at_process(name);
+        self.start_polling();
+        self.update_process(index);
+    }
+
+    /// Makes a new client part of a running process, with the faults that are active on it.
+    pub(super) fn add_process_client(&mut self, index: usize, client: usize) {
+        self.process(index).clients.push(client);
+        self.impair_new_client(ProgramId(index as u32 + 1), client);
+        if self.process(index).is_paused {
+            self.pause_client(client);
+        }
+    }
+
+    /// Completes the request with this ID once the process has ended permanently.
+    pub(super) fn await_process(&mut self, index: usize, request_id: u32) {
+        match self.process(index).has_finished {
+            true => self.wake_test(request_id),
+            false => self.process(index).waiters.push(request_id),
+        }
+    }
+
+    /// Applies a fault, or its end, to a process.
+    pub(super) fn order_process(&mut self, index: usize, order: HostOrder) {
+        let is_at_site = self.clients.test_processes.is_at_site;
+        match order {
+            // A client cannot close its session in the middle of another step.
+            HostOrder::Restart { .. } if is_at_site => {
+                self.crash_process(index, Termination::Process)
+            }
+            HostOrder::Crash(Unsynced::Kept) => self.crash_process(index, Termination::Flushed),
+            HostOrder::Crash(_) => self.crash_process(index, Termination::Machine),
+            HostOrder::Restart { .. } => self.exit_process(index),
+            _ => {}
+        }
+        match order {
+            HostOrder::Resume | HostOrder::Start if is_at_site => {
+                self.update_process_at(index, self.now);
+            }
+            _ => self.update_process(index),
+        }
+    }
+
+    fn update_process_at(&mut self, index: usize, at: Time) {
+        let index = index as u32;
+        self.queue.push(at, Event::UpdateProcess { index });
+    }
+
+    /// Starts, pauses or resumes a process, as the active faults require.
+    pub(in crate::simulator) fn update_process(&mut self, index: usize) {
+        let program = &self.programs()[index];
+        let (name, must_pause) = (program.name().clone(), program.faults.pause_count > 0);
+        if !program.is_up() || self.now < self.clients.test_processes.all[index].restart_at {
+            return;
+        }
+        if !self.is_process_running(index) {
+            self.log_event(Topic::Process, name, &TimelineEvent::ProgramStarted);
+            self.observe_process_start(index);
+            let client = self.new_test_client(Some(index));
+            let client = self.clients[client].port.client();
+            let main = (self.process(index).code)(client);
+            self.spawn_test_task(main, Some(index), None);
+        }
+        if std::mem::replace(&mut self.process(index).is_paused, must_pause) == must_pause {
+            return;
+        }
+        (self.clients.executor).set_paused(executor_process(index), must_pause);
+        self.clients.has_runnable_tasks = true;
+        let clients = self.process(index).clients.clone();
+        for client in &clients {
+            self.clients[*client].port.set_now(self.now);
+        }
+        for client in clients {
+            // The tasks run while a client resumes, so another fault may have fired.
+            match must_pause {
+                true => self.pause_client(client),
+                false if self.clients[client].pause_count > 0 => self.resume_client(client),
+                false => {}
+            }
+        }
+    }
+
+    /// Drops the tasks of a process without letting them clean up.
+    fn crash_process(&mut self, index: usize, termination: Termination) {
+        for client in self.clients_of(index) {
+            self.terminate_client(client, termination);
+        }
+        self.drop_tasks(index);
+        self.retire_clients(index);
+    }
+
+    /// Drops the tasks of a process, lets their destructors run, and closes its sessions.
+    fn exit_process(&mut self, index: usize) {
+        self.drop_tasks(index);
+        for client in self.process(index).clients.clone() {
+            let handle = self.clients[client].port.client();
+            if !handle.state().is_over() {
+                drop(handle.submit(Op::CloseSession));
+            }
+            self.perform_commands(client);
+        }
+        self.retire_clients(index);
+    }
+
+    fn drop_tasks(&mut self, index: usize) {
+        self.clients.executor.kill(executor_process(index));
+        self.test_driver().forget_tasks(index);
+        self.clients.has_runnable_tasks = true;
+    }
+
+    /// Ends the claims of a process whose tasks have been dropped, and detaches its clients.
+    fn retire_clients(&mut self, index: usize) {
+        self.end_claims_of(&Claimant::Named(self.programs()[index].name().clone()));
+        self.process(index).is_paused = false;
+        for client in std::mem::take(&mut self.process(index).clients) {
+            while self.clients[client].pause_count > 0 {
+                self.resume_client(client);
+            }
+        }
+    }
+
+    /// Stops a process permanently.
+    fn finish_process(&mut self, index: usize) {
+        self.process(index).has_finished = true;
+        self.clients.programs[index].finish(self.now);
+        self.exit_process(index);
+        let waiters = std::mem::take(&mut self.process(index).waiters);
+        self.complete_requests(waiters);
+    }
+
+    /// Handles the main tasks that have ended. Call it before the clients' commands are performed,
+    /// because a killed process must not clean up.
+    pub(super) fn handle_process_exits(&mut self) {
+        for ProcessExit { client, end } in self.test_driver().channel.take_exits() {
+            let client = self
+                .client_number(&client)
+                .map(|number| number as usize - 1);
+            let current = client.filter(|client| !self.is_retired(*client));
+            let Some(index) = current.and_then(|client| self.clients[client].test_process) else {
+                continue;
+            };
+            let name = self.programs()[index].name().clone();
+            match end {
+                ProcessEnd::Returned => {
+                    self.log_text(Topic::Process, name, "returns".into());
+                    self.finish_process(index);
+                }
+                ProcessEnd::Failed {
+                    message,
+                    is_transient: true,
+                } if self.faults.has_any_fired() => {
+                    let summary = format!("returns an error: {message}");
+                    self.log_event(
+                        Topic::Process,
+                        name,
+                        &TimelineEvent::ProgramFailed { summary },
+                    );
+                    let (now, restart_at) = (self.now, self.now.plus(RESTART_US));
+                    self.process(index).errors.push((now, message));
+                    self.process(index).restart_at = restart_at;
+                    self.exit_process(index);
+                    self.update_process_at(index, restart_at);
+                }
+                ProcessEnd::Failed { message, .. } => {
+                    self.fail_test(&format!("{name} returned an error: {message}"));
+                }
+                ProcessEnd::Killed => self.follow_killed_node(index),
+            }
+        }
+    }
+
+    /// Schedules the first [`Event::PollProcesses`].
+    pub(super) fn start_polling(&mut self) {
+        if !std::mem::replace(&mut self.clients.test_processes.is_polling, true) {
+            self.queue.push(self.now, Event::PollProcesses);
+        }
+    }
+
+    /// Performs the work that no other event announces.
+    ///
+    /// The polls do not depend on whether the run aims faults. Each event advances madsim's random
+    /// numbers, so a run that lists its faults would otherwise differ from the run that chose them.
+    pub(in crate::simulator) fn poll_processes(&mut self) {
+        self.follow_nodes();
+        self.aim_timed_process_fault();
+        if !self.test_driver().heal_requests.is_empty() && self.have_faults_ended() {
+            self.heal_test();
+            let requests = std::mem::take(&mut self.test_driver().heal_requests);
+            self.complete_requests(requests);
+        }
+        self.queue
+            .push(self.now.plus(POLL_US), Event::PollProcesses);
+    }
+}

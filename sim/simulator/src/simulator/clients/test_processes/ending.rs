@@ -1,0 +1,191 @@
+//! Ends a test that has processes. After its body has returned, they keep running through these
+//! phases:
+//!
+//! 1. The planned faults fire and end.
+//! 2. The run heals all faults, and waits until abandoned sessions have expired.
+//! 3. Each claimed resource must get a holder again, and the processes must stop returning errors.
+
+use crate::record::holders::{Holders, Resource};
+use crate::record::test_record::{TestCheck, TestFinding};
+use crate::simulator::Simulator;
+use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::facts::ClaimName;
+use zabsim_types::phrases::CLAUSE_SEPARATOR;
+use zabsim_types::text::quoted;
+use zabsim_types::{Time, diagnosis};
+
+/// The time between two looks at the progress of a phase, in microseconds.
+const STEP_US: u64 = 1_000_000;
+
+/// How long a run waits for a scripted fault whose trigger has not occurred, in microseconds.
+const PATIENCE_US: u64 = 60_000_000;
+
+/// The number of session timeouts that phase 2 lasts.
+const SETTLING_TIMEOUTS: u64 = 2;
+
+/// The time for a new holder in phase 3, as microseconds plus a number of session timeouts.
+const RECOVERY: (u64, u64) = (30_000_000, 6);
+
+/// The number of errors in phase 3 that shows that a process does not recover. Fewer can be late
+/// effects of a fault.
+const ERRORS_MIN: usize = 3;
+
+/// The maximum number of waiting processes that a message describes.
+const WAITS_MAX: usize = 3;
+
+/// Executes the test without faults until this time, and returns the claims of that run. Returns
+/// `None` if the test cannot run again, or fails without its faults.
+pub(crate) type ControlRun<'a> = &'a dyn Fn(Time) -> Option<Holders>;
+
+impl Simulator {
+    /// Whether the period of faults is over, and so is each fault that has a duration.
+    pub(super) fn have_faults_ended(&self) -> bool {
+        let end = Time(self.plan.safety_us);
+        let is_waiting = || self.now < end.plus(PATIENCE_US) && !self.untriggered().is_empty();
+        self.now >= end.max(self.faults.last_end()) && (self.faults.are_healed() || !is_waiting())
+    }
+
+    /// Heals all faults, unless none has been injected since the last heal.
+    pub(crate) fn heal_test(&mut self) {
+        let needs_heal = std::mem::take(&mut self.test_driver().needs_heal);
+        if needs_heal || !self.faults.are_healed() {
+            self.heal();
+            self.run_programs();
+        }
+    }
+
+    fn unfinished(&self) -> impl Iterator<Item = usize> {
+        let all = self.clients.test_processes.all.iter().enumerate();
+        all.filter_map(|(index, process)| (!process.has_finished).then_some(index))
+    }
+
+    /// Runs until `is_done` holds, all processes have finished or the run halts.
+    fn run_phase(&mut self, is_done: impl Fn(&Simulator) -> bool) {
+        let is_over = |simulator: &Simulator| simulator.unfinished().next().is_none();
+        while !self.control.is_halted() && !is_over(self) && !is_done(self) {
+            let end = self.now.plus(STEP_US);
+            if !self.run_test_until(end, is_over) {
+                self.now = end;
+            }
+        }
+    }
+
+    fn holders(&self, since: Time) -> Holders {
+        let names = self
+            .unfinished()
+            .map(|index| self.programs()[index].name().to_string());
+        Holders::of(self.recorder.history(), names.collect(), since)
+    }
+
+    /// Runs the phases and stops the processes. Returns their claims.
+    pub(crate) fn finish_processes(&mut self, control_run: ControlRun<'_>) -> Holders {
+        self.run_phase(Simulator::have_faults_ended);
+        if self.control.is_halted() {
+            return Holders::default();
+        }
+        self.heal_test();
+        let timeout_ms = self
+            .plan
+            .ensemble
+            .granted_timeout_ms(self.plan.session_timeout_ms);
+        let (timeout_us, healed_at) = (u64::from(timeout_ms) * 1_000, self.faults.healed_at());
+        let settled_at = healed_at.plus(SETTLING_TIMEOUTS * timeout_us);
+        self.run_phase(|simulator| simulator.now >= settled_at);
+        let (since, limit_us) = (self.now, RECOVERY.0 + RECOVERY.1 * timeout_us);
+        let quiet_us = SETTLING_TIMEOUTS * timeout_us;
+        self.run_phase(|simulator| {
+            simulator.now >= since.plus(limit_us)
+                || (simulator.failing(quiet_us).next().is_none()
+                    && simulator.holders(since).vacant().next().is_none())
+        });
+        self.require_recovery(since, quiet_us);
+        let holders = self.holders(since);
+        if !self.control.is_halted() {
+            let check = self.check_holders(&holders, limit_us, &|| control_run(healed_at));
+            if check.examined > 0 {
+                self.test_driver().checks.push(Box::new(|| check));
+            }
+            self.test_driver().record.end = self.now;
+            for index in Vec::from_iter(self.unfinished()) {
+                self.finish_process(index);
+            }
+            self.run_programs();
+        }
+        holders
+    }
+
+    /// Iterates over the unfinished processes that have returned an error in the last `quiet_us`.
+    fn failing(&self, quiet_us: u64) -> impl Iterator<Item = usize> {
+        self.unfinished().filter(move |index| {
+            let last = self.clients.test_processes.all[*index].errors.last();
+            last.is_some_and(|(at, _)| self.now < at.plus(quiet_us))
+        })
+    }
+
+    /// Fails the test if a process has kept returning errors from `since` until now.
+    fn require_recovery(&mut self, since: Time, quiet_us: u64) {
+        let message = self.failing(quiet_us).find_map(|index| {
+            let errors = &self.clients.test_processes.all[index].errors;
+            let late = errors.iter().filter(|(at, _)| *at >= since);
+            let (_, error) = errors.last().filter(|_| late.count() >= ERRORS_MIN)?;
+            let name = self.programs()[index].name();
+            Some(format!(
+                "{name} keeps returning an error after the faults have ended: {error}"
+            ))
+        });
+        if let Some(message) = message.filter(|_| !self.control.is_halted()) {
+            self.fail_test(&message);
+        }
+    }
+
+    /// Reports the first resource that has stayed vacant for `waited_us` because of the faults.
+    fn check_holders(
+        &self,
+        holders: &Holders,
+        waited_us: u64,
+        control_run: &dyn Fn() -> Option<Holders>,
+    ) -> TestCheck {
+        let mut vacant = Vec::from_iter(holders.vacant().filter(|_| self.faults.has_any_fired()));
+        if let Some(control) = vacant.first().and_then(|_| control_run()) {
+            vacant.retain(|resource| holders.differs_from(&control, *resource, waited_us));
+        }
+        let last = vacant
+            .into_iter()
+            .max_by_key(|(_, resource)| resource.vacant_since());
+        TestCheck {
+            name: "lost-holder".into(),
+            examined: holders.count() as u64,
+            items: "claimed resources",
+            finding: last.map(|(what, resource)| TestFinding {
+                at: self.now,
+                diagnosis: self.diagnose_vacancy(what, resource),
+                is_proven: true,
+            }),
+        }
+    }
+
+    fn diagnose_vacancy(&self, what: &str, resource: &Resource) -> Diagnosis {
+        let (who, since) = (&resource.last_holder, resource.vacant_since());
+        let mut clauses = vec![format!(
+            "no process holds {} from {since} to {}, although all faults ended at {}; {who} held it \
+             last, from {}",
+            quoted(what),
+            self.now,
+            self.faults.healed_at(),
+            resource.claimed_at
+        )];
+        let waits = self.unfinished().filter_map(|index| {
+            let name = self.programs()[index].name();
+            let client = self.clients.test_processes.all[index].clients.first()?;
+            let wait = self.wait_of(self.clients[*client].id)?;
+            resource.is_wanted_by(name).then(|| wait.describe(name))
+        });
+        clauses.extend(waits.take(WAITS_MAX));
+        diagnosis!("vacant", "{}", clauses.join(CLAUSE_SEPARATOR))
+            .about(ClaimName(what))
+            .about_host(who)
+            .with("claim", what)
+            .with_context("progress-us", since.0)
+            .with_presentation(|shown| shown.condensed = Some(clauses.join("\n  ")))
+    }
+}
