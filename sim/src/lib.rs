@@ -28,6 +28,7 @@
 //! This crate also re-exports simulator internals, because earlier releases exposed them. Those
 //! paths keep working, but are hidden from this documentation.
 
+pub mod model;
 pub mod testing;
 
 pub use testing::served::{Served, serve, serve_with};
