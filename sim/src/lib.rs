@@ -29,6 +29,8 @@
 //! paths keep working, but are hidden from this documentation.
 
 pub mod model;
+#[cfg(feature = "proptest")]
+pub mod strategy;
 pub mod testing;
 
 pub use testing::served::{Served, serve, serve_with};

@@ -115,6 +115,8 @@ mod closure;
 mod events;
 mod exercise;
 mod programs;
+#[cfg(feature = "proptest")]
+pub(crate) mod property;
 mod regressions;
 mod reporter;
 mod requests;
