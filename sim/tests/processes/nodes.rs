@@ -1,0 +1,105 @@
+//! A process is a madsim node, and the faults of zabsim and of madsim affect both sides.
+
+use super::*;
+use madsim::net::{Endpoint, NetSim};
+use madsim::runtime::Handle;
+use madsim::time::sleep;
+use zabsim::{ProcessHandle, simulate};
+
+/// Starts a sender that owns `/sender` and sends a datagram every 100 ms from a madsim task. Returns
+/// it, and the number of datagrams that have arrived.
+async fn pair(sim: &Sim) -> (ProcessHandle, Count) {
+    let received = Count::default();
+    let count = received.clone();
+    sim.process("receiver", move |_| {
+        let count = count.clone();
+        async move {
+            let endpoint = Endpoint::bind("0.0.0.0:1").await?;
+            loop {
+                endpoint.recv_from(0, &mut [0]).await?;
+                count.add();
+            }
+        }
+    });
+    let sender = sim.process("sender", |client| async move {
+        client.create("/sender", "", CreateMode::Ephemeral).await?;
+        let endpoint = Endpoint::bind("0.0.0.0:1").await?;
+        madsim::task::spawn(async move {
+            loop {
+                endpoint.send_to("receiver:1", 0, &[1]).await.unwrap();
+                sleep(ms(100)).await;
+            }
+        });
+        client.until(|state| state.is_over()).await;
+        Err(ClientError::SessionExpired.into())
+    });
+    sim.sleep(ms(3_000)).await;
+    assert!(received.get() > 5);
+    (sender, received)
+}
+
+/// Checks that nothing arrives and the session expires in the next 15 s, and that both recover after
+/// `undo`.
+async fn assert_outage(sim: &Sim, received: &Count, undo: impl FnOnce()) -> Result {
+    sim.sleep(ms(50)).await;
+    let before = received.get();
+    sim.sleep(ms(14_000)).await;
+    assert_eq!(received.get(), before);
+    assert!(!exists(sim, "/sender").await?);
+    undo();
+    sim.sleep(ms(15_000)).await;
+    assert!(received.get() > before + 20);
+    assert!(exists(sim, "/sender").await?);
+    Ok(())
+}
+
+#[test]
+fn the_faults_of_zabsim_stop_a_node() {
+    for fault in 0..3 {
+        simulate(1..=2, |sim| async move {
+            let (sender, received) = pair(&sim).await;
+            match fault {
+                0 => sender.pause(ms(15_000)).await,
+                1 => sender.crash(ms(15_000)).await,
+                _ => sender.isolate(ms(15_000)).await,
+            }
+            assert_outage(&sim, &received, || {}).await
+        });
+    }
+}
+
+#[test]
+fn killing_a_node_ends_its_session() {
+    simulate(1..=2, |sim| async move {
+        let (_, received) = pair(&sim).await;
+        Handle::current().kill("sender");
+        assert_outage(&sim, &received, || Handle::current().restart("sender")).await
+    });
+}
+
+#[test]
+fn clogging_a_node_ends_its_session() {
+    simulate(1..=2, |sim| async move {
+        let (_, received) = pair(&sim).await;
+        let node = Handle::current().get_node("sender").unwrap().id();
+        NetSim::current().clog_node(node);
+        assert_outage(&sim, &received, || NetSim::current().unclog_node(node)).await
+    });
+}
+
+#[test]
+fn a_name_resolves_to_the_address_of_its_process() {
+    simulate([1], |sim| async move {
+        let (sender, _) = pair(&sim).await;
+        let address = madsim::net::lookup_host("sender:1").await?.next().unwrap();
+        assert_eq!(address.ip(), sender.address());
+        Ok(())
+    });
+}
+
+#[test]
+fn a_madsim_runtime_cannot_contain_a_simulation() {
+    let runtime = madsim::runtime::Runtime::new();
+    let message = runtime.block_on(async { failure(|| simulate([1], |_| async { Ok(()) })) });
+    assert_contains(&message, &["use #[test]"]);
+}

@@ -1,0 +1,49 @@
+//! Inputs and faults from proptest's strategies.
+
+use super::messages::output_of;
+use super::*;
+use proptest::prelude::*;
+use zabsim::strategy;
+
+#[test]
+#[ignore = "runs as a child process"]
+fn small_numbers() {
+    strategy::check(
+        1..=20,
+        strategy::ensembles(),
+        0..1_000,
+        |_, number| async move {
+            assert!(number < 377, "too large");
+            Ok(())
+        },
+    );
+}
+
+#[test]
+fn one_bug_gives_one_report_of_the_smallest_input() {
+    let output = output_of("strategies::small_numbers", &[]);
+    assert_contains(
+        &output,
+        &["minimal input: 377\nensemble: 3 voters, 0 observers"],
+    );
+    assert_eq!(output.matches("explain with").count(), 1, "{output}");
+    assert!(output.lines().count() < 60, "{output}");
+}
+
+#[test]
+fn a_correct_lock_survives_generated_faults() {
+    let faults = prop::collection::vec((strategy::faults(), 0..3_000_u64), 1..8);
+    strategy::check(
+        1..=30,
+        strategy::ensembles(),
+        faults,
+        |sim, faults| async move {
+            start_workers(&sim, Mistake::None);
+            for (fault, wait_ms) in faults {
+                sim.sleep(ms(wait_ms)).await;
+                fault.inject(&sim).await;
+            }
+            Ok(())
+        },
+    );
+}
