@@ -4,6 +4,7 @@
 use super::commands::name_of_request;
 use crate::spec::ALL_SERVERS;
 pub(super) use crate::spec::limits::opportunity::Class;
+use crate::spec::secrets::Mask;
 use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
 use std::hash::Hash;
@@ -142,6 +143,27 @@ impl Site {
         }
     }
 
+    /// Returns the site without the secrets in its file name or command, or `None` if it has none.
+    /// The names of znodes and claims remain, because a run stores them anyway, with a warning.
+    pub(crate) fn masked(&self, mask: &Mask) -> Option<Site> {
+        if mask.is_empty() {
+            return None;
+        }
+        let (verb, rest) = self.name.split_once(' ')?;
+        let name = match (self.class, verb) {
+            (Class::Send, _) => {
+                let (program, command) = rest.split_once(' ')?;
+                format!("{verb} {program} {}", mask.apply_to_name(command))
+            }
+            // A secret's name may have a digit, which `check_site` would reject.
+            (Class::Disk, _) | (_, "lock" | "unlock") => {
+                format!("{verb} {}", template(&mask.apply_to_name(rest)))
+            }
+            _ => return None,
+        };
+        (name != self.name).then_some(Site { name, ..*self })
+    }
+
     /// Iterates over the names that select the site. A send also has the name without its command.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         let end = (self.name.match_indices(' ').nth(1)).filter(|_| self.class == Class::Send);
@@ -226,6 +248,27 @@ pub(super) fn hash(value: impl Hash) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_site_has_no_recognizable_part_of_a_secret() {
+        let mut secrets = crate::spec::secrets::Secrets::default();
+        secrets.declare("HOOK", "markerToken/tail");
+        secrets.declare("S3_KEY", "otherMarker");
+        secrets.declare("PIN", "post");
+        let mask = secrets.into_mask(&[], None);
+        let send = |data: &str| Site::of_send(0, "post", Some(data.as_bytes()));
+        for (site, expected) in [
+            (send("GET /markerToken/tail"), "send post GET /***HOOK***"),
+            (send("*1\r\n$11\r\notherMarker"), "send post ***S3_KEY***"),
+            (send("GET /postings"), "send post GET /postings"),
+            (Site::of_disk("sync", "post.db"), "fsync ***PIN***.db"),
+            (Site::of_lock(b"/a/x-otherMarker.db", true), "lock *.db"),
+            (Site::of_notification("/post"), "notification /post"),
+        ] {
+            let name = site.masked(&mask).unwrap_or(site).name;
+            assert_eq!((&*name, check_site(&name, false)), (expected, Ok(())));
+        }
+    }
 
     #[test]
     fn generated_names_share_a_site() {

@@ -112,6 +112,29 @@ impl Mask {
         (masked + &text[end..]).into()
     }
 
+    /// Like [`Mask::apply`], for a name whose words may be parts of a secret, in any case. A short
+    /// secret counts only as a whole word, because names are made of ordinary words.
+    pub(crate) fn apply_to_name(&self, name: &str) -> String {
+        const SEPARATORS: [char; 3] = [' ', '/', '.'];
+        let name = match self.name_in(name.as_bytes()) {
+            Some(_) => self.apply(name),
+            None => name.into(),
+        };
+        let mut masked = String::new();
+        for part in name.split_inclusive(SEPARATORS) {
+            let word = part.trim_end_matches(SEPARATORS);
+            let is_word = |it: &[u8]| it.eq_ignore_ascii_case(word.as_bytes());
+            let mut values = self.0.iter().flat_map(|it| &it.values);
+            let secret = values.find(|value| match word.len() {
+                ..DISTINCTIVE_BYTES => is_word(value.as_bytes()),
+                length => value.as_bytes().windows(length).any(is_word),
+            });
+            masked += &secret.map_or(word.into(), |it| self.apply(it));
+            masked += &part[word.len()..];
+        }
+        masked
+    }
+
     /// Like [`Mask::apply`], for a text that may have shortened or split a secret. Also hides the
     /// fragments of secrets, and therefore sometimes ordinary words.
     pub(crate) fn apply_to_excerpt(&self, text: &str) -> String {

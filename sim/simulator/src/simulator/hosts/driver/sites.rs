@@ -72,7 +72,11 @@ impl Simulator {
 
     /// Returns the inputs that fire the faults at `site`, each with whether it precedes the step.
     fn faults_at(&mut self, copy: usize, site: &Site) -> Vec<(bool, HostEvent)> {
-        let matches = |it: &_| matches!(it, EventPattern::Site { site: name, .. } if site.names().any(|it| it == name));
+        // Only the masked name is stored, but a scenario may have been written with the other one.
+        let masked = site.masked(self.recorder.redaction.mask());
+        let (original, site) = (site, masked.as_ref().unwrap_or(site));
+        let is_named = |name: &str| site.names().chain(original.names()).any(|it| it == name);
+        let matches = |it: &_| matches!(it, EventPattern::Site { site, .. } if is_named(site));
         let scripted = self.count_program_event(copy, matches).into_iter();
         let mut due = Vec::from_iter(scripted.map(|index| {
             let fault = &self.plan.faults[index];
