@@ -199,3 +199,8 @@ def test_errors_name_the_cause(project, scenario, text):
     project.write("compose.yaml", "services: {app: {image: ./app.tar}}")
     project.write("app.toml", scenario)
     assert text in project.zabsim("run", "app.toml", code=2)
+
+
+def test_an_empty_second_set_is_an_error(project):
+    write_upgrade(project, [app()], [])
+    assert "next.yaml: the file is empty" in project.zabsim("run", "app.toml", code=2)

@@ -106,11 +106,16 @@ impl Objects {
             is_upgrade,
             all: Vec::new(),
         };
+        let mut is_empty = true;
         for file in paths.iter().flat_map(|it| files_of(it)) {
             let text = inputs.read(&file, &Node::at(&file, 0))?;
             for document in yaml::parse(&text, &file, inputs, yaml::Duplicates::KeepLast)? {
                 objects.add(&document, inputs)?;
+                is_empty = false;
             }
+        }
+        if is_empty && !paths[0].is_dir() {
+            return Err(objects.root.error(yaml::EMPTY));
         }
         Ok(objects)
     }

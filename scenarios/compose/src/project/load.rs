@@ -41,6 +41,9 @@ pub fn project(
     for file in files {
         documents.extend(parse(file, include.unwrap_or(&Node::at(file, 0)), outer)?);
     }
+    if documents.is_empty() && include.is_none() {
+        return Err(merged.error(yaml::EMPTY));
+    }
     let name = project_name(
         &documents,
         Scope {

@@ -9,6 +9,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::rc::Rc;
 
+/// The error for a file without a document.
+pub const EMPTY: &str = "the file is empty, or has only comments\n\
+    hint: if a command such as `helm template` wrote it, check that the command succeeded";
+
 /// The treatment of a key that a mapping has twice.
 #[derive(Clone, Copy)]
 pub enum Duplicates {

@@ -42,8 +42,9 @@ fn unusable_files_are_rejected() {
     let aliases =
         String::from_iter((0..25).map(|n| format!("x-{}: &a{0} [*a{n}, *a{n}]\n", n + 1)));
     for (text, message) in [
-        ("", "no service"),
-        ("# nothing\n---\n", "no service"),
+        ("", "the file is empty"),
+        ("# nothing\n---\n", "the file is empty"),
+        ("services: {}", "no service"),
         ("- a", "not a Compose file"),
         ("app: {image: a}", "under `services`"),
         ("services:\n\tapp:", "tabs"),
