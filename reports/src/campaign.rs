@@ -162,7 +162,7 @@ fn render_totals(summary: &Summary, insights: &Insights, out: &mut String) {
             grouped(summary.discovered)
         );
     }
-    line!(out, "Commit     {}", summary.commit);
+    line!(out, "Commit     zabsim {}", summary.commit);
 }
 
 fn render_failures(summary: &Summary, insights: &Insights, out: &mut String) {

@@ -121,7 +121,7 @@ fn totals_section(summary: &Summary) -> Markup {
     html! {
         h2 { "Totals" }
         dl.facts { @for (label, value) in facts { div { dt { (label) } dd { (value) } } } }
-        p.soft.theirs { "Commit " code { (visible(&summary.commit)) } }
+        p.soft.theirs { "Commit of zabsim: " code { (visible(&summary.commit)) } }
     }
 }
 
