@@ -1,5 +1,5 @@
 # Runs the scenarios in `coordination/` as a nightly campaign in four shards, and reports new
-# failures. Save this file as .github/workflows/night.yml, and set ZABSIM to zabsim's git URL.
+# failures. Save this file as .github/workflows/night.yml, and set ZABSIM_GIT to zabsim's URL.
 name: night
 on:
   schedule:
@@ -8,7 +8,7 @@ on:
 permissions:
   contents: read
 env:
-  ZABSIM: https://example.org/zabsim.git
+  ZABSIM_GIT: https://example.org/zabsim.git
   FOR: 5h
 jobs:
   shard:
@@ -20,7 +20,7 @@ jobs:
         shard: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v4
-      - run: cargo install --locked --profile night --git "$ZABSIM" zabsim-scenarios
+      - run: cargo install --locked --profile night --git "$ZABSIM_GIT" zabsim-scenarios
       # Each campaign uses a new range of seeds. The listed exit codes are verdicts, which the merge
       # job reports. Any other code means that zabsim did not finish.
       - run: |
@@ -43,7 +43,7 @@ jobs:
     needs: shard
     if: always()
     steps:
-      - run: cargo install --locked --git "$ZABSIM" zabsim-scenarios
+      - run: cargo install --locked --git "$ZABSIM_GIT" zabsim-scenarios
       - uses: actions/download-artifact@v4
         with:
           pattern: shard-*
@@ -56,14 +56,17 @@ jobs:
       # A missing or unfinished shard fails this step, so the previous baseline stays.
       - run: |
           code=0
-          if test -d last; then set -- --after last --allow-known; fi
+          mkdir -p last
+          # The baseline is the latest earlier campaign, so a retry never compares with itself.
+          before=$(ls last | sort -n | awk -v now="$GITHUB_RUN_NUMBER" '$1 + 0 < now + 0' | tail -n 1)
+          if test -n "$before"; then set -- --after "last/$before" --allow-known; else set --; fi
           zabsim merge shards/* --require-complete "$@" --out night || code=$?
           # Indented, so that the output of programs is not rendered as Markdown.
           sed 's/^/    /' night/summary.txt >> "$GITHUB_STEP_SUMMARY"
           case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
           echo "$code" > exit-code
-          mkdir -p last
-          cp night/summary.json last/
+          cp night/summary.json "last/$GITHUB_RUN_NUMBER.json"
+          ls last | sort -rn | tail -n +31 | (cd last && xargs rm -f)
       - uses: actions/cache/save@v4
         with:
           path: last

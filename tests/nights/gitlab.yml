@@ -1,19 +1,23 @@
 # Runs the scenarios in `coordination/` as a nightly campaign in four shards. Include this file from
-# .gitlab-ci.yml, add a pipeline schedule, and set ZABSIM to zabsim's git URL.
-variables:
-  ZABSIM: https://example.org/zabsim.git
-  # Hosted runners stop a job after 3 hours, which includes building zabsim.
-  FOR: 150m
-
-shard:
+# .gitlab-ci.yml, add a pipeline schedule, and set ZABSIM_GIT to zabsim's URL.
+#
+# The file shares the pipeline with your jobs, so it has no global variables or common job names.
+.zabsim:
   image: rust
+  variables:
+    ZABSIM_GIT: https://example.org/zabsim.git
+    # Hosted runners stop a job after 3 hours, which includes building zabsim.
+    FOR: 150m
+
+zabsim-shard:
+  extends: .zabsim
   stage: test
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   parallel: 4
   timeout: 3h
   script:
-    - cargo install --locked --profile night --git "$ZABSIM" zabsim-scenarios
+    - cargo install --locked --profile night --git "$ZABSIM_GIT" zabsim-scenarios
     # Each campaign uses a new range of seeds. The listed exit codes are verdicts, which the merge
     # job reports. Any other code means that zabsim did not finish.
     - |
@@ -28,23 +32,28 @@ shard:
     # The hosts' files can contain secrets.
     exclude: ["shards/**/hosts/**"]
 
-merge:
-  image: rust
-  stage: deploy
+zabsim-merge:
+  extends: .zabsim
+  # Unlike `deploy`, this stage exists even if you list your own.
+  stage: .post
+  dependencies: [zabsim-shard]
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
       when: always
   script:
-    - cargo install --locked --git "$ZABSIM" zabsim-scenarios
+    - cargo install --locked --git "$ZABSIM_GIT" zabsim-scenarios
     # Fails on a failure that the previous campaign did not have. Also fails if a shard is missing
     # or unfinished, and then keeps the previous baseline.
     - |
       code=0
-      if test -d last; then set -- --after last --allow-known; else set --; fi
+      mkdir -p last
+      # The baseline is the latest earlier campaign, so a retry never compares with itself.
+      before=$(ls last | sort -n | awk -v now="$CI_PIPELINE_IID" '$1 + 0 < now + 0' | tail -n 1)
+      if test -n "$before"; then set -- --after "last/$before" --allow-known; else set --; fi
       zabsim merge shards/* --require-complete "$@" --out night || code=$?
       case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
-      mkdir -p last
-      cp night/summary.json last/
+      cp night/summary.json "last/$CI_PIPELINE_IID.json"
+      ls last | sort -rn | tail -n +31 | (cd last && xargs rm -f)
       exit "$code"
   cache:
     key: zabsim-night

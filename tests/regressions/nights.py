@@ -76,13 +76,23 @@ class Nights:
         script finds the real command in $REAL.
         """
         self.number += 1
-        self.stubs, self.lost = stubs or {}, lost
+        self.stubs, self.lost, self.is_retry = stubs or {}, lost, False
         self.root = self.directory / f"night-{self.number}"
         self.night = Night(self.root / "artifacts")
         getattr(self, f"_{self.system}")()
         return self.night
 
+    def retry_merge(self) -> Night:
+        """Run only the last campaign's merge job again, with the same shards and cache."""
+        shutil.rmtree(self.root / "merge")
+        shutil.rmtree(self.night.artifacts / "night")
+        self.night, self.is_retry = Night(self.night.artifacts), True
+        getattr(self, f"_{self.system}")()
+        return self.night
+
     def _shards(self, count):
+        if self.is_retry:
+            return []
         return [(it, f"shard-{it}") for it in range(1, count + 1) if it != self.lost]
 
     def _start(self, job, has_checkout=True):
@@ -146,7 +156,7 @@ class Nights:
 
     def _gitlab(self):
         jobs = yaml.safe_load((TEMPLATES / "gitlab.yml").read_text())
-        shard, merge = jobs["shard"], jobs["merge"]
+        shard, merge = jobs["zabsim-shard"], jobs["zabsim-merge"]
         for index, job in self._shards(shard["parallel"]):
             self._gitlab_job(job, self._start(job), shard, CI_PIPELINE_IID=self.number,
                              CI_NODE_INDEX=index, CI_NODE_TOTAL=shard["parallel"])
@@ -155,7 +165,7 @@ class Nights:
         work, [cached] = self._start("merge"), merge["cache"]["paths"]
         copy(self.night.artifacts, work)
         copy(self.cache, work / cached)
-        self._gitlab_job("merge", work, merge)
+        self._gitlab_job("merge", work, merge, CI_PIPELINE_IID=self.number)
         if "merge" not in self.night.failed or merge["cache"].get("when") == "always":
             copy(work / cached, self.cache)
 

@@ -7,8 +7,9 @@ import runpy
 import subprocess
 
 import pytest
+import yaml
 from images import HERE
-from nights import SYSTEMS, Nights
+from nights import SYSTEMS, TEMPLATES, Nights
 
 WITH_BASELINE = ["github", "gitlab"]
 BROKEN = {
@@ -93,6 +94,24 @@ def test_only_a_complete_campaign_makes_a_failure_known(system, tmp_path):
     for lost, failed in [(1, {"merge"}), (None, {"merge"}), (None, set())]:
         night = nights.run(lost=lost)
         assert night.failed == failed, night.log
+
+
+@pytest.mark.parametrize("system", WITH_BASELINE)
+def test_a_retry_of_the_merge_keeps_its_result(system, tmp_path):
+    nights = Nights(system, tmp_path, FAILING)
+    # The first failure, the same one again, and then a new one.
+    for code, failed in [(1, {"merge"}), (1, set()), (2, {"merge"})]:
+        for name, text in files(f"echo works; sleep 3; exit {code}").items():
+            (nights.checkout / name).write_text(text + 'expect = { prints = "works" }\n')
+        first, retry = nights.run(), nights.retry_merge()
+        assert first.failed == retry.failed == failed, first.log + retry.log
+
+
+def test_the_gitlab_template_shares_no_name_with_the_jobs_of_a_project():
+    text = (TEMPLATES / "gitlab.yml").read_text()
+    assert all(name.lstrip(".").startswith("zabsim") for name in yaml.safe_load(text))
+    # The test frameworks' packages read this variable as the path of the command.
+    assert not re.search(r"\bZABSIM\b", text + (TEMPLATES / "github.yml").read_text())
 
 
 @pytest.mark.parametrize("problem", ["missing", "killed"])
