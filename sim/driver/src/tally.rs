@@ -90,6 +90,7 @@ impl Tally {
                 }
             }
         };
+        conclusion.warnings.extend(self.account.unmatched_entries());
         conclusion.warnings.extend(self.remarks.warnings);
         Summary {
             outcome,
@@ -110,14 +111,15 @@ impl Tally {
 }
 
 impl RunResult {
-    /// Adds the hosts' remarks to the conclusion of a run that belongs to no set. They are only
-    /// warnings, because another seed may enter a claim.
+    /// Adds the hosts' remarks and the unmatched `[[accept]]` entries to the conclusion of a run
+    /// that belongs to no set. They are only warnings, because another seed may enter a claim.
     pub fn with_remarks(&self, mut conclusion: Conclusion) -> Conclusion {
         if matches!(self.outcome, Outcome::Passed) {
             let mut unused = Conclusion::default();
             add_unused(&self.remarks, &mut unused);
             conclusion.warnings.extend(unused.messages());
         }
+        conclusion.warnings.extend(self.account.unmatched_entries());
         conclusion
             .warnings
             .extend(self.remarks.warnings.iter().cloned());

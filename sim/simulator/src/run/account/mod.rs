@@ -7,6 +7,7 @@
 //!
 //! This module reads only recorded data, so a replay without the programs gives the same results.
 
+mod acceptance;
 mod activity;
 mod events;
 mod gap;
@@ -17,6 +18,7 @@ pub(crate) mod startup;
 mod statuses;
 mod warnings;
 
+pub use acceptance::{accepted_uses, unmatched_entries};
 pub use activity::Activity;
 pub use gap::{Gap, Rule, Severity};
 pub use goals::{Goal, TestSetup, missed_goals};
@@ -26,7 +28,7 @@ pub use warnings::{ReportedWarnings, Warning, warnings_of, warnings_of_programs}
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::circumstances::{Accepted, describe_use};
+use zabsim_types::internal::circumstances::describe_use;
 use zabsim_types::internal::fault_coverage::FaultCoverage;
 use zabsim_types::internal::run::RunReport;
 
@@ -57,6 +59,9 @@ pub struct Account {
     /// The number of runs that used each `[[accept]]` entry, by its label.
     #[serde(default)]
     accepted: BTreeMap<String, u64>,
+    /// How each entry differs from the first violation that failed a run, by its label.
+    #[serde(default)]
+    mismatches: BTreeMap<String, String>,
 }
 
 impl Account {
@@ -68,6 +73,7 @@ impl Account {
             has_failed: !report.as_expected,
             gaps,
             accepted: accepted_uses(report),
+            mismatches: acceptance::mismatches(report),
             ..Account::default()
         };
         if let Some(activity) = activity {
@@ -98,6 +104,9 @@ impl Account {
         self.coverage.merge(other.coverage);
         self.inferred.extend(other.inferred);
         self.has_failed |= other.has_failed;
+        for (label, mismatch) in other.mismatches {
+            self.mismatches.entry(label).or_insert(mismatch);
+        }
         if let Some(connected) = other.connected {
             self.connected.get_or_insert_default().extend(connected);
         }
@@ -139,6 +148,11 @@ impl Account {
         conclusion
     }
 
+    /// Returns a warning for each `[[accept]]` entry that no run has used.
+    pub fn unmatched_entries(&self) -> Vec<String> {
+        unmatched_entries(&self.accepted, &self.mismatches)
+    }
+
     /// Describes what the runs exercised, in a few lines. Returns `None` if they had no programs.
     pub fn summary(&self) -> Option<String> {
         let counted = |counts: &BTreeMap<String, u64>| {
@@ -162,18 +176,6 @@ impl Account {
             (self.coverage.omission()).map_or(String::new(), |it| format!("Not tried  {it}\n"))
         ))
     }
-}
-
-/// Returns 1 for each `[[accept]]` entry that a run has used and 0 for the others, by label.
-pub fn accepted_uses(report: &RunReport) -> BTreeMap<String, u64> {
-    let mut uses = BTreeMap::new();
-    // An entry for a documented loss is no mistake if no run suffers that loss.
-    let is_listed = |it: &&Accepted| it.violations > 0 || it.entry.explained_by.is_empty();
-    for it in report.accepted.iter().filter(is_listed) {
-        let label = it.entry.label(report.accepted.iter().map(|it| &it.entry));
-        *uses.entry(label).or_default() |= u64::from(it.violations > 0);
-    }
-    uses
 }
 
 /// The messages about what a set of runs left untested. The set fails if there is an error.
