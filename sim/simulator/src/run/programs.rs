@@ -40,9 +40,6 @@ const SESSION_EXPIRY_US: u64 = 42_000_000;
 /// The longest step between two events, in microseconds, so that a failed run ends in time.
 const IDLE_STEP_US: u64 = 1_000_000;
 
-/// A run ends early when its programs' saved traffic and output reach this many bytes.
-const RECORD_BYTES_MAX: u64 = 1 << 30;
-
 /// Returns whether the run should continue.
 type MayContinue<'a> = &'a mut dyn FnMut(&Live<'_>) -> bool;
 
@@ -109,7 +106,7 @@ pub(super) fn run_monitored(
         session_timeout_ms: None,
         clock_start_us: Some(plan.start_date_us()),
         first_configuration: None,
-        record_bytes_max: RECORD_BYTES_MAX,
+        record_bytes_max: crate::spec::limits::RECORD_MIB_MAX << 20,
     };
     let recovery_us = recovery_us(&programs, held);
     // A violation that the scenario accepts must not end the run. A lost item never does.

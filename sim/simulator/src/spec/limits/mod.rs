@@ -56,5 +56,20 @@ pub fn set_history_limit_mib(mib: NonZeroU32) {
     HISTORY_LIMIT_MIB.store(mib.get(), Ordering::Relaxed);
 }
 
+/// A run ends early when its programs' saved traffic and output reach this size, in MiB.
+pub(crate) const RECORD_MIB_MAX: u64 = 1_024;
+
+/// Returns the address space in which a process can execute any run within the other limits, in
+/// MiB. With less, a run could exhaust the memory before it reaches a limit that explains why.
+pub fn address_space_mib() -> u64 {
+    /// The measured peak of a run at the limit of its record is 2.4 times that limit.
+    const RECORD_FACTOR: u64 = 3;
+    /// The most that checkpoints may use (`checkpoint/budget.rs` in `zabsim-programs`).
+    const CHECKPOINTS_MIB: u64 = 2_048;
+    /// The executable, the threads' stacks and the state of the simulation.
+    const REST_MIB: u64 = 1_024;
+    2 * u64::from(history_limit_mib()) + RECORD_FACTOR * RECORD_MIB_MAX + CHECKPOINTS_MIB + REST_MIB
+}
+
 /// The maximum total duration of a host's random preemptions in one second, in microseconds.
 pub(crate) const PREEMPTION_BUDGET_US_MAX: u64 = 100_000;
