@@ -1,9 +1,15 @@
 import contextlib
+import signal
 import tempfile
 from pathlib import Path
 
 import pytest
 from images import Project
+
+# zabsim keeps ignoring a signal that it inherits as ignored, as under nohup, but tests send these.
+for number in (signal.SIGHUP, signal.SIGINT):
+    if signal.getsignal(number) == signal.SIG_IGN:
+        signal.signal(number, lambda *_: None)
 
 
 @pytest.fixture

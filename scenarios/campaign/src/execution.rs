@@ -3,27 +3,30 @@
 use super::guide::Guide;
 use super::journal::Entry;
 use super::pool::{Job, Pool};
-use super::progress::{Goal, Progress, ResumePoint};
-use super::record::{DERIVED, RunRecord};
+use super::progress::{Goal, NewFailure, Progress, ResumePoint};
+use super::record::RunRecord;
 use super::seeds::{Intervals, Item, Items};
+use super::time_limit::cutoff_ms;
 use super::worker::Executed;
 use super::worker_process::WorkerConfig;
 use super::{Campaign, CampaignOptions, Stop};
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use zabsim_driver::internal::Deadline;
+use zabsim_reports::internal::typed;
 use zabsim_simulator::internal::Stream;
-use zabsim_support::atomic_file::replace;
-use zabsim_support::streams;
+use zabsim_support::{clock, streams};
 
 /// The interval between fsyncs of the journal. Lines survive a killed process even without an
 /// fsync.
 const SYNC_EVERY_MS: u64 = 2_000;
 
 impl Campaign {
-    /// Executes and journals the pending runs until none remain or the campaign must stop.
+    /// Executes and journals the pending runs until none remain or the campaign must stop. Each
+    /// distinct failure goes to `log` and `on_failure` as soon as it is journaled.
     pub(super) fn execute_runs(
         &mut self,
         dir: &Path,
@@ -31,6 +34,7 @@ impl Campaign {
         config: &WorkerConfig,
         stop: &Stop,
         log: &mut dyn Write,
+        on_failure: &mut dyn FnMut(&NewFailure),
     ) -> Result<(), String> {
         let for_ms = self.time_limit_ms(options);
         let goal = Goal {
@@ -68,6 +72,9 @@ impl Campaign {
             false => Guide::default(),
         });
         let guide = || guide.lock().unwrap_or_else(PoisonError::into_inner);
+        // The start time of each run in flight.
+        let in_flight = Mutex::new(BTreeMap::new());
+        let in_flight = || in_flight.lock().unwrap_or_else(PoisonError::into_inner);
         let next = || {
             let item = pending.next()?;
             let earlier_seeds = (pending.number - 1) / scenarios;
@@ -75,6 +82,7 @@ impl Campaign {
             if !is_admitted || fail_fast_stop.is_set() {
                 return None;
             }
+            in_flight().insert(item, clock::now());
             Some(guide().plan(Job {
                 item,
                 recheck: is_rechecked(item, recheck),
@@ -83,17 +91,28 @@ impl Campaign {
         };
         let mut synced_ms = 0;
         let observe = |run: &mut Executed| {
+            let RunRecord { scenario, seed, .. } = run.record;
+            in_flight().remove(&Item { scenario, seed });
             guide().learn(run);
             if options.fail_fast && run.record.failure.is_some() {
                 fail_fast_stop.set();
             }
         };
-        let mut last = None;
-        let result = Pool::new(config.clone(), stop).run_all(next, observe, |run| {
+        let (mut last, pool_stop) = (None, stop.inner());
+        let result = Pool::new(config.clone(), &pool_stop).run_all(next, observe, |run| {
             if let Some(run) = run {
-                last = Some(self.record_run(dir, run)?);
+                let failure = run.record.failure.as_ref();
+                let is_new = failure.is_some_and(|it| self.totals.failed.is_new(it));
+                let record = last.insert(self.record_run(dir, run)?);
+                if is_new && let Some(failure) = self.describe_failure(record, dir) {
+                    progress.announce(&failure);
+                    on_failure(&failure);
+                }
             }
             let now_ms = self.elapsed_ms();
+            if for_ms.is_some_and(|it| now_ms >= cutoff_ms(it)) && self.may_abandon(goal.runs_min) {
+                pool_stop.set();
+            }
             if now_ms >= synced_ms + SYNC_EVERY_MS {
                 self.journal.sync()?;
                 synced_ms = now_ms;
@@ -104,8 +123,23 @@ impl Campaign {
         progress.finish();
         self.sites = guide().sites();
         result?;
-        self.note_changed_programs(last)?;
+        let mut notes = Vec::from_iter(self.totals.findings.programs.changes(&self.spec.scenarios));
+        if !stop.is_set() {
+            notes.extend(self.describe_abandoned(&in_flight(), &guide(), dir)?);
+        }
+        self.add_notes(notes, last)?;
         self.journal.sync()
+    }
+
+    /// Returns `None` if the run has not failed.
+    fn describe_failure(&self, record: &RunRecord, dir: &Path) -> Option<NewFailure> {
+        let failure = record.failure.as_ref()?;
+        let check = failure.property.as_ref().unwrap_or(&failure.check);
+        let mut summary = format!("{check}: {}", failure.message);
+        // The new failure may be one of these.
+        summary.extend(failure.others.values().map(|it| format!("\nand: {it}")));
+        let command = typed(&self.header_index.command(record, dir)?);
+        Some(NewFailure { summary, command })
     }
 
     /// Completes the record of a run, appends it to the journal and adds it to the totals.
@@ -120,9 +154,7 @@ impl Campaign {
         if let Some(derived) = record.derived
             && (!record.new.warnings.is_empty() || self.totals.failed.is_notable(&record, describe))
         {
-            // `replace` reports a missing directory.
-            let _ = std::fs::create_dir(dir.join(DERIVED));
-            replace(&dir.join(derived.file()), &run.derived_toml)?;
+            derived.write(dir, &run.derived_toml)?;
         }
         record.at_ms = self.elapsed_ms();
         self.journal.append(&Entry::Run(record.clone().into()))?;
@@ -134,17 +166,16 @@ impl Campaign {
         Ok(record)
     }
 
-    /// Warns if the programs have changed. The warning becomes part of the `last` run that this
-    /// process journaled, so that a merge shows it too.
-    fn note_changed_programs(&mut self, last: Option<RunRecord>) -> Result<(), String> {
-        let changes = self.totals.findings.programs.changes(&self.spec.scenarios);
-        self.warnings.extend(changes.clone());
-        let (Some(changes), Some(mut last)) = (changes, last) else {
+    /// Adds warnings about the whole campaign. They become part of the `last` run that this process
+    /// journaled, so that a merge shows them too.
+    fn add_notes(&mut self, notes: Vec<String>, last: Option<RunRecord>) -> Result<(), String> {
+        self.warnings.extend(notes.clone());
+        let Some(mut last) = last.filter(|_| !notes.is_empty()) else {
             return Ok(());
         };
         self.journal.retract(&Entry::Run(last.clone().into()))?;
-        self.totals.findings.warnings.insert(changes.clone());
-        last.new.notes.insert(changes);
+        self.totals.findings.warnings.extend(notes.clone());
+        last.new.notes.extend(notes);
         self.journal.append(&Entry::Run(last.into()))
     }
 }

@@ -129,6 +129,11 @@ impl FailedRuns {
         self.groups.all().len()
     }
 
+    /// Whether a run that is about to be added has a failure that no earlier run had.
+    pub(super) fn is_new(&self, failure: &FailureRecord) -> bool {
+        self.groups.is_new(&failure.symptoms())
+    }
+
     /// Whether a run that is about to be added is one of the first of its group, or may become an
     /// example. `describe` names the run.
     pub(super) fn is_notable(&self, record: &RunRecord, describe: impl Fn() -> FailedRun) -> bool {

@@ -103,11 +103,17 @@ impl HeaderIndex {
     /// Like [`Self::reproduce`], for a run that may be derived. Returns `None` for a derived run
     /// that passed, because the campaign does not keep its scenario.
     pub fn command(&self, line: &RunRecord, campaign_dir: &Path) -> Option<String> {
+        let is_kept = line.derived.is_none() || line.failure.is_some();
+        is_kept.then(|| self.command_of_kept(line, campaign_dir))?
+    }
+
+    /// Like [`Self::command`], if the caller has written the scenario of a derived run.
+    pub(super) fn command_of_kept(&self, line: &RunRecord, campaign_dir: &Path) -> Option<String> {
         let Some(derived) = line.derived else {
             return self.reproduce(line, campaign_dir);
         };
         let (file, seed) = (campaign_dir.join(derived.file()), seed_text(line.seed));
-        (line.failure.as_ref()).map(|_| reproduce(&file.to_string_lossy(), &seed, None, ""))
+        Some(reproduce(&file.to_string_lossy(), &seed, None, ""))
     }
 
     /// Returns the command that reproduces a run of the campaign in `campaign_dir`, or `None` if

@@ -17,6 +17,7 @@
 //! | --- | --- |
 //! | `header`, `spec`, `seeds` | define the campaign and enumerate its runs |
 //! | `lifecycle`, `execution`, `pool`, `worker` | execute runs in supervised processes |
+//! | `time_limit` | abandon the runs that outlast the time limit |
 //! | `evaluation`, `record`, `findings`, `journal` | record each run |
 //! | `resume`, `program_versions` | rebuild a campaign from its journal |
 //! | `header_index`, `totals`, `merge` | aggregate journal lines |
@@ -66,6 +67,7 @@ mod shrink_runs;
 mod spec;
 pub mod stop;
 mod test_failure;
+mod time_limit;
 mod totals;
 mod unexercised;
 mod worker;

@@ -2,6 +2,7 @@
 //! and shrinks the failures.
 
 use super::files::Directory;
+use super::progress::NewFailure;
 use super::results::CampaignEnd;
 use super::worker_process::WorkerConfig;
 use super::{Campaign, CampaignOptions, Stop};
@@ -14,24 +15,42 @@ pub fn run_campaign(
     has_checkpoints: bool,
     log: &mut dyn Write,
 ) -> Result<CampaignEnd, String> {
-    run_with(options, Mode::of(options, has_checkpoints), log).map(|(ended, _)| ended)
+    let mode = Mode::of(options, has_checkpoints);
+    run_with(options, mode, log, &mut |_| {}).map(|(ended, _)| ended)
+}
+
+/// Like [`run_campaign`], for a caller that handles the signals and prints events instead of a log.
+/// `on_failure` receives each distinct failure when it is found.
+pub fn run_for_test(
+    options: &CampaignOptions,
+    stop: &Stop,
+    on_failure: &mut dyn FnMut(&NewFailure),
+) -> Result<CampaignEnd, String> {
+    let mode = Mode {
+        stop: Some(stop),
+        ..Mode::of(options, true)
+    };
+    run_with(options, mode, &mut std::io::sink(), on_failure).map(|(ended, _)| ended)
 }
 
 /// The settings that the released [`CampaignOptions`] has no fields for.
 #[derive(Clone, Copy)]
-pub(super) struct Mode {
+pub(super) struct Mode<'a> {
     /// Whether runs with real processes may continue from a checkpoint.
     pub(super) has_checkpoints: bool,
     /// Whether a new campaign is guided. A resumed one keeps its setting.
     pub(super) is_guided: bool,
+    /// The flag that stops the campaign. With `None`, the campaign installs signal handlers.
+    pub(super) stop: Option<&'a Stop>,
 }
 
-impl Mode {
-    fn of(options: &CampaignOptions, has_checkpoints: bool) -> Mode {
+impl Mode<'_> {
+    fn of(options: &CampaignOptions, has_checkpoints: bool) -> Self {
         let is_guided = options.seeds.is_none_or(|seeds| seeds.last == u64::MAX);
         Mode {
             has_checkpoints,
             is_guided,
+            stop: None,
         }
     }
 }
@@ -39,8 +58,9 @@ impl Mode {
 /// Implements [`run_campaign`], and also returns the campaign's final state.
 pub(super) fn run_with(
     options: &CampaignOptions,
-    mode: Mode,
+    mode: Mode<'_>,
     log: &mut dyn Write,
+    on_failure: &mut dyn FnMut(&NewFailure),
 ) -> Result<(CampaignEnd, Campaign), String> {
     let dir = match &options.out {
         // `--resume` requires an existing campaign, unless the options specify both a shard and
@@ -68,7 +88,7 @@ pub(super) fn run_with(
             return Err(reason);
         }
     };
-    let stop = Stop::on_signals()?;
+    let stop = mode.stop.cloned().map_or_else(Stop::on_signals, Ok)?;
     let corpus = campaign.corpus.as_ref();
     let config = WorkerConfig {
         scenarios: campaign.spec.scenarios.clone(),
@@ -92,7 +112,7 @@ pub(super) fn run_with(
         campaign.remove_corpus_additions(&dir)?;
     }
     let broken = campaign
-        .execute_runs(&dir.path, options, &config, &stop, log)
+        .execute_runs(&dir.path, options, &config, &stop, log, on_failure)
         .err();
     let cut_short = campaign.early_end_reason(options, &stop, broken.as_deref());
     // Write the summary even after an error, so that the results so far are not lost.

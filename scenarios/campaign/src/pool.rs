@@ -1,12 +1,12 @@
 //! The process pool, which executes the runs of campaigns, hunts and the shrinker.
 //!
 //! Each worker has a supervisor thread. A run that exceeds its wall-clock limit is `hung`, and a
-//! run whose worker exits is `crashed`. Both are recorded like any other result, and a new worker
-//! takes over. A worker has a memory limit on Linux, and exits when its supervisor does. A run that
-//! the machine disturbs is repeated instead, and never recorded.
+//! run whose worker exits is `crashed`, or `undecided` at the memory limit, which only Linux has.
+//! These are recorded like any other result, and a new worker takes over. A worker exits when its
+//! supervisor does. A run that the machine disturbs is repeated instead, and never recorded.
 
 use super::files::is_saved;
-use super::record::{FailureRecord, HUNG, RunRecord};
+use super::record::{FailureRecord, RunRecord};
 use super::seeds::Item;
 use super::stop::Stop;
 use super::worker::{Executed, Guidance, Request, Response};
@@ -22,7 +22,6 @@ use std::time::{Duration, Instant};
 use zabsim_driver::internal::Deadline;
 use zabsim_format::internal::format::Scenario;
 use zabsim_support::clock;
-use zabsim_types::internal::run::Verdict;
 
 /// A run to execute.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -173,12 +172,9 @@ impl<'a> Pool<'a> {
                     return Err(format!("unexpected response from a worker: {other:?}"));
                 }
                 Outcome::TimedOut => {
-                    let failure = timeout_failure(config.watchdog);
-                    line_without_report(job.item, started, HUNG, failure).into()
+                    line_without_report(job.item, started, timeout_failure(config.watchdog)).into()
                 }
-                Outcome::Exited(exit) => {
-                    line_without_report(job.item, started, Verdict::Crashed.word(), exit).into()
-                }
+                Outcome::Exited(exit) => line_without_report(job.item, started, exit).into(),
                 // The run is not journaled, so a resumed campaign executes it again.
                 Outcome::Stopped => return Ok(()),
             };
@@ -231,16 +227,11 @@ pub(super) fn save(
 }
 
 /// Builds the journal line of a run that produced no report, because it hung or its worker exited.
-fn line_without_report(
-    item: Item,
-    started: Instant,
-    verdict: &str,
-    failure: WorkerFailure,
-) -> RunRecord {
+fn line_without_report(item: Item, started: Instant, failure: WorkerFailure) -> RunRecord {
     RunRecord {
         scenario: item.scenario,
         seed: item.seed,
-        verdict: verdict.to_string(),
+        verdict: failure.verdict.to_string(),
         wall_ms: started.elapsed().as_millis() as u64,
         failure: Some(FailureRecord::new(failure.fingerprint, failure.message)),
         ..RunRecord::default()

@@ -1,4 +1,5 @@
-//! Reports a campaign's progress, as a progress bar on a terminal or as periodic log lines.
+//! Reports a campaign's progress, as a progress bar on a terminal or as periodic log lines, and
+//! each distinct failure as soon as it is found.
 
 use super::totals::Totals;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -29,6 +30,15 @@ pub(super) struct Goal {
 pub(super) struct ResumePoint {
     pub(super) runs: u64,
     pub(super) elapsed_ms: u64,
+}
+
+/// The first run with a distinct failure.
+#[derive(Clone, Debug)]
+pub struct NewFailure {
+    /// The failed check and its message.
+    pub summary: String,
+    /// The command that reproduces the run.
+    pub command: String,
 }
 
 /// A rate-limited progress reporter.
@@ -85,6 +95,17 @@ impl<'a> Progress<'a> {
             None => {
                 let _ = writeln!(self.log, "{}% {line}", position * 100 / PROGRESS_MAX);
             }
+        }
+    }
+
+    /// Prints a failure above the progress bar, without a rate limit.
+    pub(super) fn announce(&mut self, NewFailure { summary, command }: &NewFailure) {
+        let summary = summary.replace('\n', "\n           ");
+        let text = format!("Found      {summary}\nReproduce  {command}");
+        let mut print = || _ = writeln!(self.log, "{text}").and_then(|()| self.log.flush());
+        match &self.bar {
+            Some(bar) => bar.suspend(print),
+            None => print(),
         }
     }
 

@@ -5,9 +5,11 @@ use super::run_metrics::Metrics;
 use super::seeds::hex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use zabsim_driver::internal::Symptoms;
 use zabsim_simulator::internal::guide::Strategy;
 use zabsim_simulator::internal::seed_text;
+use zabsim_support::atomic_file::replace;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::internal::circumstances::Circumstances;
@@ -187,5 +189,12 @@ impl Derived {
     /// Returns the path of the scenario, relative to the campaign's directory.
     pub(super) fn file(self) -> String {
         format!("{DERIVED}/{}.toml", seed_text(self.id))
+    }
+
+    /// Writes the scenario into the campaign's directory.
+    pub(super) fn write(self, campaign_dir: &Path, toml: &str) -> Result<(), String> {
+        // `replace` reports a missing directory.
+        let _ = std::fs::create_dir(campaign_dir.join(DERIVED));
+        replace(&campaign_dir.join(self.file()), toml)
     }
 }

@@ -88,11 +88,11 @@ pub(super) struct SummaryAdditions {
     pub(super) properties: BTreeMap<String, PropertyCounts>,
 }
 
-/// The contents of `summary.json`.
+/// A released summary with its additions.
 #[derive(Serialize)]
-struct StoredSummary<'a> {
+struct StoredSummary<S> {
     #[serde(flatten)]
-    summary: &'a Summary,
+    summary: S,
     #[serde(flatten)]
     additions: SummaryAdditions,
 }
@@ -106,13 +106,14 @@ impl Results {
         )
     }
 
-    /// Writes the files in `dir`, each atomically. `summary.txt` ends with `notes` and the warnings.
-    pub(super) fn write(&self, dir: &Path, notes: &str) -> Result<(), String> {
-        let Results {
-            summary,
-            insights,
-            warnings,
-        } = self;
+    /// Returns the contents of `summary.json`, which `--json` prints too.
+    pub fn stored_summary(&self) -> impl Serialize {
+        self.with_additions(&self.summary)
+    }
+
+    /// Returns a released `summary` of these results, with the keys that it has no fields for.
+    pub fn with_additions(&self, summary: impl Serialize) -> impl Serialize {
+        let insights = &self.insights;
         let groups = insights
             .failures
             .iter()
@@ -129,7 +130,17 @@ impl Results {
                 .collect(),
             properties: insights.properties.clone(),
         };
-        let (stored, coverage) = (StoredSummary { summary, additions }, &insights.coverage);
+        StoredSummary { summary, additions }
+    }
+
+    /// Writes the files in `dir`, each atomically. `summary.txt` ends with `notes` and the warnings.
+    pub(super) fn write(&self, dir: &Path, notes: &str) -> Result<(), String> {
+        let Results {
+            summary,
+            insights,
+            warnings,
+        } = self;
+        let (stored, coverage) = (self.stored_summary(), &insights.coverage);
         for (name, is_empty, json) in [
             (
                 WARNINGS,

@@ -187,6 +187,7 @@ fn to_attempt(
     let WorkerFailure {
         fingerprint,
         message,
+        ..
     } = failure;
     if target.is_some_and(|target| *target != fingerprint) {
         return Attempt::Otherwise(None);

@@ -2,7 +2,8 @@
 //!
 //! After the first signal, the process finishes its current work and prints its results. A later
 //! signal makes the process exit immediately, which loses no more than SIGKILL would. Signals in
-//! quick succession count as one, because `timeout` signals both the process and its group.
+//! quick succession count as one, because `timeout` signals both the process and its group. A signal
+//! that the parent process ignores, as `nohup` does, stays ignored.
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::sync::Arc;
@@ -16,17 +17,29 @@ const SIGNALS: [i32; 2] = [SIGINT, SIGTERM];
 
 /// A shared flag that requests a shutdown.
 #[derive(Clone, Debug, Default)]
-pub struct Stop(Arc<AtomicBool>);
+pub struct Stop {
+    flag: Arc<AtomicBool>,
+    /// Another request that implies this one.
+    outer: Option<Box<Stop>>,
+}
 
 impl Stop {
     /// Returns whether a stop was requested.
     pub fn is_set(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+        self.flag.load(Ordering::Relaxed) || self.outer.as_deref().is_some_and(Stop::is_set)
     }
 
     /// Requests a stop.
     pub fn set(&self) {
-        self.0.store(true, Ordering::Relaxed);
+        self.flag.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns a flag for a part of the work. This flag sets it too, but not the reverse.
+    pub(super) fn inner(&self) -> Stop {
+        Stop {
+            flag: Arc::default(),
+            outer: Some(Box::new(self.clone())),
+        }
     }
 
     /// Installs signal handlers and returns the flag that they set.
@@ -41,7 +54,7 @@ impl Stop {
 
         let stop = Stop::default();
         let flag = stop.clone();
-        let mut signals = Signals::new(SIGNALS)
+        let mut signals = Signals::new(SIGNALS.into_iter().filter(|it| !is_ignored(*it)))
             .map_err(|error| format!("cannot install signal handlers: {error}"))?;
         std::thread::spawn(move || {
             let mut first: Option<Instant> = None;
@@ -67,14 +80,33 @@ impl Stop {
 
         let stop = Stop::default();
         for signal in SIGNALS {
-            flag::register_conditional_shutdown(signal, 128 + signal, stop.0.clone())
-                .and_then(|_| flag::register(signal, stop.0.clone()))
+            flag::register_conditional_shutdown(signal, 128 + signal, stop.flag.clone())
+                .and_then(|_| flag::register(signal, stop.flag.clone()))
                 .map_err(|error| {
                     format!("cannot install a handler for signal {signal}: {error}")
                 })?;
         }
         Ok(stop)
     }
+}
+
+/// Whether this process ignores `signal`. Asking `sigaction` would need unsafe code.
+#[cfg(unix)]
+fn is_ignored(signal: i32) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|it| it.strip_prefix("SigIgn:"));
+    match mask.and_then(|it| u128::from_str_radix(it.trim(), 16).ok()) {
+        Some(mask) => mask >> (signal - 1) & 1 == 1,
+        None => child_survives(signal),
+    }
+}
+
+/// Whether a child process survives `signal`, which it does if it inherits that it is ignored.
+#[cfg(unix)]
+fn child_survives(signal: i32) -> bool {
+    let mut shell = std::process::Command::new("sh");
+    let status = shell.args(["-c", &format!("kill -{signal} $$")]).status();
+    status.is_ok_and(|it| it.success())
 }
 
 /// Makes a worker ignore the shutdown signals. A signal to a whole group of processes is meant for
@@ -85,4 +117,15 @@ pub(super) fn ignore_shutdown_signals() -> Result<(), String> {
             .map_err(|error| format!("cannot install a handler for signal {signal}: {error}"))?;
     }
     Ok(())
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_child_survives_only_a_signal_that_it_ignores() {
+        assert!(child_survives(signal_hook::consts::SIGURG));
+        assert!(!child_survives(signal_hook::consts::SIGKILL));
+    }
 }

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zabsim_format::internal::corpus::Corpus;
+use zabsim_simulator::internal::account::unmatched_entries;
 use zabsim_simulator::internal::seed_text;
 use zabsim_types::campaign::{
     CAMPAIGN_SCHEMA, SLOWEST_KEPT, ScenarioSummary, SlowRun, Spread, Summary,
@@ -215,7 +216,11 @@ impl Totals {
                 ..self.insights.finish()
             },
             warnings: Warnings {
-                untested: self.unexercised.warnings(),
+                untested: [
+                    self.unexercised.warnings(),
+                    unmatched_entries(&self.properties.accepted, &BTreeMap::new()),
+                ]
+                .concat(),
                 untested_scenarios: self.unexercised.untested(),
                 runs: self.findings.warnings.clone(),
             },
@@ -296,6 +301,11 @@ impl Totals {
     /// Returns the number of runs.
     pub fn runs(&self) -> u64 {
         self.runs
+    }
+
+    /// Returns the number of scenarios that have a run.
+    pub(super) fn scenarios(&self) -> usize {
+        self.scenarios.len()
     }
 
     /// Returns the number of distinct failures.

@@ -3,6 +3,7 @@
 
 use super::control_file;
 use super::cpu_wait::CpuWait;
+use super::record::HUNG;
 use super::spec::CampaignScenario;
 use super::stop::Stop;
 use super::test_failure::TestFailure;
@@ -20,6 +21,7 @@ use zabsim_runner::internal::version::COMMIT;
 use zabsim_support::clock;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::run::Verdict;
 
 /// The interval at which a supervisor thread polls for a stop request. The caller of
 /// `Pool::run_all` receives a tick at the same interval.
@@ -46,6 +48,10 @@ const POLL_TIME_MAX: Duration = Duration::from_millis(300);
 /// The number of trailing bytes kept of a worker's stderr.
 const STDERR_TAIL_BYTES: usize = 4_096;
 
+/// The words with which Rust's runtime reports a failed allocation, before it aborts. A process has
+/// no other way to report one.
+const ALLOCATION_FAILED: &str = "memory allocation of";
+
 /// The configuration and limits of the workers.
 #[derive(Clone, Debug)]
 pub(super) struct WorkerConfig {
@@ -67,6 +73,8 @@ pub(super) struct WorkerConfig {
 
 /// The failure of a run that hung or aborted its worker. Such a run has no report.
 pub(super) struct WorkerFailure {
+    /// The name of the run's verdict.
+    pub(super) verdict: &'static str,
     pub(super) fingerprint: Fingerprint,
     pub(super) message: String,
 }
@@ -78,12 +86,27 @@ pub(super) fn timeout_failure(watchdog: Duration) -> WorkerFailure {
         duration_text(Time::micros(watchdog))
     );
     WorkerFailure {
+        verdict: HUNG,
         fingerprint: Fingerprint::of_cause(
             "watchdog",
             &Cause::new("timeout"),
             EnsemblePhase::Unknown,
         ),
         message,
+    }
+}
+
+/// Describes a run that exhausted the address space of its worker. The programs have their own
+/// processes, so that is no result for them.
+fn memory_failure(memory_mib: u64) -> WorkerFailure {
+    let cause = Cause::new("out-of-memory");
+    WorkerFailure {
+        verdict: Verdict::Undecided.word(),
+        fingerprint: Fingerprint::of_cause("process", &cause, EnsemblePhase::Unknown),
+        message: format!(
+            "zabsim ran out of memory, with a limit of {memory_mib} MiB for each worker\n\
+             hint: raise --memory, or shorten the scenario's `duration`"
+        ),
     }
 }
 
@@ -101,6 +124,8 @@ pub(super) enum Outcome {
 /// The supervisor's handle to a worker process.
 pub(super) struct Worker {
     process: Child,
+    /// The limit of its address space, in MiB.
+    memory_mib: u64,
     /// The TOML of the shrink candidate that the worker last received.
     pub(super) candidate: String,
     /// The worker's stdin. `None` once it is closed, which makes the worker exit.
@@ -216,6 +241,7 @@ impl Worker {
         });
         let mut worker = Worker {
             process,
+            memory_mib: config.memory_mib,
             candidate: String::new(),
             requests,
             responses,
@@ -339,10 +365,11 @@ impl Worker {
             let problem = "a worker cannot start a thread; lower --jobs, or raise --memory";
             return Outcome::Response(Response::Disturbed(problem.into()));
         }
+        if text.contains(ALLOCATION_FAILED) {
+            return Outcome::Exited(memory_failure(self.memory_mib));
+        }
         let cause = if text.contains("has overflowed its stack") {
             Cause::new("stack-overflow")
-        } else if text.contains("memory allocation of") {
-            Cause::new("out-of-memory")
         } else {
             exit_cause(status.ok())
         };
@@ -351,6 +378,7 @@ impl Worker {
             text => format!("the worker crashed ({status_text}); stderr: {text}"),
         };
         Outcome::Exited(WorkerFailure {
+            verdict: Verdict::Crashed.word(),
             fingerprint: Fingerprint::of_cause("process", &cause, EnsemblePhase::Unknown),
             message,
         })
@@ -432,7 +460,8 @@ fn without_thread_ids(text: &str) -> String {
     out
 }
 
-/// Reads `from` to its end, keeping the last [`STDERR_TAIL_BYTES`] bytes.
+/// Reads `from` to its end, keeping the last [`STDERR_TAIL_BYTES`] bytes. Ignores the output after
+/// a failed allocation, because a long backtrace would displace that report.
 fn capture_tail(mut from: impl Read, stderr_tail: &Mutex<Vec<u8>>) {
     let mut bytes = [0; 1_024];
     loop {
@@ -440,6 +469,9 @@ fn capture_tail(mut from: impl Read, stderr_tail: &Mutex<Vec<u8>>) {
             Ok(0) | Err(_) => return,
             Ok(length) => {
                 let mut text = stderr_tail.lock().unwrap_or_else(PoisonError::into_inner);
+                if String::from_utf8_lossy(&text).contains(ALLOCATION_FAILED) {
+                    continue;
+                }
                 text.extend_from_slice(&bytes[..length]);
                 let excess = text.len().saturating_sub(STDERR_TAIL_BYTES);
                 text.drain(..excess);
@@ -451,6 +483,16 @@ fn capture_tail(mut from: impl Read, stderr_tail: &Mutex<Vec<u8>>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_backtrace_does_not_hide_a_failed_allocation() {
+        let lines = "a line of output\n".repeat(STDERR_TAIL_BYTES);
+        let stderr = format!("{lines}memory allocation of 8 bytes failed\n{lines}");
+        let tail = Mutex::default();
+        capture_tail(stderr.as_bytes(), &tail);
+        let tail = String::from_utf8(tail.into_inner().expect("no panic")).expect("valid UTF-8");
+        assert!(tail.contains(ALLOCATION_FAILED) && tail.len() <= STDERR_TAIL_BYTES);
+    }
 
     #[test]
     fn thread_ids_are_removed_from_panic_messages() {

@@ -1,10 +1,10 @@
 //! `zabsim adopt`: saves a failure that has been shrunk to a minimal scenario as a regression
 //! scenario, which must pass once the bug is fixed.
 
+use super::Output;
 use super::cargo_test::{CargoFailure, read_record, text};
 use super::saved_run::{Execution, SavedRun, reject_campaign};
 use super::scenario_setup::warn_of_credentials;
-use super::{MEMORY_MIB, Output};
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
@@ -18,6 +18,7 @@ use zabsim_runner::internal::shrink::{CAUSE_REMARK, SITUATION_REMARK, is_partly_
 use zabsim_runner::internal::stored::legacy_header_describes;
 use zabsim_runner::internal::verify::situation_comment;
 use zabsim_simulator::internal::parse_seed;
+use zabsim_simulator::internal::spec::limits::address_space_mib;
 use zabsim_support::atomic_file::replace;
 
 #[derive(clap::Args)]
@@ -222,7 +223,7 @@ fn attempt(scenario: &Scenario, seed: u64, output: &Output<'_>) -> Result<Attemp
         return Ok(Threads(1).attempt(0, scenario, seed, None));
     }
     let stop = Stop::on_signals()?;
-    let shrink_runs = ShrinkRuns::with_workers(1, MEMORY_MIB, &stop);
+    let shrink_runs = ShrinkRuns::with_workers(1, address_space_mib(), &stop);
     let tried = shrink_runs.attempt(0, scenario, seed, None);
     shrink_runs
         .broken()

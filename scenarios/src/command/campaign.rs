@@ -120,8 +120,8 @@ pub(super) fn print_summary(
     output: &mut Output<'_>,
 ) -> Result<(), String> {
     if json {
-        let json =
-            serde_json::to_string(&outcome.results.summary).map_err(|error| error.to_string())?;
+        let json = serde_json::to_string(&outcome.results.stored_summary())
+            .map_err(|error| error.to_string())?;
         output.print_json(&json);
         let _ = write!(output.log(), "{notes}");
         return Ok(());
@@ -245,8 +245,8 @@ fn parse_options(
         resume: arguments.resume,
         fail_fast: arguments.fail_fast,
         watchdog,
-        memory_mib: arguments.workers.memory,
-        shrink_for: arguments.workers.shrink_for()?,
+        memory_mib: arguments.workers.memory_mib(),
+        shrink_for: arguments.workers.shrink_for(duration)?,
         plants: arguments.plant.clone(),
     })
 }

@@ -78,11 +78,9 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         commands.insert(seed, on_real.reproduce.clone());
         let seed = display_seed(seed);
         let (on_simulated, on_real) = (describe_outcome(&on_simulated), describe_outcome(&on_real));
-        if !output.print(&format!(
+        output.print(&format!(
             "seed {seed}  simulated: {on_simulated}; real: {on_real}\n"
-        )) {
-            return Ok(u8::from(first_difference.is_some()));
-        }
+        ));
     }
     for more in 1..=arguments.extra_seeds {
         if sides.seed_of_real_only_behavior().is_none() {

@@ -104,9 +104,7 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
                     String::new()
                 }
             };
-            if !output.print(&text) {
-                break;
-            }
+            output.print(&text);
             continue;
         }
         let text = match arguments.on {
@@ -123,9 +121,7 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
                 }
             },
         };
-        if !output.print(&text) {
-            break;
-        }
+        output.print(&text);
     }
     let cleanup_error = servers.and_then(|servers| servers.leave().err());
     if let Some(reason) = cleanup_error {

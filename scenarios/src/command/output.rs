@@ -43,8 +43,9 @@ impl<'a> Output<'a> {
 
     /// Prints text with terminal control sequences and CI workflow commands neutralized.
     ///
-    /// Returns false if the write failed, in which case the caller should stop. A closed pipe
-    /// (`zabsim list | head`) is not an error, but any other failure changes the exit code.
+    /// Returns false if the write failed. The caller may then stop, but only once it knows its
+    /// verdict. A closed pipe (`zabsim list | head`) is not an error, but any other failure changes
+    /// the exit code.
     pub(super) fn print(&mut self, text: &str) -> bool {
         self.write(&shown(text))
     }

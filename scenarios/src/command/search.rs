@@ -60,7 +60,9 @@ pub(super) struct Arguments {
 
 pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let duration = arguments.duration.as_deref();
-    let duration = duration.map(|text| positive_duration("--for", text));
+    let duration = duration
+        .map(|text| positive_duration("--for", text))
+        .transpose()?;
     let default_duration = arguments.runs.is_none().then_some(DEFAULT_DURATION);
     let workers = &arguments.workers;
     let scenario = load_scenario(arguments, output)?;
@@ -69,18 +71,19 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         scenario,
         first_seed: parse_seed(&arguments.seed)?,
         runs_max: arguments.runs.map(NonZeroU64::get),
-        duration: duration.transpose()?.or(default_duration),
+        duration: duration.or(default_duration),
         fail_fast: arguments.fail_fast,
         has_checkpoints: !arguments.cold,
         jobs: workers.jobs()?,
-        memory_mib: workers.memory,
-        shrink_for: workers.shrink_for()?,
+        memory_mib: workers.memory_mib(),
+        shrink_for: workers.shrink_for(duration)?,
         out: create_directory(arguments.out.as_deref())?,
     };
     let result = search_campaign(&options, &mut output.log()).and_then(|(summary, ended)| {
         match (arguments.json, summary.failures.is_empty()) {
             (true, _) => {
-                output.print_json(&serde_json::to_string(&summary).map_err(|it| it.to_string())?);
+                let json = serde_json::to_string(&ended.results.with_additions(&summary));
+                output.print_json(&json.map_err(|it| it.to_string())?);
             }
             (false, true) => {
                 output.print(&ended.results.render());

@@ -156,6 +156,11 @@ impl ServedRun<'_> {
 }
 
 pub(super) fn serve(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    // The Python package stops its ensemble with SIGINT, even in a job that ignores that signal.
+    if arguments.until_stdin_closes && output.is_binary {
+        signal_hook::flag::register(signal_hook::consts::SIGINT, std::sync::Arc::default())
+            .map_err(|error| format!("cannot install signal handlers: {error}"))?;
+    }
     let stop = output.stop()?;
     if arguments.until_stdin_closes {
         let stop = stop.clone();

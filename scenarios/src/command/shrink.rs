@@ -4,7 +4,7 @@
 use super::cargo_test::{self, CargoFailure, text};
 use super::saved_run::{Execution, Rerun, SavedRun, campaign_circumstance, lacks_report};
 use super::scenario_setup::select_servers;
-use super::{MEMORY_MIB, Output, cores, options};
+use super::{Output, cores, options};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
@@ -18,6 +18,7 @@ use zabsim_runner::internal::shrink::{
 };
 use zabsim_runner::internal::stored;
 use zabsim_simulator::internal::seed_text;
+use zabsim_simulator::internal::spec::limits::address_space_mib;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -104,7 +105,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         return shrink_with(&failure, file, arguments.budget, &Threads(threads), output);
     }
     let stop = Stop::on_signals()?;
-    let mut shrink_runs = ShrinkRuns::with_workers(threads, MEMORY_MIB, &stop);
+    let mut shrink_runs = ShrinkRuns::with_workers(threads, address_space_mib(), &stop);
     if let Some(watchdog) = watchdog {
         shrink_runs = shrink_runs.with_watchdog(watchdog);
     }

@@ -23,6 +23,9 @@ use zabsim_types::internal::run::Verdict;
 /// The longest time for which an interruption goes unnoticed.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// The longest time for which the command outlives its adapter.
+const SHUTDOWN_LIMIT: Duration = Duration::from_secs(2);
+
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     /// Run this scenario file
@@ -74,12 +77,12 @@ pub(super) fn test(arguments: &Arguments, output: &mut Output<'_>) -> u8 {
 fn stop_with_the_adapter(output: &Output<'_>) -> Result<Stop, Problem> {
     let stop = output.stop().map_err(|it| Problem::Machine(it.into()))?;
     if output.is_binary {
-        thread::spawn(|| {
+        let stop = stop.clone();
+        thread::spawn(move || {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
-            // A campaign has its own flag, which only a signal sets. It may not exist yet.
-            while signal_hook::low_level::raise(signal_hook::consts::SIGTERM).is_ok() {
-                thread::sleep(Duration::from_secs(1));
-            }
+            stop.set();
+            thread::sleep(SHUTDOWN_LIMIT);
+            std::process::exit(Verdict::Undecided.exit_code().into());
         });
     }
     Ok(stop)
@@ -131,6 +134,11 @@ fn run(
     warnings
         .chain(remarks(&test.scenario))
         .for_each(|it| send(Message::warning(it)));
+    // The declared seeds end soon, so an early message would only repeat the result.
+    let send = &mut |message| match message {
+        Message::Found { .. } if !variables.is_search() => {}
+        message => send(message),
+    };
     let mut result = until_stopped(stop, send, {
         let (test, selection, out) = (test.clone(), selection.clone(), arguments.out.clone());
         move |send| seeds::run(&test, coverage.as_ref(), &selection, &out, send)
@@ -148,7 +156,7 @@ fn run(
             .max()
             .map_or(1, |it| it.wrapping_add(1));
         let out = arguments.out.join("campaign");
-        search::run(&test, first, left, &out, &mut result, send)
+        search::run(&test, (first, left), &out, stop, &mut result, send)
             .map_err(|it| Problem::Machine(it.into()))?;
         if result.outcome == Status::Passed && stop.is_set() {
             result.outcome = Status::Interrupted;

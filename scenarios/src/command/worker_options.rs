@@ -1,11 +1,12 @@
 //! The options of the worker processes that `campaign` and `search` share.
 
+use super::cores;
 use super::options::positive_duration;
-use super::{MEMORY_MIB, cores};
 use std::num::NonZeroUsize;
 use std::time::Duration;
 use zabsim_campaign::CampaignScenario;
 use zabsim_campaign::internal::parse_scenario;
+use zabsim_simulator::internal::spec::limits::address_space_mib;
 
 /// Upper limit for `--jobs`. A larger value is probably a typo.
 const JOBS_MAX: usize = 1_024;
@@ -23,18 +24,14 @@ pub(super) struct WorkerArguments {
     /// or 30m with programs or real servers]
     #[arg(long, value_name = "TIME")]
     watchdog: Option<String>,
-    /// Limit each worker's address space to this number of MiB (Linux only)
-    #[arg(
-        long,
-        value_name = "MIB",
-        default_value_t = MEMORY_MIB,
-        value_parser = clap::value_parser!(u64).range(256..)
-    )]
-    pub(super) memory: u64,
+    /// Limit each worker's address space to this number of MiB (Linux only) [default: 8192, or
+    /// more with a higher ZABSIM_HISTORY_LIMIT_MIB]
+    #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u64).range(256..))]
+    memory: Option<u64>,
     /// Spend at most this total time at the end on shrinking the smallest run of each distinct
-    /// failure
-    #[arg(long, value_name = "TIME", default_value = "5m")]
-    shrink_for: String,
+    /// failure [default: 5m, or half of a shorter --for, but at least 10s]
+    #[arg(long, value_name = "TIME")]
+    shrink_for: Option<String>,
     /// Skip shrinking. You can run `zabsim shrink` later
     #[arg(long, conflicts_with = "shrink_for")]
     no_shrink: bool,
@@ -61,11 +58,41 @@ impl WorkerArguments {
         }
     }
 
-    /// Returns the total time limit for shrinking, which is zero with `--no-shrink`.
-    pub(super) fn shrink_for(&self) -> Result<Duration, String> {
-        match self.no_shrink {
-            true => Ok(Duration::ZERO),
-            false => positive_duration("--shrink-for", &self.shrink_for),
+    /// Returns the address space limit of each worker, in MiB.
+    pub(super) fn memory_mib(&self) -> u64 {
+        self.memory.unwrap_or_else(address_space_mib)
+    }
+
+    /// Returns the total time limit for shrinking, which is zero with `--no-shrink`. `duration` is
+    /// the value of `--for`, which the default must not exceed by much.
+    pub(super) fn shrink_for(&self, duration: Option<Duration>) -> Result<Duration, String> {
+        let (shortest, longest) = (Duration::from_secs(10), Duration::from_secs(5 * 60));
+        match &self.shrink_for {
+            _ if self.no_shrink => Ok(Duration::ZERO),
+            Some(text) => positive_duration("--shrink-for", text),
+            None => Ok(duration.map_or(longest, |it| (it / 2).clamp(shortest, longest))),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::{Args, Command, FromArgMatches};
+
+    fn parse(options: &[&str]) -> WorkerArguments {
+        let command = WorkerArguments::augment_args(Command::new("test").no_binary_name(true));
+        WorkerArguments::from_arg_matches(&command.get_matches_from(options)).expect("valid")
+    }
+
+    #[test]
+    fn a_short_campaign_shrinks_briefly_unless_it_has_its_own_limit() {
+        let seconds = |options, for_s: Option<u64>| {
+            let limit = parse(options).shrink_for(for_s.map(Duration::from_secs));
+            limit.expect("valid").as_secs()
+        };
+        let defaults = [None, Some(1), Some(40), Some(8 * 3_600)].map(|it| seconds(&[], it));
+        assert_eq!(defaults, [300, 10, 20, 300]);
+        assert_eq!(seconds(&["--shrink-for", "1h"], Some(40)), 3_600);
     }
 }

@@ -52,8 +52,9 @@ pub fn search_campaign(
     let mode = Mode {
         has_checkpoints: options.has_checkpoints,
         is_guided: true,
+        stop: None,
     };
-    let (mut ended, campaign) = run_with(&campaign_options, mode, log)?;
+    let (mut ended, campaign) = run_with(&campaign_options, mode, log, &mut |_| {})?;
     let mut summary = summarize(&campaign, &ended)?;
     let has_failed_fast = options.fail_fast && !summary.failures.is_empty();
     summary.is_interrupted = ended.results.summary.cut_short.is_some() && !has_failed_fast;

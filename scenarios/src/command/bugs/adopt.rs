@@ -1,7 +1,7 @@
 //! `zabsim bugs adopt`: shrinks runs that detected an injected bug into scripts, which are small
 //! scenarios that expose the bug with most seeds.
 
-use super::super::{MEMORY_MIB, Output, cores, require_directory};
+use super::super::{Output, cores, require_directory};
 use super::resolve_names;
 use crate::bug_catalog::home_scenarios;
 use crate::bug_catalog::make_script::{ExposingRun, Script, script};
@@ -14,6 +14,7 @@ use zabsim_campaign::{ShrinkRuns, Stop};
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::{self, LIBRARY};
 use zabsim_runner::internal::shrink::{Attempt, Runner};
+use zabsim_simulator::internal::spec::limits::address_space_mib;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::internal::run::Verdict;
 
@@ -62,7 +63,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let stop = Stop::on_signals()?;
     let shrink_runs = ShrinkRuns::with_workers(
         arguments.jobs.map_or_else(cores, usize::from),
-        MEMORY_MIB,
+        address_space_mib(),
         &stop,
     );
     let mut unscripted = Vec::new();

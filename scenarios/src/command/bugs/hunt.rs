@@ -1,7 +1,7 @@
 //! `zabsim bugs hunt`: measures how many seeds it takes to detect each injected bug. The seeds are
 //! split into nine ranges, and the result is the median over the ranges.
 
-use super::super::{MEMORY_MIB, Output, cores, require_directory};
+use super::super::{Output, cores, require_directory};
 use super::resolve_names;
 use crate::bug_catalog::home_scenarios;
 use crate::bug_catalog::results::{FILE, Measurement, Results};
@@ -13,6 +13,7 @@ use zabsim_bugs::internal::Bug;
 use zabsim_campaign::{CampaignScenario, Catch, Hunt, MAJORITY, RANGES, Stop};
 use zabsim_runner::internal::run::display_seed;
 use zabsim_runner::internal::version::COMMIT;
+use zabsim_simulator::internal::spec::limits::address_space_mib;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -188,7 +189,7 @@ fn hunt_one(
         seeds,
         enough: if arguments.first { 1 } else { MAJORITY },
         jobs: arguments.jobs.map_or_else(cores, usize::from),
-        memory_mib: MEMORY_MIB,
+        memory_mib: address_space_mib(),
         watchdog: Duration::from_secs(arguments.watchdog),
     };
     hunt.run(stop, &mut |tried, ranges| {

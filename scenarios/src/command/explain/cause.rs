@@ -8,7 +8,7 @@ mod tests;
 mod text;
 
 use crate::command::saved_run::{Rerun, SavedRun};
-use crate::command::{MEMORY_MIB, Output, cores};
+use crate::command::{Output, cores};
 use std::path::Path;
 use zabsim_campaign::ShrinkRuns;
 use zabsim_runner::internal::cause::{
@@ -16,6 +16,7 @@ use zabsim_runner::internal::cause::{
 };
 use zabsim_runner::internal::run::{Finished, RunSettings, run_scenario, shell_word};
 use zabsim_runner::internal::shrink::{Runner, Threads};
+use zabsim_simulator::internal::spec::limits::address_space_mib;
 use zabsim_support::atomic_file;
 
 /// The name of the saved branch in the run's directory.
@@ -67,7 +68,7 @@ pub(super) fn explain(
     let jobs = options.jobs.map_or_else(cores, usize::from);
     let stop = output.stop()?;
     let (workers, threads) = (
-        ShrinkRuns::with_workers(jobs, MEMORY_MIB, &stop),
+        ShrinkRuns::with_workers(jobs, address_space_mib(), &stop),
         Threads(jobs),
     );
     // A library caller has no `zabsim` binary to spawn as a worker, and a worker would not

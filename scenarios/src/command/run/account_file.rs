@@ -51,8 +51,8 @@ pub(super) fn run_range(
         if finished.report.as_expected {
             append(result, file)?;
         }
-        let may_continue = output.print_json(&json(finished)?) && finished.report.as_expected;
-        Ok((!may_continue).then(|| exit_code(finished)))
+        output.print_json(&json(finished)?);
+        Ok((!finished.report.as_expected).then(|| exit_code(finished)))
     };
     let mut end = None;
     let summary = run_set(test, selection, test.options(), &mut |event| {

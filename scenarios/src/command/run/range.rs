@@ -14,8 +14,8 @@ use zabsim_simulator::internal::short_seed;
 use zabsim_support::clock;
 use zabsim_types::internal::run::Verdict;
 
-/// Prints the unexpected results of a range of seeds, and a summary. Returns the exit code of the
-/// first unexpected result, or else that of the set.
+/// Prints the unexpected results of a range of seeds, a command for each distinct failure, and a
+/// summary. Returns the exit code of the first unexpected result, or else that of the set.
 pub(super) fn run(
     test: &ScenarioTest,
     selection: &Selection,
@@ -33,7 +33,14 @@ pub(super) fn run(
                     false => Ok(line.is_none_or(|it| output.print(&it))),
                 };
             }
-            Event::Failure(result, _) => {
+            Event::Failure(result, finished) => {
+                // A JSON report has this command too.
+                if !is_json {
+                    output.print(&format!(
+                        "  reproduce: {}\n",
+                        typed(&finished.report.reproduce)
+                    ));
+                }
                 if let Some(it) = result
                     .failure()
                     .filter(|it| it.reason == Reason::NotReproduced)
@@ -44,14 +51,16 @@ pub(super) fn run(
         }
         match is_stdout_open {
             Ok(true) => Continue(()),
+            // Without a reader, only the exit code matters, which the first failure decides.
+            Ok(false) if counts.first_failure.is_none() && output.write_error.is_none() => {
+                Continue(())
+            }
             _ => Break(()),
         }
     });
     let summary = summary.map_err(|error| error.to_string())?;
     let failure_code = counts.first_failure.as_ref().map(|it| it.0);
-    if !is_stdout_open? {
-        return Ok(failure_code.unwrap_or(0));
-    }
+    is_stdout_open?;
     if !is_json {
         let seconds = started.elapsed().as_secs_f64().max(1e-6);
         output.print(&format!(

@@ -5,6 +5,7 @@ use serde::Serialize;
 use std::path::PathBuf;
 use zabsim_driver::internal::{Error, Failure};
 use zabsim_reports::internal::{Detail, render};
+use zabsim_runner::internal::run::shell_word;
 use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::visible::{expand_tabs, shown};
@@ -49,12 +50,24 @@ pub(super) enum Message {
     Warning {
         message: Text,
     },
+    /// A run of a search has just failed. The adapter prints this immediately, because its
+    /// framework may hold the test's result back for hours.
+    Found {
+        message: Text,
+    },
     Failure(FailedRun),
     Error(Problem),
     Result(TestResult),
 }
 
 impl Message {
+    /// `command` reproduces the failure in this process's directory, which may not be the user's.
+    pub(super) fn found(summary: &str, command: &str) -> Message {
+        let directory = shell_word(std::env::current_dir().unwrap_or(".".into()));
+        let message = format!("found {summary}\nreproduce: (cd {directory} && {command})").into();
+        Message::Found { message }
+    }
+
     pub(super) fn warning(message: impl Into<Text>) -> Message {
         Message::Warning {
             message: message.into(),

@@ -1,27 +1,29 @@
 //! Spends the rest of `ZABSIM_FOR` on a guided campaign of a test.
 
 use super::events::{FailedRun, Message, Status, TestResult};
+use crate::command::Output;
 use crate::command::run::report_line;
 use crate::command::saved_run::{Execution, SavedRun};
 use crate::command::scenario_setup::WorkerSetup;
 use crate::command::scenario_test::ScenarioTest;
 use crate::command::worker_options::PROCESSES_WATCHDOG;
-use crate::command::{MEMORY_MIB, Output};
 use std::io::sink;
 use std::path::Path;
 use std::time::Duration;
-use zabsim_campaign::{CampaignOptions, Seeds};
+use zabsim_campaign::internal::run_for_test;
+use zabsim_campaign::{CampaignOptions, Seeds, Stop};
 use zabsim_driver::internal::{Reason, RunResult};
 use zabsim_simulator::internal::NOT_EXERCISED;
+use zabsim_simulator::internal::spec::limits::address_space_mib;
 use zabsim_types::campaign::Failure;
 
 /// Searches from the seed `first` for `duration`, or until a run fails. Replaces the directory
 /// `out` with the campaign. Adds its runs and remarks to `result`.
 pub(super) fn run(
     test: &ScenarioTest,
-    first: u64,
-    duration: Duration,
+    (first, duration): (u64, Duration),
     out: &Path,
+    stop: &Stop,
     result: &mut TestResult,
     send: &mut dyn FnMut(Message),
 ) -> Result<(), String> {
@@ -52,12 +54,14 @@ pub(super) fn run(
         resume: false,
         fail_fast: true,
         watchdog: PROCESSES_WATCHDOG,
-        memory_mib: MEMORY_MIB,
+        memory_mib: address_space_mib(),
         shrink_for: Duration::ZERO,
         plants: Vec::new(),
     };
-    let ended = zabsim_campaign::run(&options, &mut sink())?;
-    let summary = &ended.summary;
+    let ended = run_for_test(&options, stop, &mut |failure| {
+        send(Message::found(&failure.summary, &failure.command));
+    })?;
+    let summary = &ended.results.summary;
     // The test's own seeds decide what was exercised.
     result.outcome = match summary.failures.iter().find(|it| it.check != NOT_EXERCISED) {
         Some(failure) => {

@@ -8,6 +8,7 @@ use zabsim_driver::internal::{
     Event, Job, Options, Outcome, Purpose, RunResult, Selection, SetOutcome, Summary, in_order,
     run_set,
 };
+use zabsim_reports::internal::typed;
 use zabsim_runner::internal::run::{Finished, shell_word};
 use zabsim_simulator::internal::short_seed;
 
@@ -27,7 +28,7 @@ pub(super) fn run(
     };
     let summary = run_set(test, selection, options, &mut |event| {
         match event {
-            Event::Run(result, _) => report_run(result, send),
+            Event::Run(result, finished) => report_run(result, finished, send),
             Event::Failure(result, mut finished) => {
                 let seed = short_seed(result.seed);
                 let saved = replace(&mut finished, out.join(format!("seed-{seed}")), send);
@@ -48,7 +49,7 @@ pub(super) fn run(
     Ok(conclude(summary, send))
 }
 
-fn report_run(result: &RunResult, send: &dyn Fn(Message)) {
+fn report_run(result: &RunResult, finished: &Finished, send: &dyn Fn(Message)) {
     let seed = short_seed(result.seed);
     for warning in &result.warnings {
         send(Message::warning(format!(
@@ -66,6 +67,10 @@ fn report_run(result: &RunResult, send: &dyn Fn(Message)) {
         outcome,
         used_checkpoint: result.has_used_checkpoint,
     });
+    if let Some(failure) = result.failure() {
+        let command = typed(&finished.report.reproduce);
+        send(Message::found(&failure.summary, &command));
+    }
 }
 
 /// Replaces `dir` with a saved run. Returns `None`, after a warning, if that fails.

@@ -11,6 +11,8 @@ mod results;
 mod search;
 mod shrinking;
 mod shutdown;
+#[cfg(unix)]
+mod unattended;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod verdicts;
 
@@ -78,7 +80,13 @@ impl TestDir {
 
     /// Starts `zabsim` with these arguments in the test's directory.
     fn start(&self, arguments: &str) -> Child {
-        let mut command = Command::new(PROGRAM);
+        self.start_with(Command::new(PROGRAM), arguments)
+    }
+
+    /// Like [`Self::start`], for a `command` that executes `zabsim`.
+    fn start_with(&self, mut command: Command, arguments: &str) -> Child {
+        #[cfg(unix)]
+        stop_ignoring_signals();
         command
             .current_dir(self.temp_dir.path())
             .args(arguments.split_whitespace())
@@ -126,6 +134,20 @@ impl TestDir {
         });
         runs.collect()
     }
+}
+
+/// Lets the tests signal zabsim even under `nohup` or in a background job. A child inherits an
+/// ignored signal, but not a handler.
+#[cfg(unix)]
+fn stop_ignoring_signals() {
+    use signal_hook::consts::{SIGHUP, SIGINT};
+    static ONCE: std::sync::Once = std::sync::Once::new();
+    ONCE.call_once(|| {
+        for signal in [SIGHUP, SIGINT] {
+            let always = std::sync::Arc::new(true.into());
+            signal_hook::flag::register_conditional_default(signal, always).expect("a handler");
+        }
+    });
 }
 
 /// Clears the wall-clock measurements, so that two summaries can be compared.

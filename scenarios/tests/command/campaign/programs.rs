@@ -4,6 +4,7 @@ mod checkpoints;
 mod fingerprints;
 mod properties;
 mod reasons;
+mod unattended;
 mod verification;
 
 use super::*;

@@ -81,7 +81,7 @@ fn hangs_panics_and_aborts_are_reported_and_the_campaign_continues() {
         ("panic", "crashed", "panic"),
         ("abort", "crashed", "process"),
         ("overflow", "crashed", "process"),
-        ("eat", "crashed", "process"),
+        ("eat", "undecided", "process"),
     ];
     let mut campaign =
         "campaign small.toml --seeds 1..20 --out night --watchdog 8s --memory 512 --no-shrink"
