@@ -74,6 +74,10 @@ func readEvents(t *testing.T, command *exec.Cmd) (map[string][]event, error) {
 		if _ = json.Unmarshal(line, &e); e.Event != "" {
 			events[e.Event] = append(events[e.Event], e)
 		}
+		if e.Event == "found" {
+			// Without -v, t.Log would wait until the top-level test ends.
+			fmt.Fprintf(stderr, "zabsim: %s: %s\n", t.Name(), e.Message)
+		}
 		if e.Event == "start" && hasTimeout && e.TimeLimitMs > time.Until(timeout).Milliseconds() {
 			isTooLong = true
 			stdin.Close()
@@ -117,6 +121,12 @@ func search(t *testing.T, options Options) (map[string][]event, error) {
 		fmt.Sprint("--jobs=", max(1, runtime.GOMAXPROCS(0)/int(running.Load()))))
 	if err != nil {
 		return nil, err
+	}
+	command.Env = command.Environ()
+	for _, argument := range ownArguments() {
+		if argument.variable != "" {
+			command.Env = append(command.Env, argument.variable+"="+argument.secret)
+		}
 	}
 	return readEvents(t, command)
 }

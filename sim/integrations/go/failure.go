@@ -14,7 +14,7 @@ var plainWord = regexp.MustCompile(`^[\w./=,-]+$`)
 // explanations replace the summaries of the failures whose causes are specific to Go.
 var explanations = map[string]string{
 	"never-started": "error: no host reached Simulate\n" +
-		"hint: hosts inherit no variables or flags, and must find the test under the same name; " +
+		"hint: hosts inherit no variables, and must find the test under the same name; " +
 		"check TestMain and the code before Simulate, or set Options.Environment",
 	"exited-early": "error: a host exited before its function returned\n" +
 		"hint: return from the function instead of calling os.Exit",
@@ -30,8 +30,9 @@ func describeFailure(t *testing.T, failure event) string {
 		text += "last events:\n" + strings.Join(failure.LastEvents, "\n") + "\n\n"
 	}
 	if seed := failure.Seed; seed != "" {
-		text = fmt.Sprintf("seed %s: %sreproduce with: ZABSIM_SEED=%s go test -C %s%s -run %s\n",
-			seed, text, seed, shellWord(packageDirectory), flags(), shellWord(runPattern(t.Name())))
+		text = fmt.Sprintf("seed %s: %sreproduce with: ZABSIM_SEED=%s go test -C %s%s -run %s%s\n",
+			seed, text, seed, shellWord(packageDirectory), flags(), shellWord(runPattern(t.Name())),
+			ownFlags())
 	}
 	if failure.Saved != "" {
 		text += savedRunCommands(failure.Saved)
@@ -57,6 +58,23 @@ func flags() string {
 	}
 	if testing.Short() {
 		text += " -short"
+	}
+	if skip := testFlag("skip"); skip != "" {
+		text += " -skip " + shellWord(skip)
+	}
+	return text
+}
+
+// ownFlags returns the end of the command that passes the test's own arguments, without secrets.
+func ownFlags() (text string) {
+	for index, argument := range ownArguments() {
+		if index == 0 {
+			text = " -args"
+		}
+		text += " " + shellWord(argument.text)
+		if argument.variable != "" {
+			text += `"$` + argument.variable + `"`
+		}
 	}
 	return text
 }

@@ -47,11 +47,6 @@ func projectPath(path string) string {
 	return `"{here}` + literal(rest)[1:]
 }
 
-// runPattern returns the value of -run that selects only test and its subtests.
-func runPattern(test string) string {
-	return "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
-}
-
 // buildFlags returns the flags with which this binary was built.
 func buildFlags() (flags []string) {
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -131,6 +126,7 @@ func renderScenario(name, test, binary string, options Options) string {
 	if options.hasWarmUp() {
 		lines = append(lines, "[warm_up]", "duration = "+quote(warmUpDuration.String()))
 	}
+	lines = append(lines, renderVariables()...)
 	own := Role{Name: mainRole, Copies: options.Copies, Program: options.Program}
 	lines = append(lines, renderRole(own, test, binary, options)...)
 	lines = append(lines, renderDeadlines(options.HeldWithin)...)
@@ -151,14 +147,40 @@ func renderDeadlines(deadlines map[string]time.Duration) (rules []string) {
 	return rules
 }
 
+// hostCommand returns the TOML strings of the command that runs test with the flags of `go test`.
+func hostCommand(test, binary string) []string {
+	// Without -test.v, a test prints its messages only when it ends.
+	words := []string{projectPath(binary), `"-test.v"`,
+		fmt.Sprintf(`"-test.short=%t"`, testing.Short()), `"-test.run"`, literal(runPattern(test))}
+	if skip := testFlag("skip"); skip != "" {
+		words = append(words, literal("-test.skip="+skip))
+	}
+	for _, argument := range ownArguments() {
+		word := literal(argument.text)
+		if argument.variable != "" {
+			word = strings.TrimSuffix(word, `"`) + "{variable:" + argument.variable + `}"`
+		}
+		words = append(words, word)
+	}
+	return words
+}
+
+// renderVariables declares the variables that replace the values of secret flags.
+func renderVariables() (tables []string) {
+	for _, argument := range ownArguments() {
+		if argument.variable != "" {
+			tables = append(tables, "[variables."+argument.variable+"]\nsecret = true")
+		}
+	}
+	return tables
+}
+
 func renderRole(role Role, test, binary string, options Options) []string {
 	lines := []string{
 		"[[program]]",
 		"name = " + quote(role.Name),
 		fmt.Sprint("copies = ", orDefault(role.Copies, 1)),
-		// Without -test.v, a test prints its messages only when it ends.
-		fmt.Sprintf(`run = [%s, "-test.v", "-test.short=%t", "-test.run", %s]`,
-			projectPath(binary), testing.Short(), literal(runPattern(test))),
+		"run = [" + strings.Join(hostCommand(test, binary), ", ") + "]",
 		"environment = { " + environment(test, role.Name, options) + " }",
 	}
 	if role.Name == mainRole && !options.Endless {

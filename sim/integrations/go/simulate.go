@@ -97,6 +97,10 @@ var simulated sync.Map
 // Each host is a process that executes the test from its start, including TestMain, and again after
 // a crash. The code around Simulate therefore runs in the process of `go test` and on every host.
 // These processes share no variables, so put the assertions in function.
+//
+// The hosts get the test's own flags, and the subtest filters of -run and -skip. A saved run stores
+// them, except for the value of a flag such as -db-password or -token. To replay such a run, set
+// that value in a variable such as ZABSIM_FLAG_DB_PASSWORD.
 func Simulate(t *testing.T, options Options, function func(host *Host)) {
 	t.Helper()
 	simulated.Range(func(name, _ any) bool {

@@ -2,6 +2,7 @@
 package project
 
 import (
+	"flag"
 	"os"
 	"os/signal"
 	"syscall"
@@ -90,4 +91,23 @@ func TestCase(t *testing.T) {
 	if os.Getenv("OUTSIDE") != "" {
 		add("missing", options{}, func(*testing.T, host) {})
 	}
+}
+
+var (
+	flawed   = flag.Bool("flawed", false, "fail the subtests of TestFlags")
+	label    = flag.String("label", "", "a part of the failure")
+	password = flag.String("db-password", "", "another part")
+)
+
+func TestFlags(t *testing.T) {
+	options := zabsim.Options{Seeds: 1, Servers: 1, Faults: "calm", Duration: time.Second}
+	zabsim.Simulate(t, options, func(*zabsim.Host) {
+		for _, name := range []string{"first", "second", "third"} {
+			t.Run(name, func(t *testing.T) {
+				if *flawed {
+					t.Errorf("ran %s: %s %s %d", name, *label, *password, len(*password))
+				}
+			})
+		}
+	})
 }
