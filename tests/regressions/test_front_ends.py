@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -72,6 +73,17 @@ def test_several_failures(front_end):
         assert set(seeds) == {"42"}, output
 
 
+def test_a_search_prints_its_failure_before_its_result(front_end):
+    if front_end.keeps_going:
+        pytest.skip("the tests of the command and of Cargo cover this")
+    outcome, output = run(front_end, "Fails", {"SEEDS": "42..53"})
+    found = re.search(r"zabsim: .*: found program: .*\nreproduce: (.*)", output)
+    assert outcome == "failed" and found and found.end() < output.index("reproduce with"), output
+    again = subprocess.run(
+        ["sh", "-c", f'zabsim() {{ "$ZABSIM" "$@"; }}; {found[1]}'], capture_output=True, text=True)
+    assert again.returncode == 5 and "seed 42" in again.stdout, again
+
+
 def test_each_printed_entry_accepts_one_of_two_failures(front_end):
     variables = {"SEEDS": "42..47", "FOR": "1h"}
     for _ in range(2):
@@ -85,6 +97,14 @@ def test_each_printed_entry_accepts_one_of_two_failures(front_end):
             file.write(entry[0])
     outcome, output = run(front_end, "Accepts", variables)
     assert outcome == "passed" and "TODO: explain" in output, output
+    assert "matched no violation" not in output, output
+
+    entries = front_end.directory / "accepted.toml"
+    correct = entries.read_text()
+    entries.write_text(correct.replace('"program"', '"progrem"'))
+    outcome, output = run(front_end, "Accepts", variables)
+    entries.write_text(correct)
+    assert outcome == "failed" and "entry matched no violation: progrem" in output, output
 
 
 def read_proc(pid, name):

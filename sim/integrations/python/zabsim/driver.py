@@ -8,6 +8,7 @@ import os
 import subprocess
 import tempfile
 from collections import defaultdict
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -19,8 +20,13 @@ EVENTS_VERSION = 1
 USAGE = 2
 
 
-def run(arguments: list[str], cwd: Path) -> dict[str, list[dict[str, Any]]]:
-    """Return the command's events by their names. They include a result."""
+def run(
+    arguments: list[str], cwd: Path, announce: Callable[[str], None]
+) -> dict[str, list[dict[str, Any]]]:
+    """Return the command's events by their names. They include a result.
+
+    `announce` receives the message of a failure as soon as a search finds it.
+    """
     zabsim = os.path.abspath(command())
     events = defaultdict(list)
     with tempfile.TemporaryFile() as log:
@@ -34,6 +40,8 @@ def run(arguments: list[str], cwd: Path) -> dict[str, list[dict[str, Any]]]:
                 with contextlib.suppress(ValueError, TypeError, KeyError):
                     event = json.loads(line)
                     events[event["event"]].append(event)
+                    if event["event"] == "found":
+                        announce(event["message"])
         if "result" in events:
             return events
         if process.returncode == USAGE and not events:

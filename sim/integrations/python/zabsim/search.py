@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import hashlib
 import os
 import re
 import shlex
+import sys
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -31,6 +34,13 @@ def _seed_list(seeds: Sequence[int]) -> str:
     return ",".join(map(str, seeds))
 
 
+def _announce(item: pytest.Function, message: str) -> None:
+    """Print past pytest's capture. A worker of xdist has only its stderr for that."""
+    capture = item.config.pluginmanager.getplugin("capturemanager")
+    with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
+        print(f"\nzabsim: {item.name}: {message}", file=sys.stderr, flush=True)
+
+
 def _search(
     simulation: Simulation, item: pytest.Function, arguments: Mapping[str, object]
 ) -> dict[str, list[dict[str, Any]]]:
@@ -49,8 +59,9 @@ def _search(
     options = [str(scenario), f"--seeds={_seed_list(simulation.seeds)}", f"--out={directory}"]
     if workers := os.environ.get("PYTEST_XDIST_WORKER_COUNT"):
         options.append(f"--jobs={max(1, (os.cpu_count() or 1) // int(workers))}")
+    announce = functools.partial(_announce, item)
     if not (coverage := host_coverage.active(item)):
-        return driver.run(options, root)
+        return driver.run(options, root, announce)
     # Tracing changes a run's timing, and a failing seed must also reproduce without `--cov`.
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
         recording, traced = Path(scratch, "arcs.jsonl"), Path(scratch, "traced.toml")
@@ -58,7 +69,7 @@ def _search(
         text = render(name, simulation._replace(environment=variables), item, arguments)
         traced.write_text(text, encoding="utf-8")
         recording.touch()
-        events = driver.run([*options, f"--coverage={traced}"], root)
+        events = driver.run([*options, f"--coverage={traced}"], root, announce)
         host_coverage.save(coverage, recording, item)
     return events
 

@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
+import java.util.function.Consumer;
 
 /** Starts {@code zabsim test}, which runs a test's seeds and decides the result. */
 final class Driver {
@@ -37,8 +38,12 @@ final class Driver {
         return System.getProperty(name, System.getenv().getOrDefault(name, "")).strip();
     }
 
-    /** Returns the command's events, which include a result. Writes its stderr to {@code log}. */
-    static Events run(List<String> arguments, Path log) throws IOException, InterruptedException {
+    /**
+     * Returns the command's events, which include a result. Writes its stderr to {@code log}, and
+     * passes the message of a failure to {@code announce} as soon as a search finds it.
+     */
+    static Events run(List<String> arguments, Path log, Consumer<String> announce)
+            throws IOException, InterruptedException {
         var builder = new ProcessBuilder(Binary.find(), "test", "--events=" + EVENTS_VERSION);
         builder.command().add("--finish-seeds");
         builder.command().addAll(arguments);
@@ -48,7 +53,7 @@ final class Driver {
         Process process = start(builder.redirectError(log.toFile()));
         try {
             // Reading a pipe ignores the interrupt with which JUnit enforces a timeout.
-            var reader = new FutureTask<>(() -> read(process));
+            var reader = new FutureTask<>(() -> read(process, announce));
             new Thread(reader, "zabsim-events").start();
             Events events = reader.get();
             int code = process.waitFor();
@@ -68,12 +73,17 @@ final class Driver {
         }
     }
 
-    private static Events read(Process process) throws IOException {
+    private static Events read(Process process, Consumer<String> announce) throws IOException {
         List<Object> events = new ArrayList<>();
         try (BufferedReader in = process.inputReader(StandardCharsets.UTF_8)) {
             // A wrapper script may print other lines, and a kill may truncate the last one.
             in.lines().filter(line -> line.startsWith("{") && line.endsWith("}"))
-                .forEach(line -> events.add(Json.parse(line)));
+                .map(Json::parse).forEach(event -> {
+                    events.add(event);
+                    if ("found".equals(Json.get(event, "event"))) {
+                        announce.accept((String) Json.get(event, "message"));
+                    }
+                });
         }
         return new Events(events);
     }

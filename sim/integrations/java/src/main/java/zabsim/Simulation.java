@@ -36,7 +36,7 @@ final class Simulation {
             delete(recordings);
             arguments.add("--coverage=" + writeScenario(recordings, jacoco));
         }
-        Driver.Events events = Driver.run(arguments, runs.resolve("output.txt"));
+        Driver.Events events = Driver.run(arguments, runs.resolve("output.txt"), this::log);
         if (!jacoco.isEmpty()) {
             try {
                 Coverage.merge(recordings);
