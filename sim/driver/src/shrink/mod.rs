@@ -302,6 +302,12 @@ impl<S: Subject> Shrinker<'_, S> {
         found.map(|found| self.accept(found)).is_some()
     }
 
+    /// Accepts `candidate` if it fails with `seed`. It need not be derived from the best scenario.
+    pub fn try_unrelated(&mut self, candidate: S, seed: u64) -> bool {
+        let found = self.search.first_failing(&[candidate], seed, 1);
+        found.map(|found| self.accept(found)).is_some()
+    }
+
     fn accept(&mut self, found: Found<S>) {
         self.best = found;
         self.report();
