@@ -23,8 +23,8 @@ pub(super) struct Reporter {
     source: OnceCell<Option<String>>,
     /// Whether the warning about unchecked clients has been printed.
     has_warned: Cell<bool>,
-    /// The summary of the call's failure, if it repeats that of an earlier call.
-    pub(super) repeated_failure: Cell<Option<String>>,
+    /// Whether the call's failure repeats that of an earlier call.
+    pub(super) has_repeated_failure: Cell<bool>,
 }
 
 /// The ways to find a run again.
@@ -56,7 +56,7 @@ impl Reporter {
             location,
             source: OnceCell::new(),
             has_warned: Cell::new(false),
-            repeated_failure: Cell::new(None),
+            has_repeated_failure: Cell::new(false),
         }
     }
 
@@ -123,12 +123,15 @@ impl Reporter {
             ),
             None => (report.verdict.word(), "no check failed".to_string()),
         };
-        let timeline = events::leading_to_failure(report, &names);
+        let timeline = match events::leading_to_failure(report, &names).join("\n") {
+            none if none.is_empty() => none,
+            lines => format!("\nevents that led to it:\n{lines}"),
+        };
         let (seed, command) = (short_seed(case.seed), &address.command);
         let mut full = format!(
-            "seed {seed}: {word}\n{}\nevents that led to it:\n{}\nreproduce with: {command}",
+            "seed {seed}: {word}\n{}{}\nreproduce with: {command}",
             shown(&violation),
-            shown(&timeline.join("\n")),
+            shown(&timeline),
         );
         let script = case.listed(outcome).script();
         let mut record = Record::new(&self.test, script, case.failure(outcome).as_ref());
@@ -206,8 +209,11 @@ impl Reporter {
     }
 
     /// Returns a warning if a passing run used what looks like a lock without claiming it, or
-    /// checked nothing about its clients.
+    /// checked nothing about its clients. A model of its own counts as a check of both.
     fn unchecked(&self, outcome: &RunOutcome) -> Option<String> {
+        if !outcome.test.checks.is_empty() {
+            return None;
+        }
         if let Some(lock) = unchecked_lock(&outcome.report, &outcome.history) {
             return Some(format!(
                 "{lock} looks like a lock, but mutual exclusion was not checked\n\
@@ -218,7 +224,7 @@ impl Reporter {
             .source
             .get_or_init(|| source(self.location))
             .as_deref()?;
-        (outcome.test.checks.is_empty() && checks_no_client(source, &outcome.history)).then(|| {
+        checks_no_client(source, &outcome.history).then(|| {
             format!(
                 "only the servers were checked, because {} has no assertion and no client made \
                  a claim",

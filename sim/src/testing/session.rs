@@ -56,10 +56,9 @@ impl Session<'_> {
         let reporter = Reporter::new(call::begin(Location::caller()), Location::caller());
         warnings.iter().for_each(|it| reporter.warn(it));
         let result = self.dispatch(&reporter, declared);
-        if let (Err(message), Some(line)) = (&result, reporter.repeated_failure.take()) {
+        if let (Err(message), true) = (&result, reporter.has_repeated_failure.get()) {
             // The caller has caught the same failure before. proptest does so while it shrinks an
             // input, and prints the last message itself.
-            reporter.print(&line);
             resume_unwind(Box::new(message.clone()));
         }
         or_fail(result);
@@ -330,7 +329,7 @@ fn replace_repeated(reporter: &Reporter, result: &RunResult, failure: Failure) {
         // A run that cannot be deleted only takes space.
         let _ = std::fs::remove_dir_all(directory);
     }
-    reporter.repeated_failure.set(Some(failure.line));
+    reporter.has_repeated_failure.set(true);
 }
 
 /// Lists a search's distinct failures, given the seed and a line for each.

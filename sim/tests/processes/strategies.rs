@@ -47,3 +47,25 @@ fn a_correct_lock_survives_generated_faults() {
         },
     );
 }
+
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    #[ignore = "runs as a child process"]
+    fn under_the_macro(seed: u64, number in 0..1_000) {
+        zabsim::check([seed], |_| async move { assert!(number < 377, "too large") });
+    }
+}
+
+/// The first failure is printed before zabsim can know that proptest will shrink it.
+#[test]
+fn the_macro_prints_only_the_first_and_the_last_failure() {
+    let output = output_of("strategies::under_the_macro", &[]);
+    assert_eq!(output.matches("too large").count(), 2, "{output}");
+    let saved = output
+        .lines()
+        .filter_map(|line| line.split_once("zabsim explain "));
+    let kept = saved.filter(|(_, directory)| std::path::Path::new(directory).exists());
+    assert_eq!(kept.count(), 1, "{output}");
+}

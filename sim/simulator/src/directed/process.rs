@@ -25,12 +25,13 @@ impl Sim {
     /// Faults pause a process, cut it off, expire its session, lose its requests and replies, and
     /// crash it. A pause stops all its tasks. A crash drops them without any cleanup in ZooKeeper,
     /// and the restart calls `main` again with a new client. Variables that `main` captures survive,
-    /// like a disk.
+    /// like a disk. The process can use the clock and the timers of its client, of
+    /// [`Sim::current`] or of madsim, which all behave the same.
     ///
     /// | Result of `main` | Effect |
     /// | --- | --- |
     /// | `Ok` | The process closes its session and ends |
-    /// | A lost connection or session, or an I/O error, after a fault | It restarts after 1 s |
+    /// | A lost connection or session, or an I/O error, after a fault | It closes its session, and restarts after 1 s |
     /// | Any other error, or a panic | The test fails |
     ///
     /// Processes keep running after the test's body has returned, until the faults have ended. They
