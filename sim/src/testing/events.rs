@@ -50,7 +50,10 @@ pub(super) fn leading_to_failure(report: &RunReport, programs: &[String]) -> Vec
         let (at, what) = (entry.at.to_string(), entry.short_text());
         format!("  {at:>time_width$} {:<name_width$} {what}", entry.who)
     };
-    selected.iter().map(line).collect()
+    // Each client of a process reports its crash.
+    let mut lines = Vec::from_iter(selected.iter().map(line));
+    lines.dedup();
+    lines
 }
 
 /// Whether `entry` can help to explain a violation of the `subjects`. Without subjects, the

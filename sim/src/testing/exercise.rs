@@ -23,6 +23,8 @@ pub(super) struct Exercise {
     processes: BTreeSet<String>,
     /// A resource that a client claimed outside any process.
     unreachable_claim: Option<String>,
+    /// A resource without a holder that no control run could judge.
+    unjudged_vacancy: Option<String>,
     /// The source locations of the partitions that separated nothing.
     idle_partitions: BTreeSet<String>,
     /// Whether each check of the test's own code has examined anything, by its name.
@@ -54,6 +56,9 @@ impl Exercise {
                 HistoryKind::Claim(claim) => Some(claim.what.to_string()),
                 _ => None,
             });
+        }
+        if self.unjudged_vacancy.is_none() {
+            self.unjudged_vacancy.clone_from(&record.unjudged_vacancy);
         }
         self.idle_partitions
             .extend(record.idle_partitions.iter().cloned());
@@ -100,6 +105,13 @@ impl Exercise {
             format!(
                 "random faults cannot reach the client that claims {}\n\
                  hint: run its code in `sim.process`",
+                quoted(what)
+            )
+        }));
+        warnings.extend(self.unjudged_vacancy.iter().map(|what| {
+            format!(
+                "{} has no holder at the end, and the test fails without its faults, so zabsim \
+                 cannot tell whether that is wrong\nhint: set a deadline with `held`",
                 quoted(what)
             )
         }));

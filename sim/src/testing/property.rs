@@ -11,6 +11,7 @@ use super::session::{or_fail, scripted};
 use super::{Setup, Sim, call, requests, store};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use std::cell::RefCell;
 use std::fmt::{self, Debug};
 use std::panic::Location;
 use zabsim_driver::internal::cargo::{Code, REQUEST_VARIABLE, SCRIPT_FILE, TestCall};
@@ -64,6 +65,8 @@ struct Property<'a, S: Strategy<Value = (Setup, T)>, T> {
     reporter: Reporter,
     location: &'static Location<'static>,
     variables: Variables,
+    /// `Ok` once some input has checked its `held` deadlines, or `None` before the first input.
+    deadlines: RefCell<Option<Result<(), String>>>,
 }
 
 /// Implements `strategy::check`.
@@ -80,6 +83,7 @@ pub(crate) fn check<T: Clone + Debug + Sync>(
         reporter: Reporter::new(call::begin(location), location),
         location,
         variables: or_fail(Variables::read()),
+        deadlines: RefCell::default(),
     };
     or_fail(property.dispatch(seeds));
     call::end();
@@ -123,6 +127,9 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         }
         if runs == 0 {
             return Err(zabsim_driver::internal::Error::NoSeeds.to_string());
+        }
+        if self.variables.seed.is_none() {
+            self.deadlines.take().transpose()?;
         }
         self.reporter.print(&format!("{runs} inputs passed"));
         self.reporter.report_exercise(&exercise)
@@ -174,7 +181,11 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
     fn with_code<R>(&self, (setup, input): &(Setup, T), act: impl FnOnce(Code<'_>) -> R) -> R {
         let (closure, test) = (Closure::new(&setup.held, &setup.profile), self.test);
         let create = |sim| test(sim, input.clone());
-        act(&|run| closure.prepare_local(run, &create))
+        let result = act(&|run| closure.prepare_local(run, &create));
+        if *self.deadlines.borrow() != Some(Ok(())) {
+            self.deadlines.replace(Some(closure.require_checked()));
+        }
+        result
     }
 
     /// Runs an input silently.

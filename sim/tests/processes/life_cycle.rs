@@ -175,3 +175,25 @@ fn a_process_that_never_recovers_from_a_fault_fails_the_test() {
         &["app keeps returning an error", "stale lock file"],
     );
 }
+
+#[test]
+fn a_panic_of_a_destructor_fails_the_test() {
+    struct Bomb;
+    impl Drop for Bomb {
+        fn drop(&mut self) {
+            panic!("dropped too early");
+        }
+    }
+    let message = failure(|| {
+        simulate([1], |sim| async move {
+            let process = sim.process("app", |_| async {
+                let _bomb = Bomb;
+                std::future::pending().await
+            });
+            sim.sleep(ms(3_000)).await;
+            process.crash(ms(1_000)).await;
+            Ok(())
+        });
+    });
+    assert_contains(&message, &["app panicked: dropped too early"]);
+}

@@ -24,6 +24,15 @@ fn empty_passes() {
         sim.after_faults().await;
         Ok(())
     });
+    zabsim::simulate([1], |sim| async move {
+        sim.process("app", |client| async move {
+            drop(client.claim("migration"));
+            std::future::pending().await
+        });
+        let leader = sim.crash_leader().await;
+        assert_ne!(sim.leader().await, leader);
+        Ok(())
+    });
     let script = "fault = [{ at = '20s', do = { crash = 'leader' }, label = 'late' }]";
     ensemble(3).script(script).simulate([1], |sim| async move {
         sim.partition(&[&[1, 2, 3], &[1, 2, 3]]).await;
@@ -41,6 +50,7 @@ fn a_test_that_tests_nothing_warns() {
             "no random fault fired",
             "random faults cannot reach the client that claims \"office\"",
             "the scripted fault \"late\" never fired",
+            "\"migration\" has no holder at the end",
             "separates nothing",
             "history:unused has no completed call",
         ],

@@ -103,3 +103,18 @@ fn a_madsim_runtime_cannot_contain_a_simulation() {
     let message = runtime.block_on(async { failure(|| simulate([1], |_| async { Ok(()) })) });
     assert_contains(&message, &["use #[test]"]);
 }
+
+#[test]
+fn a_timeout_of_madsim_restarts_its_process_after_a_fault() {
+    simulate([1], |sim| async move {
+        let process = sim.process("app", |client| async move {
+            loop {
+                madsim::time::timeout(ms(500), client.exists("/")).await??;
+                sleep(ms(100)).await;
+            }
+        });
+        sim.sleep(ms(3_000)).await;
+        process.isolate(ms(2_000)).await;
+        Ok(())
+    });
+}

@@ -69,3 +69,10 @@ fn the_macro_prints_only_the_first_and_the_last_failure() {
     let kept = saved.filter(|(_, directory)| std::path::Path::new(directory).exists());
     assert_eq!(kept.count(), 1, "{output}");
 }
+
+#[test]
+fn a_deadline_that_no_input_checks_is_an_error() {
+    let setup = Just(zabsim::ensemble(3).held("lock", ms(60_000)));
+    let message = failure(|| strategy::check(1..=2, setup, Just(()), |_, ()| async { Ok(()) }));
+    assert_contains(&message, &["was not checked"]);
+}

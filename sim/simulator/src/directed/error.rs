@@ -1,5 +1,6 @@
 //! The error type of a test's body and of its processes.
 
+use crate::environment::executor::is_timeout;
 use std::fmt;
 use std::panic::Location;
 use zabsim_client::ClientError;
@@ -19,13 +20,13 @@ impl Error {
         self.error.downcast_ref()
     }
 
-    /// Whether a fault can cause the error: it, or one of its sources, is an I/O error or the loss
-    /// of a connection or a session.
+    /// Whether a fault can cause the error: it, or one of its sources, is an I/O error, a timeout,
+    /// or the loss of a connection or a session.
     pub(super) fn is_transient(&self) -> bool {
         let mut chain = std::iter::successors(Some(&*self.error), |error| error.source());
         chain.any(|error| match error.downcast_ref() {
             Some(ClientError::ConnectionLoss { .. } | ClientError::SessionExpired) => true,
-            _ => error.is::<std::io::Error>(),
+            _ => error.is::<std::io::Error>() || is_timeout(error),
         })
     }
 }

@@ -145,9 +145,10 @@ fn execute(
             return ending;
         }
         if simulator.has_test_processes() {
-            let control =
-                |until| control_run(local.filter(|_| !is_control)?, (plan, first_seed), until);
-            holders = simulator.finish_processes(&control);
+            let control = local
+                .filter(|_| !is_control)
+                .map(|create| move |until| control_run(create, (plan, first_seed), until));
+            holders = simulator.finish_processes(control.as_ref().map(|run| run as _));
         }
         if !simulator.control.is_halted() && simulator.faults.are_healed() {
             simulator.heal_test();

@@ -31,12 +31,13 @@ impl Sim {
     /// | Result of `main` | Effect |
     /// | --- | --- |
     /// | `Ok` | The process closes its session and ends |
-    /// | A lost connection or session, or an I/O error, after a fault | It closes its session, and restarts after 1 s |
+    /// | A lost connection or session, a timeout or an I/O error, after a fault | It closes its session, and restarts after 1 s |
     /// | Any other error, or a panic | The test fails |
     ///
     /// Processes keep running after the test's body has returned, until the faults have ended. They
     /// must then stop returning errors, and each of their [claims](Client::claim) must get a holder
-    /// again. Names that differ only in a final number, such as `worker-1` and `worker-2`, are
+    /// again. Then zabsim stops them, so await [`ProcessHandle::finished`] if a process must reach its
+    /// end. A process is one holder, even with several clients. Names that differ only in a final number, such as `worker-1` and `worker-2`, are
     /// copies of one program.
     ///
     /// # Panics
@@ -87,6 +88,9 @@ fn check_name(name: &str, existing: &[String]) -> std::result::Result<(), String
     let is_number = |rest: &str| rest.parse::<u32>().is_ok();
     if name == "zookeeper" || name.strip_prefix(['s', 'c']).is_some_and(is_number) {
         return Err("the name belongs to a server or a client\nhint: use another name".into());
+    }
+    if existing.iter().any(|other| other == name) {
+        return Err("it exists\nhint: start each process once, from the test's body".into());
     }
     let stem = without_copy_number(name);
     let selects = |other: &&String| {

@@ -44,6 +44,8 @@ pub(crate) struct Holders {
     resources: BTreeMap<Arc<str>, Resource>,
     /// The names of the processes that have not finished.
     running: Vec<String>,
+    /// Whether one of them waits for ZooKeeper, as a standby does that has never been the holder.
+    pub(crate) has_waiter: bool,
     /// The time from which each resource must be held again.
     since: Time,
 }
@@ -79,6 +81,7 @@ impl Holders {
         Holders {
             resources,
             running,
+            has_waiter: false,
             since,
         }
     }
@@ -92,7 +95,8 @@ impl Holders {
         resource.vacant_since() >= self.since
     }
 
-    fn is_wanted(&self, resource: &Resource) -> bool {
+    /// Whether a copy of a program that has held `resource` is running.
+    pub(crate) fn is_wanted(&self, resource: &Resource) -> bool {
         self.running.iter().any(|name| resource.is_wanted_by(name))
     }
 
@@ -103,7 +107,29 @@ impl Holders {
             .resources
             .iter()
             .map(|(what, resource)| (&**what, resource));
-        resources.filter(|(_, resource)| !self.is_held_again(resource) && self.is_wanted(resource))
+        resources.filter(|(_, resource)| {
+            !self.is_held_again(resource) && (self.has_waiter || self.is_wanted(resource))
+        })
+    }
+
+    /// Whether a resource has outlived all copies of the programs that have held it.
+    pub(crate) fn has_abandoned(&self) -> bool {
+        self.resources
+            .values()
+            .any(|resource| !self.is_wanted(resource))
+    }
+
+    /// Counts the resources that have been held again, and whose names differ from `what` only in
+    /// their numbers. Faults can change which slots or terms are in use.
+    fn count_held_like(&self, what: &str) -> usize {
+        let stem = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "");
+        let alike = self
+            .resources
+            .iter()
+            .filter(|(name, _)| stem(name) == stem(what));
+        alike
+            .filter(|(_, resource)| self.is_held_again(resource))
+            .count()
     }
 
     /// Whether a vacant `resource`, which has waited `waited_us` for a holder, differs from its
@@ -121,12 +147,14 @@ impl Holders {
             return false;
         }
         if control.is_wanted(expected) {
-            return control.is_held_again(expected);
+            return control.is_held_again(expected)
+                && self.count_held_like(what) < control.count_held_like(what);
         }
         // The work is finite. A process that restarted may repeat it, so any claim is progress.
-        !self.resources.values().any(|other| {
-            self.is_held_again(other) && !other.programs.is_disjoint(&resource.programs)
-        })
+        self.is_wanted(resource)
+            && !self.resources.values().any(|other| {
+                self.is_held_again(other) && !other.programs.is_disjoint(&resource.programs)
+            })
     }
 }
 
@@ -176,6 +204,29 @@ mod tests {
         ] {
             assert_eq!(is_lost(&stuck, &control), expected, "{control:?}");
         }
+    }
+
+    #[test]
+    fn another_slot_can_replace_a_vacant_one() {
+        let control = run(&[("slot 0", 1, 101), ("slot 1", 1, 101)], true);
+        let faulty = |other| {
+            run(
+                &[("slot 0", 1, 5), ("slot 1", 1, 101), (other, 6, 101)],
+                true,
+            )
+        };
+        assert!(!is_lost(&faulty("slot 2"), &control));
+        assert!(is_lost(&faulty("job 2"), &control));
+    }
+
+    #[test]
+    fn a_waiter_must_take_over_a_lasting_claim() {
+        let mut faulty = run(&[("lock", 1, 5)], false);
+        let control = run(&[("lock", 1, 101)], true);
+        assert!(!is_lost(&faulty, &control));
+        faulty.has_waiter = true;
+        assert!(is_lost(&faulty, &control));
+        assert!(!is_lost(&faulty, &run(&[("lock", 1, 5)], false)));
     }
 
     #[test]

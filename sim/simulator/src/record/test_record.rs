@@ -21,6 +21,8 @@ pub struct TestRecord {
     pub end: Time,
     /// The source locations of the test's partitions that separated nothing.
     pub idle_partitions: Vec<String>,
+    /// A resource that has lost its holder, if the control run could not tell whether that is wrong.
+    pub unjudged_vacancy: Option<String>,
 }
 
 /// The result of a check of the test's own code.

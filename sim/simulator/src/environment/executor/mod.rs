@@ -113,6 +113,15 @@ pub fn is_inside_runtime() -> bool {
     false
 }
 
+/// Whether `error` comes from the runtime's own `timeout`.
+#[cfg_attr(not(feature = "madsim"), expect(unused_variables))]
+pub(crate) fn is_timeout(error: &(dyn std::error::Error + 'static)) -> bool {
+    #[cfg(feature = "madsim")]
+    return error.is::<::madsim::time::error::Elapsed>();
+    #[cfg(not(feature = "madsim"))]
+    false
+}
+
 /// Returns the executor for a test: madsim with the run's seed if it is available.
 pub(crate) fn for_test(seed: u64) -> Box<dyn Executor> {
     #[cfg(feature = "madsim")]
@@ -243,6 +252,18 @@ struct Guarded {
     polled_in: u64,
     /// The number of repeated polls in that step.
     polls: u32,
+}
+
+impl Drop for Guarded {
+    /// Records a panic of the program's destructors, at which madsim would abort the process.
+    fn drop(&mut self) {
+        let program = self.program.take();
+        if let Err(message) = panics::caught(AssertUnwindSafe(|| drop(program)))
+            && let Ok(mut slot) = self.outcome.0.lock()
+        {
+            *slot = Some(TaskEnd::Panicked(message));
+        }
+    }
 }
 
 impl Future for Guarded {

@@ -186,11 +186,14 @@ fn removing_a_fault_does_not_affect_the_others() {
 }
 
 #[test]
-fn only_unplanned_faults_select_the_clients_of_a_test() {
+fn no_generated_fault_selects_the_clients_of_a_test() {
     let cut = |label| fault(label, at_ms(1), Action::ClientCut { clients: vec![] });
-    let mut nemesis = Nemesis::new(&plan(3, 0, 2, vec![cut("planned")]), 1);
+    let mut faults = vec![cut("generated"), cut("scripted")];
+    faults[0].generated = true;
+    let mut nemesis = Nemesis::new(&plan(3, 0, 2, faults), 1);
     nemesis.add_test_client(4);
     let unplanned = nemesis.add(cut("test-1"), 1);
+    assert_eq!(nemesis.clients(1), [1, 2, 4]);
     assert_eq!(nemesis.clients(0), [1, 2]);
     assert_eq!(nemesis.clients(unplanned), [1, 2, 4]);
 }

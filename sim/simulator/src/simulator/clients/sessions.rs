@@ -504,14 +504,10 @@ impl Simulator {
                     None => self.claim(Claimant::Client(client), what, terms),
                 }
             }
-            Command::Claim { what, end: None } => {
-                if let Some(who) = self
-                    .claimant_of(client)
-                    .filter(|_| !self.is_retired(client))
-                {
-                    self.release(who, what);
-                }
-            }
+            Command::Claim { what, end: None } => match self.clients[client].test_process {
+                Some(index) => self.release_in_process(index, client, what),
+                None => _ = self.release(Claimant::Client(client), what),
+            },
         }
     }
 

@@ -18,6 +18,7 @@ use crate::simulator::Simulator;
 use crate::spec::{Unsynced, process_address};
 use nodes::{BlockedPath, NodeFaults};
 use sites::Aiming;
+use std::sync::Arc;
 use zabsim_types::internal::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, ProgramId, Time};
@@ -51,6 +52,8 @@ struct TestProcess {
     has_finished: bool,
     /// The earliest time of the next start.
     restart_at: Time,
+    /// The open claims of the current start, each with its client.
+    claims: Vec<(usize, Arc<str>)>,
     /// The transient errors that the process has returned, with their times.
     errors: Vec<(Time, String)>,
     /// The IDs of the requests that wait for the process to finish.
@@ -90,6 +93,7 @@ impl Simulator {
             is_paused: false,
             has_finished: false,
             restart_at: Time::ZERO,
+            claims: Vec::new(),
             errors: Vec::new(),
             waiters: Vec::new(),
             node_faults: NodeFaults::default(),
@@ -206,6 +210,7 @@ impl Simulator {
 
     fn drop_tasks(&mut self, index: usize) {
         self.clients.executor.kill(executor_process(index));
+        self.check_test_tasks();
         self.test_driver().forget_tasks(index);
         self.clients.has_runnable_tasks = true;
     }
@@ -214,6 +219,7 @@ impl Simulator {
     fn retire_clients(&mut self, index: usize) {
         self.end_claims_of(&Claimant::Named(self.programs()[index].name().clone()));
         self.process(index).is_paused = false;
+        self.process(index).claims.clear();
         for client in std::mem::take(&mut self.process(index).clients) {
             while self.clients[client].pause_count > 0 {
                 self.resume_client(client);

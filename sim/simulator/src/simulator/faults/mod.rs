@@ -45,6 +45,9 @@ use zabsim_types::internal::run::{FaultRecord, RefusalRecord, TimelineEntry, Top
 use zabsim_types::recording::Lane;
 use zabsim_types::timeline::TimelineEvent;
 
+/// How long a test's processes meet a fault that would outlast the test, in microseconds.
+const ENDLESS_FAULT_US: u64 = 60_000_000;
+
 /// One injection of a fault.
 #[derive(Debug)]
 pub(crate) struct Injection {
@@ -255,9 +258,12 @@ impl Simulator {
         if let Some(lasts) = lasts_us {
             let (injection, end) = (injection as u32, self.now.plus(lasts));
             self.queue.push(end, Event::EndFault { injection });
-            if lasts < TEST_US_MAX {
-                self.faults.last_end = self.faults.last_end.max(end);
-            }
+            let awaited_us = if lasts < TEST_US_MAX {
+                lasts
+            } else {
+                ENDLESS_FAULT_US
+            };
+            self.faults.last_end = self.faults.last_end.max(self.now.plus(awaited_us));
         }
         for (at, op) in self.faults.nemesis.ops_after(fault, self.now) {
             self.schedule_op(at, op);

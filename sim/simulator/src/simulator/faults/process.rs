@@ -89,14 +89,18 @@ impl Simulator {
         }
     }
 
-    /// Whether a quorum is running once the state of `server` has changed to `is_up`.
+    /// Whether a quorum is running once the state of `server` has changed to `is_up`. A server with
+    /// a damaged disk may be unable to vote, so it does not count.
     fn has_quorum_if(&self, server: usize, is_up: bool) -> bool {
         let changed = self.servers[server].id;
         let up = self.servers.iter().filter(|it| match it.id == changed {
             true => is_up,
             false => it.is_up() && it.crash.is_none(),
         });
-        self.servers.memberships().is_quorum(up.map(|it| it.id))
+        let intact = up
+            .map(|it| it.id)
+            .filter(|id| !self.faults.damage_budget.is_damaged(*id));
+        self.servers.memberships().is_quorum(intact)
     }
 
     /// Starts the target servers that are down.

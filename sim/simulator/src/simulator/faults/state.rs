@@ -46,7 +46,7 @@ pub(crate) struct Faults {
     pub(crate) pure_overloads: Vec<(Time, Time)>,
     /// Whether a fault's trigger has fired it.
     pub(super) has_planned_fired: bool,
-    /// The latest time at which a fault's duration ends, without those that outlast any run.
+    /// The latest time at which a fault's duration ends. An endless one counts as a minute.
     pub(super) last_end: Time,
     /// The time at which faults stopped firing, or `None` during the safety phase.
     healed_at: Option<Time>,

@@ -7,6 +7,7 @@
 
 use crate::record::holders::{Holders, Resource};
 use crate::record::test_record::{TestCheck, TestFinding};
+use crate::record::waits::Wait;
 use crate::simulator::Simulator;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::facts::ClaimName;
@@ -33,8 +34,8 @@ const ERRORS_MIN: usize = 3;
 /// The maximum number of waiting processes that a message describes.
 const WAITS_MAX: usize = 3;
 
-/// Executes the test without faults until this time, and returns the claims of that run. Returns
-/// `None` if the test cannot run again, or fails without its faults.
+/// Executes the test without faults until this time, and returns the claims of that run, or `None` if
+/// it fails.
 pub(crate) type ControlRun<'a> = &'a dyn Fn(Time) -> Option<Holders>;
 
 impl Simulator {
@@ -74,11 +75,22 @@ impl Simulator {
         let names = self
             .unfinished()
             .map(|index| self.programs()[index].name().to_string());
-        Holders::of(self.recorder.history(), names.collect(), since)
+        let mut holders = Holders::of(self.recorder.history(), names.collect(), since);
+        holders.has_waiter = holders.has_abandoned()
+            && self
+                .unfinished()
+                .any(|index| self.process_wait(index).is_some());
+        holders
     }
 
-    /// Runs the phases and stops the processes. Returns their claims.
-    pub(crate) fn finish_processes(&mut self, control_run: ControlRun<'_>) -> Holders {
+    fn process_wait(&self, index: usize) -> Option<Wait> {
+        let client = self.clients.test_processes.all[index].clients.first()?;
+        self.wait_of(self.clients[*client].id)
+    }
+
+    /// Runs the phases and stops the processes. Returns their claims. Without a `control_run`, every
+    /// vacancy counts.
+    pub(crate) fn finish_processes(&mut self, control_run: Option<ControlRun<'_>>) -> Holders {
         self.run_phase(Simulator::have_faults_ended);
         if self.control.is_halted() {
             return Holders::default();
@@ -101,7 +113,7 @@ impl Simulator {
         self.require_recovery(since, quiet_us);
         let holders = self.holders(since);
         if !self.control.is_halted() {
-            let check = self.check_holders(&holders, limit_us, &|| control_run(healed_at));
+            let check = self.check_holders(&holders, limit_us, control_run);
             if check.examined > 0 {
                 self.test_driver().checks.push(Box::new(|| check));
             }
@@ -140,14 +152,22 @@ impl Simulator {
 
     /// Reports the first resource that has stayed vacant for `waited_us` because of the faults.
     fn check_holders(
-        &self,
+        &mut self,
         holders: &Holders,
         waited_us: u64,
-        control_run: &dyn Fn() -> Option<Holders>,
+        control_run: Option<ControlRun<'_>>,
     ) -> TestCheck {
         let mut vacant = Vec::from_iter(holders.vacant().filter(|_| self.faults.has_any_fired()));
-        if let Some(control) = vacant.first().and_then(|_| control_run()) {
-            vacant.retain(|resource| holders.differs_from(&control, *resource, waited_us));
+        if let (Some((what, _)), Some(control_run)) = (vacant.first(), control_run) {
+            let control = control_run(self.faults.healed_at());
+            self.test_driver().record.unjudged_vacancy =
+                control.is_none().then(|| what.to_string());
+            vacant.retain(|resource| {
+                (control.as_ref())
+                    .is_some_and(|control| holders.differs_from(control, *resource, waited_us))
+            });
+        } else {
+            vacant.retain(|(_, resource)| holders.is_wanted(resource));
         }
         let last = vacant
             .into_iter()
@@ -174,12 +194,11 @@ impl Simulator {
             self.faults.healed_at(),
             resource.claimed_at
         )];
-        let waits = self.unfinished().filter_map(|index| {
-            let name = self.programs()[index].name();
-            let client = self.clients.test_processes.all[index].clients.first()?;
-            let wait = self.wait_of(self.clients[*client].id)?;
-            resource.is_wanted_by(name).then(|| wait.describe(name))
-        });
+        let mut waiters = Vec::from_iter(self.unfinished());
+        let name_of = |index: usize| self.programs()[index].name();
+        waiters.sort_by_key(|index| !resource.is_wanted_by(name_of(*index)));
+        let waits = (waiters.into_iter())
+            .filter_map(|index| Some(self.process_wait(index)?.describe(name_of(index))));
         clauses.extend(waits.take(WAITS_MAX));
         diagnosis!("vacant", "{}", clauses.join(CLAUSE_SEPARATOR))
             .about(ClaimName(what))

@@ -131,10 +131,26 @@ impl Simulator {
         if let (ClaimEnd::After(lease_us), Some(aimer)) = (terms.end, self.aimer()) {
             aimer.usage.observe_lease(index, lease_us);
         }
+        self.process(index).claims.push((client, what.clone()));
         let who = Claimant::Named(self.programs()[index].name().clone());
         self.at_process_site(client, Some(Site::of_claim(&what)), |simulator| {
             simulator.claim(who, what, terms);
         });
+    }
+
+    /// Ends a claim of `client`. The process at `index` holds the resource until all its clients have
+    /// released it.
+    pub(in crate::simulator::clients) fn release_in_process(
+        &mut self,
+        index: usize,
+        client: usize,
+        what: Arc<str>,
+    ) {
+        let claims = &mut self.process(index).claims;
+        claims.retain(|(owner, name)| (*owner, name) != (client, &what));
+        if !claims.iter().any(|(_, name)| *name == what) && !self.is_retired(client) {
+            self.release(Claimant::Named(self.programs()[index].name().clone()), what);
+        }
     }
 
     /// Calls `perform` for a step of `client`, and fires the faults before and after its site. Skips
