@@ -2,64 +2,55 @@ use std::time::Duration;
 use zabsim::client::Client;
 use zabsim::types::{CreateMode, Time};
 
-const LEASE_US: u64 = 4_000_000;
+const LEASE: Duration = Duration::from_secs(4);
 const STEP: Duration = Duration::from_millis(50);
 
 /// Waits for the lease, a node that stores its expiry time. Returns the new expiry time.
-async fn acquire(client: &Client) -> Time {
+async fn acquire(client: &Client) -> zabsim::Result<Time> {
+    while client.exists("/lease").await?.is_none() {
+        _ = client.create("/lease", "0", CreateMode::Persistent).await;
+    }
     loop {
-        let end = client.now().plus(LEASE_US);
-        let text = end.0.to_string();
-        let taken = match client.get_data("/lease").await {
-            Ok((data, stat)) => {
-                let data = data.expect("the node has data");
-                let theirs: u64 = String::from_utf8_lossy(&data).parse().expect("a time");
-                // The version check fails if another client took the lease in the meantime.
-                Time(theirs) < client.now()
-                    && client.set_data("/lease", text, stat.version).await.is_ok()
-            }
-            Err(_) => client
-                .create("/lease", text, CreateMode::Persistent)
-                .await
-                .is_ok(),
-        };
-        if taken {
-            return end;
+        let (data, stat) = client.get_data("/lease").await?;
+        let theirs = Time(str::from_utf8(&data.unwrap_or_default())?.parse()?);
+        let end = client.now() + LEASE;
+        // The version check fails if another client took the lease in the meantime.
+        let take = || client.set_data("/lease", end.0.to_string(), stat.version);
+        if theirs < client.now() && take().await.is_ok() {
+            return Ok(end);
         }
         client.sleep(STEP).await;
     }
 }
 
 /// Starts a step only if the step will finish before the lease expires.
-async fn careful(client: Client) {
-    let end = acquire(&client).await;
-    let _held = client.claim("lease");
-    while client.now().plus(Time::micros(STEP)) < end {
-        client.sleep(STEP).await;
+async fn careful(client: Client) -> zabsim::Result {
+    loop {
+        let (end, mut held) = (acquire(&client).await?, None);
+        while client.now() + STEP < end {
+            held.get_or_insert_with(|| client.claim("lease"));
+            client.sleep(STEP).await;
+        }
     }
 }
 
 /// Assumes that the work always finishes before the lease expires.
-async fn careless(client: Client) {
-    acquire(&client).await;
-    let _held = client.claim("lease");
-    for _ in 0..75 {
-        client.sleep(STEP).await;
+async fn careless(client: Client) -> zabsim::Result {
+    loop {
+        acquire(&client).await?;
+        let _held = client.claim("lease");
+        for _ in 0..75 {
+            client.sleep(STEP).await;
+        }
     }
 }
 
-/// Pauses the first worker for six seconds, so that its lease expires during the pause.
-fn two_workers<F>(work: fn(Client) -> F)
-where
-    F: Future<Output = ()> + Send + 'static,
-{
-    zabsim::check(1..=5, move |sim| async move {
-        let (one, two) = (sim.connect().await, sim.connect().await);
-        let first = sim.spawn(work(one.clone()));
-        sim.sleep(Duration::from_secs(1)).await;
-        sim.pause_client(&one, Duration::from_secs(6)).await;
-        work(two).await;
-        first.await;
+fn two_workers<F: Future<Output = zabsim::Result> + 'static>(work: fn(Client) -> F) {
+    let setup = zabsim::ensemble(3).faults("standard", Duration::from_secs(60));
+    setup.simulate(1..=20, |sim| async move {
+        sim.process("worker-1", work);
+        sim.process("worker-2", work);
+        Ok(())
     });
 }
 

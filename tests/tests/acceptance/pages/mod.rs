@@ -47,7 +47,7 @@ fn every_bug_is_found_as_the_readme_claims() {
 }
 
 #[test]
-fn the_index_and_the_book_list_every_page() {
+fn the_book_lists_every_page() {
     let pages = load(&["docs/**.md"]);
     // Skip the pages directly in docs/, which are the two tables of contents.
     let chapters: Vec<&str> = pages
@@ -56,12 +56,24 @@ fn the_index_and_the_book_list_every_page() {
         .filter(|name| name.contains('/'))
         .collect();
     assert!(chapters.len() > 30, "{chapters:?}");
-    for list in ["docs/README.md", "docs/SUMMARY.md"] {
-        let text = Text::file(list);
-        let listed: BTreeSet<&str> = links::markdown_links(&text).into_iter().collect();
-        for chapter in &chapters {
-            assert!(listed.contains(chapter), "{list} does not list {chapter}");
-        }
+    let summary = Text::file("docs/SUMMARY.md");
+    let listed: BTreeSet<&str> = links::markdown_links(&summary).into_iter().collect();
+    for chapter in &chapters {
+        assert!(listed.contains(chapter), "SUMMARY.md lacks {chapter}");
+    }
+}
+
+#[test]
+fn the_index_repeats_the_books_table_of_contents() {
+    let (summary, index) = (Text::file("docs/SUMMARY.md"), Text::file("docs/README.md"));
+    let (_, parts) = summary.content.split_once("(README.md)\n").unwrap();
+    let (head, _) = index.content.split_once(" -->\n").unwrap();
+    let parts = parts.replace("\n# ", "\n## ");
+    let expected = format!("{head} -->\n{parts}\n<!-- END GENERATED -->\n");
+    if std::env::var_os("INSTA_UPDATE").is_some_and(|mode| mode == "always") {
+        std::fs::write(format!("{}/docs/README.md", texts::ROOT), expected).unwrap();
+    } else {
+        assert_eq!(index.content, expected, "rerun with INSTA_UPDATE=always");
     }
 }
 
