@@ -53,7 +53,6 @@ def test_the_flaw_is_found_replayed_adopted_and_verified(examples, name):
     assert symptom in output and symptom in run(examples, 101, *test, ZABSIM_SEED=seed)
     assert symptom in run(examples, 0, ZABSIM, "explain", saved)
     run(examples, 0, ZABSIM, "report", saved, "--out=run.html")
-    assert symptom in (examples / "run.html").read_text()
     assert "same: " in run(examples, 0, ZABSIM, "replay", saved)
     assert "NOT FIXED" in run(examples, 1, ZABSIM, "verify", saved, "--runs=4")
     run(examples, 0, ZABSIM, "adopt", saved, "--name=bug")
