@@ -1,25 +1,36 @@
 //! A simulated ZooKeeper ensemble for `cargo test`.
 //!
-//! A test runs in virtual time, once for each seed. It injects faults, and zabsim checks every
-//! operation against ZooKeeper's guarantees. A failure reproduces from its seed.
+//! A test runs your async code as processes, in virtual time, once for each seed. zabsim injects
+//! faults, and checks every operation against ZooKeeper's guarantees. A failure reproduces from its
+//! seed.
 //!
 //! ```
-//! use zabsim::types::CreateMode;
+//! use std::time::Duration;
+//! use zabsim::client::{Client, select};
+//! use zabsim::recipes::lock::Lock;
 //!
-//! zabsim::check(1..=3, |sim| async move {
-//!     let client = sim.connect().await;
-//!     client.create("/config", "v1", CreateMode::Persistent).await.unwrap();
+//! async fn worker(client: Client) -> zabsim::Result {
+//!     loop {
+//!         let guard = Lock::new(&client, "/lock").acquire().await?;
+//!         let claim = client.claim("ledger"); // The run fails if two claims overlap.
+//!         select(client.sleep(Duration::from_secs(1)), guard.lost()).await;
+//!         drop(claim);
+//!         guard.release().await?;
+//!     }
+//! }
 //!
-//!     sim.crash_leader().await;
-//!
-//!     let (data, _) = sim.connect().await.get_data("/config").await.unwrap();
-//!     assert_eq!(data.as_deref(), Some(&b"v1"[..]));
+//! let setup = zabsim::ensemble(3).faults("standard", Duration::from_secs(20));
+//! setup.simulate(1..=3, |sim| async move {
+//!     sim.process("worker-1", worker);
+//!     sim.process("worker-2", worker);
+//!     Ok(())
 //! });
 //! ```
 //!
 //! | To test | Start with |
 //! | --- | --- |
-//! | Async code that uses zabsim's [`client`] and [`recipes`] | [`check`], or [`ensemble`] |
+//! | Async code that uses zabsim's [`client`] and [`recipes`] | [`ensemble`] and [`Sim::process`] |
+//! | Your own object, against a sequential model | [`model`] |
 //! | Unmodified programs in any language (x86-64 Linux only) | [`programs()`] |
 //! | A real client library, in real time | [`serve`] |
 //!

@@ -1,7 +1,8 @@
 //! Runs a test against a simulated ZooKeeper ensemble.
 //!
-//! [`check`] runs a test once for each seed. The test is ordinary async code that uses a [`Sim`] to
-//! connect clients and inject faults. When the test returns, zabsim ends all faults, waits for the
+//! [`simulate`] runs a test once for each seed. The test is ordinary async code that uses a [`Sim`]
+//! to start [processes](Sim::process), connect clients and inject faults. [`check`] does the same
+//! for a body that returns nothing. When the test returns, zabsim ends all faults, waits for the
 //! in-flight requests, and verifies the clients' histories against a reference model. ZAB's
 //! invariants are checked at every step.
 //!
@@ -30,8 +31,8 @@
 //!
 //! With `RUSTFLAGS="--cfg madsim"`, tests run on [madsim](https://docs.rs/madsim) and can use
 //! `madsim::time`, `madsim::rand` and `madsim::task`. zabsim seeds madsim from the run and advances
-//! its clock with virtual time. A timer can fire up to one millisecond late. Code that does not use
-//! madsim behaves the same with and without the flag.
+//! its clock with virtual time. Each process is a node of `madsim::net`. A timer can fire up to one
+//! millisecond late. Code that does not use madsim behaves the same with and without the flag.
 //!
 //! # A lock
 //!
