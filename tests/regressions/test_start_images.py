@@ -1,19 +1,16 @@
 """A start from an image must save work, and must not change what a program sees."""
 
-import ctypes
 import json
-import os
 import re
 import shutil
-import struct
 import subprocess
 from pathlib import Path
 
 import pytest
 from images import KILL, PYTHON, fault
+from opens import count_opens
 
 RESTARTS = [fault(KILL, at, 1) for at in (2, 5)]
-IN_CLOSE_NOWRITE, IN_OPEN = 0x10, 0x20
 JAVA_APP = """
 import java.nio.file.*;
 
@@ -46,16 +43,6 @@ public class Installer {
     }
 }
 """
-
-
-def count_opens(path, action):
-    """Return how often any process opens a file during `action`."""
-    libc = ctypes.CDLL(None)
-    with open(libc.inotify_init1(os.O_NONBLOCK), "rb") as events:
-        # Linux would merge consecutive events of one kind.
-        libc.inotify_add_watch(events.fileno(), bytes(path), IN_OPEN | IN_CLOSE_NOWRITE)
-        action()
-        return sum(mask == IN_OPEN for _, mask, _, _ in struct.iter_unpack("4I", events.read()))
 
 
 def python_app(project, text, **keys):

@@ -128,3 +128,14 @@ impl Module {
         })
     }
 }
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_analyzed_once() {
+        let analyze = || module("/bin/sh").expect("the shell is an ELF file");
+        assert!(Arc::ptr_eq(&analyze(), &analyze()));
+    }
+}

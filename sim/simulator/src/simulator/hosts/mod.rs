@@ -195,14 +195,21 @@ impl Hosts {
     }
 
     /// Adds a host, which gets the next ID.
-    pub(crate) fn add(&mut self, name: String, address: Ipv4Addr, mut machine: Option<Host>) {
-        if let (Some(machine), Some(images)) = (&mut machine, &self.start_images) {
-            machine.guest.image_cache = Some((images.clone(), Arc::clone(&self.directory)));
-        }
+    pub(crate) fn add(&mut self, name: String, address: Ipv4Addr, machine: Option<Host>) {
         self.network.add_host(address);
         self.names.push(name);
         self.scheduled.push(None);
-        self.machines.push(machine);
+        self.machines.push(None);
+        if let Some(machine) = machine {
+            self.install(self.machines.len() - 1, machine);
+        }
+    }
+
+    /// Gives `host` real processes, which start from the worker's images.
+    fn install(&mut self, host: HostId, mut machine: Host) {
+        let images = self.start_images.clone();
+        machine.guest.image_cache = images.map(|it| (it, Arc::clone(&self.directory)));
+        self.machines[host] = Some(machine);
     }
 
     /// Returns a handle that keeps the survivors, and the directories of the hosts and volumes,

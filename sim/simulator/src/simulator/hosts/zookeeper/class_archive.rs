@@ -180,7 +180,7 @@ fn create_archive(
 fn run_natively(command: &[&str]) -> io::Result<bool> {
     // Raise the address space limit, because the JVM reserves more than the worker processes of a
     // campaign are allowed.
-    let status = Command::new("sh")
+    let status = Command::new("/bin/sh")
         .args(["-c", r#"ulimit -S -v "$(ulimit -H -v)"; exec "$0" "$@""#])
         .args(command)
         .stdin(Stdio::null())

@@ -45,7 +45,7 @@ impl Hosts {
                 client_port,
                 ..ObservedServer::default()
             });
-            hosts.machines[server] = Some(machine);
+            hosts.install(server, machine);
         }
         hosts.assign_tapes(0, checkpoint_use);
         Ok(hosts)
