@@ -14,6 +14,8 @@
 //! - An error transaction belongs to a request that fails with that error in that state. A
 //!   rejection for an expired or moved session may also belong to a request that received that
 //!   error.
+//! - Older releases log a `check` outside a multi. Its transaction has the request's xid, and needs
+//!   no call, because it changes nothing.
 //!
 //! Replaying a given order avoids the search of Wing and Gong ("Testing and verifying concurrent
 //! objects", JPDC 1993). An accepted log proves linearizability (Herlihy and Wing, TOPLAS 1990).

@@ -223,6 +223,11 @@ impl<'a> Call<'a> {
         if zxid == Zxid::NO_STATE {
             self.zxid = Zxid::ZERO;
             self.flags.0 &= !CallFlags::HAS_STATE_ZXID;
+            // A server rejects an opcode that it lacks before the request enters its pipeline. The
+            // response therefore shows nothing about the session's other updates.
+            if outcome == Outcome::Fail(ErrorCode::Unimplemented) {
+                self.flags.0 &= !CallFlags::UPDATE;
+            }
         }
     }
 

@@ -9,7 +9,7 @@ use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{AccessContext, Model, Stamp};
 use zabsim_types::internal::facts::Facts;
 use zabsim_types::text::{self, contrast, differences};
-use zabsim_types::{Id, OpResult, SessionId, Xid, Zxid};
+use zabsim_types::{Id, Op, OpResult, SessionId, Xid, Zxid};
 
 impl<'a> Replay<'a> {
     /// Applies the transaction at `position` in the log. Fails if it contradicts the model.
@@ -128,6 +128,14 @@ impl<'a> Replay<'a> {
             let end =
                 advance_candidate_range(history, session_index, &mut cursor.range_start, txn.zxid);
             let range = cursor.range_start..end;
+            // The call that ends the range may have completed at this very zxid.
+            let invoked_calls = &history.sessions[session_index].invoked_calls;
+            let calls = invoked_calls.iter().take(end + 1).skip(range.start);
+            let mut calls = calls.map(|at| &history.calls[*at as usize]);
+            if calls.any(|call| is_logged_check(model, history, call, txn, stamp)) {
+                model.skip(stamp);
+                return Ok(());
+            }
             let mut candidates = Vec::new();
             let mut first = None;
             for index in range {
@@ -284,6 +292,29 @@ pub(super) fn force_apply(
             }
         }
     }
+}
+
+/// Whether `call` is a `check` outside a multi, and `txn` is its correct result. Releases before
+/// 3.8.5 and 3.9.3 log such a request, and never respond if it succeeds (ZOOKEEPER-2623).
+fn is_logged_check(
+    model: &mut Model,
+    history: &History<'_>,
+    call: &Call<'_>,
+    txn: &CommittedTxn,
+    stamp: Stamp,
+) -> bool {
+    let may_be_cause = match txn.what {
+        TxnKind::Error { .. } => call.xid == txn.cxid,
+        TxnKind::Check { .. } => call.xid == txn.cxid || could_cause(call, txn),
+        _ => false,
+    };
+    if !may_be_cause || !matches!(call.op(), Op::Check { .. }) {
+        return false;
+    }
+    let is_logged =
+        |result: &OpResult| has_effect(result, &txn.what) && same_error(result, &txn.what);
+    let rights = choose_rights(model, history, call, stamp, is_logged);
+    is_logged(&model.probe_as(call.op(), stamp, rights))
 }
 
 /// Whether `txn` could result from `call`, which got no reply. A known xid must match, because only

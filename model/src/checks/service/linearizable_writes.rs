@@ -236,7 +236,10 @@ pub(crate) fn describe_call(call: &Call<'_>) -> String {
 mod tests {
     use crate::checks::testing::{Run, TestEnsemble, create, get, report, set};
     use crate::committed_log::TxnKind;
-    use zabsim_types::{ErrorCode, HistoryKind, Reply, SessionId, Zxid};
+    use zabsim_types::{
+        CallId, ErrorCode, HistoryEvent, HistoryKind, Op, Reply, SessionChange, SessionId, Xid,
+        Zxid,
+    };
 
     const NAME: &str = "linearizable-writes";
 
@@ -391,6 +394,85 @@ mod tests {
         other.what = TxnKind::Delete { path: "/a".into() };
         run.witness.txns.push(other);
         assert!(violation(&run).contains("matches no client request"));
+    }
+
+    /// Appends a request of client 1 that fails with `error`, and returns its xid.
+    fn add_failure(run: &mut Run, request: Op, zxid: Zxid, error: ErrorCode) -> Xid {
+        let (id, xid) = (CallId(99), Xid(99));
+        let mut events = run.history.iter().rev();
+        let last = events.next().expect("the history is not empty").clone();
+        let conn = events.find_map(|event| match event.kind {
+            HistoryKind::Session {
+                change: SessionChange::Connected { conn, .. },
+            } => Some(conn),
+            _ => None,
+        });
+        let conn = conn.expect("the client has connected");
+        let response = HistoryKind::answered(id, (xid, conn, zxid), Err(error));
+        for kind in [HistoryKind::Invoke { id, request }, response] {
+            let last = last.clone();
+            run.history.push(HistoryEvent { kind, ..last });
+        }
+        xid
+    }
+
+    #[test]
+    fn an_unimplemented_update_does_not_hide_earlier_unanswered_ones() {
+        let mut ensemble = TestEnsemble::new(1, 1);
+        ensemble.invoke(1, create("/a"));
+        ensemble.invoke(1, set("/missing", "x"));
+        while ensemble.propose(1) {}
+        ensemble.disconnect(1);
+        ensemble.catch_up(0);
+        assert!(ensemble.reconnect(1, 0));
+        ensemble.execute(1, get("/a"));
+        let mut run = ensemble.finish();
+        let error = ErrorCode::Unimplemented;
+        add_failure(&mut run, create("/b"), Zxid::NO_STATE, error);
+        assert!(
+            run.reports().iter().all(|it| it.ok()),
+            "{:?}",
+            run.reports()
+        );
+    }
+
+    #[test]
+    fn a_logged_check_must_have_the_xid_and_the_result_of_its_request() {
+        for (path, code, xid_offset, is_legal) in [
+            ("/missing", ErrorCode::NoNode, 0, true),
+            ("/missing", ErrorCode::NoNode, 1, false),
+            ("/missing", ErrorCode::BadVersion, 0, false),
+            ("/a", ErrorCode::NoNode, 0, false),
+        ] {
+            let mut ensemble = TestEnsemble::new(1, 1);
+            let zxid = Zxid(ensemble.execute(1, create("/a")).0 + 1);
+            let mut run = ensemble.finish();
+            let (path, version) = (path.into(), -1);
+            let xid = add_failure(&mut run, Op::Check { path, version }, zxid, code);
+            let mut txn = run.witness.txns.last().expect("/a exists").clone();
+            (txn.zxid, txn.cxid) = (zxid, Xid(xid.0 + xid_offset));
+            txn.what = TxnKind::Error { code };
+            run.witness.txns.push(txn);
+            let reports = run.reports();
+            assert_eq!(reports.iter().all(|it| it.ok()), is_legal, "{reports:?}");
+        }
+    }
+
+    #[test]
+    fn a_logged_check_may_never_get_a_response() {
+        let mut ensemble = TestEnsemble::new(1, 1);
+        ensemble.execute(1, create("/a"));
+        let mut run = ensemble.finish();
+        let (id, path, version) = (CallId(99), "/a".into(), -1);
+        let request = Op::Check { path, version };
+        let last = run.history.last().expect("/a was created").clone();
+        let kind = HistoryKind::Invoke { id, request };
+        run.history.push(HistoryEvent { kind, ..last });
+        let mut txn = run.witness.txns.last().expect("/a exists").clone();
+        (txn.zxid, txn.cxid) = (Zxid(txn.zxid.0 + 1), Xid(99));
+        txn.what = TxnKind::Check { path: "/a".into() };
+        run.witness.txns.push(txn);
+        assert!(report(&run, NAME).ok() && report(&run, "unknown-outcomes").ok());
     }
 
     #[test]
