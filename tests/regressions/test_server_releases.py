@@ -1,4 +1,8 @@
-"""The checks accept the watch events and the system nodes of every release of ZooKeeper."""
+"""The checks and the default workload suit every release of ZooKeeper."""
+
+import json
+import shutil
+from pathlib import Path
 
 import pytest
 from images import HERE, fault
@@ -59,3 +63,53 @@ def test_an_upgrade_adds_the_configuration_node(project):
     )
     faults = [fault({"upgrade": "servers"}, 5)]
     assert run_app(project, program, duration="40s", fault=faults, **keys) == [NO_NODE, "0"]
+
+
+def errors_of_mixed_workload(project, class_path, ops):
+    """Run the `mixed` workload on one real server, and return the errors in its history."""
+    project.variables["PATH"] = str(Path(shutil.which("java")).resolve().parent)
+    workload = {"kind": "mixed", "ops": ops, "think": ["1ms", "20ms"]}
+    keys = {"servers": 1, "clients": 2, "duration": "3s", "extended_types": False}
+    project.scenario(server={"zookeeper": class_path}, workload=[workload], **keys)
+    project.zabsim("run", "app.toml", "--out", "saved")
+    events = map(json.loads, (project.directory / "saved/history.jsonl").read_text().splitlines())
+    return {it["error"] for it in events if "error" in it}
+
+
+@pytest.mark.parametrize("form", ["{}", "{}/*"])
+def test_the_mixed_workload_sends_only_what_the_release_implements(project, form):
+    ops = "create multi get_acl set_acl add_auth who_am_i remove_watches multi_read ephemerals"
+    errors = errors_of_mixed_workload(project, form.format(jars("3.4.13")), ops.split())
+    assert "NoNode" in errors and not errors & {"Unimplemented", "ConnectionLoss"}
+
+
+def test_a_workload_without_a_supported_request_gets_rejections(project):
+    errors = errors_of_mixed_workload(project, jars("3.4.13"), ["who_am_i"])
+    assert "Unimplemented" in errors
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_unimplemented_requests_among_updates_pass(project, count):
+    program = script("""
+        CREATE_2, session = 15, Session(server)
+        for _ in range(3):
+            session.send(CREATE, "/a", "", OPEN_ACL, 0)
+            session.send(SET, "/missing", "", -1)
+            session.send(CREATE_2, "/b", "", OPEN_ACL, 0)
+            for attempt in range(2):
+                try:
+                    session.wait(), session.read()
+                except (EOFError, OSError):
+                    time.sleep(0.5)
+                session.attach(server)
+                if attempt == 0:
+                    session.send(CREATE_2, "/b", "", OPEN_ACL, 0)
+    """)
+    run_app(project, program, **servers("3.4.14", count))
+    project.zabsim("check", "saved", "--without-log")
+
+
+@pytest.mark.parametrize(("release", "error"), [("3.8.4", NO_NODE), ("3.9.5", "-6")])
+def test_a_failed_check_outside_a_multi_passes(project, release, error):
+    program = script('CHECK = 13\nprint(Session(server).call(CHECK, "/missing", -1))')
+    assert run_app(project, program, **servers(release)) == [error]

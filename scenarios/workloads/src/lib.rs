@@ -55,7 +55,7 @@ use std::time::Duration;
 use zab::InjectedBugs;
 use zabsim_client::recipes::fenced::FencedResource;
 use zabsim_client::{Client, ClientError, join_all, select};
-use zabsim_simulator::internal::{ProgramContext, Stopping, Stream};
+use zabsim_simulator::internal::{ProgramContext, Release, Stopping, Stream};
 use zabsim_support::streams;
 use zabsim_types::{OpKind, SyncMode, Time, ZPath};
 
@@ -355,6 +355,8 @@ struct Actor {
     servers: u32,
     /// Whether the scenario sets `varied_clients`.
     is_varied: bool,
+    /// The oldest release of the real servers, or `None` if they are built in or unknown.
+    release: Option<Release>,
     /// Whether the workload has finished after the stop signal.
     is_done: bool,
 }
@@ -493,6 +495,7 @@ async fn run_client(
             client_number: context.process.0,
             servers,
             is_varied,
+            release: context.server_release(),
             is_done: false,
         })
         .collect();

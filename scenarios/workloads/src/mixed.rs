@@ -110,12 +110,17 @@ pub(super) fn require_session(outcome: &Outcome) -> Result<(), SessionOver> {
     }
 }
 
-/// Samples operations until one is allowed. This ends quickly, because the rarest kind occurs once
-/// in a few hundred samples.
+/// Samples operations until one is allowed and the servers' release supports it. If the release
+/// supports no allowed kind, the scenario must want the rejections. This ends quickly, because the
+/// rarest kind occurs once in a few hundred samples.
 fn random_allowed_op(actor: &mut Actor) -> Op {
+    let release = actor.release.filter(|release| {
+        let mut kinds = MIXED.iter().map(|it| it.1);
+        kinds.any(|it| it != OpKind::AddAuth && is_allowed(actor, it) && release.supports_kind(it))
+    });
     loop {
         let op = random_op(actor);
-        if is_allowed(actor, op.kind()) {
+        if is_allowed(actor, op.kind()) && release.is_none_or(|it| it.supports(&op)) {
             return op;
         }
     }

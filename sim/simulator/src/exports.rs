@@ -15,6 +15,7 @@ pub use crate::environment::external::{
 };
 pub use crate::environment::host_event::{ClaimChange, HostEvent};
 pub use crate::environment::program::{Program, ProgramContext, Stopping};
+pub use crate::environment::release::Release;
 pub use crate::environment::scripted_ops::ScriptedOpWatch;
 pub use crate::environment::server_status::ServerStatus;
 pub use crate::environment::setup_error::SetupError;

@@ -13,6 +13,7 @@ pub(crate) mod membership;
 pub(crate) mod network;
 pub(crate) mod program;
 pub mod real_time;
+pub(crate) mod release;
 pub(crate) mod scripted_ops;
 pub(crate) mod server_process;
 pub(crate) mod server_status;

@@ -2,6 +2,7 @@
 //! only for replies, watches and the client's clock.
 
 use crate::environment::executor::BoxFuture;
+use crate::environment::release::Release;
 use crate::environment::scripted_ops::{ScriptedOpWatch, ScriptedOps};
 use crate::spec::streams;
 use std::sync::Arc;
@@ -25,6 +26,7 @@ pub struct ProgramContext {
     pub(crate) stopping: Stopping,
     /// The progress of the plan's scripted operations.
     pub(crate) scripted: ScriptedOps,
+    pub(crate) release: Option<Release>,
 }
 
 impl ProgramContext {
@@ -39,6 +41,7 @@ impl ProgramContext {
             stream: Stream::new(seed, streams::WORKLOAD, u64::from(process.0) - 1),
             stopping,
             scripted,
+            release: None,
         }
     }
 
@@ -51,6 +54,12 @@ impl ProgramContext {
     /// Returns the flag behind [`stopping`](Self::stopping), for a program's concurrent tasks.
     pub fn stopping_flag(&self) -> Stopping {
         self.stopping.clone()
+    }
+
+    /// Returns the oldest release of the real servers, or `None` if they are built in or unknown.
+    #[doc(hidden)]
+    pub fn server_release(&self) -> Option<Release> {
+        self.release
     }
 
     /// Returns a handle to the scripted operation at the zero-based index `op` of the plan's `ops`,

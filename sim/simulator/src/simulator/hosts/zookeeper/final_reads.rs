@@ -4,7 +4,7 @@
 
 use crate::environment::program::Program;
 use zabsim_client::{Client, ClientError, join_all};
-use zabsim_types::SyncMode;
+use zabsim_types::{OpKind, SyncMode};
 
 /// The root of ZooKeeper's internal nodes. They are skipped, because no transaction determines
 /// their times and versions.
@@ -18,8 +18,10 @@ const BATCH_SIZE: usize = 50;
 pub(crate) fn final_reads() -> Program {
     Box::new(|context| {
         Box::pin(async move {
+            let release = context.release;
+            let reads_acls = release.is_none_or(|it| it.supports_kind(OpKind::GetAcl));
             let client = context.client;
-            while read_tree(&client).await.is_err() {}
+            while read_tree(&client, reads_acls).await.is_err() {}
             let _ = client.close().await;
         })
     })
@@ -27,13 +29,13 @@ pub(crate) fn final_reads() -> Program {
 
 /// Syncs with the leader and then reads up to `NODES_MAX` nodes. Fails if the connection or session
 /// is lost.
-async fn read_tree(client: &Client) -> Result<(), ClientError> {
+async fn read_tree(client: &Client, reads_acls: bool) -> Result<(), ClientError> {
     client.open().await;
     client.sync("/", SyncMode::Leader).await?;
     let (mut paths, mut done) = (vec!["/".to_string()], 0);
     while done < paths.len().min(NODES_MAX) {
         let batch = paths[done..].iter().take(BATCH_SIZE.min(NODES_MAX - done));
-        for children in join_all(batch.map(|path| read_node(client, path))).await {
+        for children in join_all(batch.map(|path| read_node(client, path, reads_acls))).await {
             paths.extend(children?.into_iter().filter(|path| path != SYSTEM_PATH));
             done += 1;
         }
@@ -42,9 +44,15 @@ async fn read_tree(client: &Client) -> Result<(), ClientError> {
 }
 
 /// Reads a node's data and ACL, and returns the paths of its children.
-async fn read_node(client: &Client, path: &str) -> Result<Vec<String>, ClientError> {
+async fn read_node(
+    client: &Client,
+    path: &str,
+    reads_acl: bool,
+) -> Result<Vec<String>, ClientError> {
     ignore_service_error(client.get_data(path).await)?;
-    ignore_service_error(client.get_acl(path).await)?;
+    if reads_acl {
+        ignore_service_error(client.get_acl(path).await)?;
+    }
     let names = ignore_service_error(client.get_children(path).await)?.unwrap_or_default();
     let parent = path.trim_end_matches('/');
     let below = names.iter().map(|name| format!("{parent}/{name}"));

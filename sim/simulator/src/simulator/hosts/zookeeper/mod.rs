@@ -21,6 +21,7 @@ mod server_sockets;
 mod servers;
 mod session_closers;
 mod unobservable;
+mod versions;
 mod warm_up;
 
 pub(crate) use class_archive::RunOnce;
@@ -33,6 +34,7 @@ pub(crate) use release::executables;
 pub use release::find_servers;
 pub(crate) use warm_up::warm_up_requests;
 
+use crate::environment::release::Release;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::Violation;
@@ -45,6 +47,8 @@ pub(crate) struct Observer {
     /// The first mistake in the servers' pods that the run has revealed, with its time.
     pub(crate) pod_violation: Option<(zabsim_types::Time, zabsim_types::cause::Diagnosis)>,
     pub(crate) servers: Vec<ObservedServer>,
+    /// The oldest release that any server runs at any time, or `None` if none is known.
+    release: Option<Release>,
     ports: quorum_streams::ZabPorts,
     /// The proposals and commits in the leaders' packets.
     pub(crate) log: log::ObservedLog,

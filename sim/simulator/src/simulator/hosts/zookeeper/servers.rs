@@ -3,7 +3,9 @@
 
 use super::configuration::server_hosts;
 use super::quorum_streams::ZabPorts;
+use super::versions::oldest_release;
 use super::{LogFiles, ObservedServer, RunOnce};
+use crate::environment::release::Release;
 use crate::simulator::Finding;
 use crate::simulator::hosts::{CheckpointUse, Hosts, StartImages};
 use crate::simulator::servers::Servers;
@@ -21,6 +23,11 @@ impl Hosts {
         &mut self.ensemble.servers[server]
     }
 
+    /// Returns the oldest release of the real servers, or `None` if none is known.
+    pub(crate) fn server_release(&self) -> Option<Release> {
+        self.ensemble.release
+    }
+
     /// Creates the hosts of a run with real servers. `run` executes a training run if the JVM's
     /// class archive must be built.
     pub(crate) fn with_real_servers(
@@ -32,6 +39,7 @@ impl Hosts {
     ) -> Result<Hosts, String> {
         let mut hosts = Hosts::new(plan, seed, caches)?;
         hosts.ensemble.ports = ZabPorts::of(spec);
+        hosts.ensemble.release = oldest_release(spec);
         let machines = server_hosts(plan, spec, seed, hosts.directory.path(), run);
         let machines = machines.map_err(|failure| format!("cannot be started: {failure}"))?;
         if let ([(only, _)], true) = (&machines[..], spec.speaks_zab) {
