@@ -1,5 +1,6 @@
 """Faults that end at a step, hold a thread, or make one socket call fail."""
 
+import json
 import re
 import sys
 
@@ -95,6 +96,69 @@ def test_only_the_next_send_fails(project):
     """)
     assert project.run(program, servers=1, fault=[fault({"fail_send": "app"})]) == ["reset", "0"]
     project.zabsim("replay", "saved")
+
+
+def history(project):
+    lines = (project.directory / "saved/history.jsonl").read_text().splitlines()
+    return [json.loads(line) for line in lines]
+
+
+@pytest.mark.parametrize("action", ["fail_send", "client_move"])
+def test_a_fault_before_a_request_loses_only_that_request(project, action):
+    program = script("""
+        session = Session(server)
+        time.sleep(1)
+        try:
+            session.call(CREATE, "/once", "", OPEN_ACL, 0)
+        except ConnectionResetError:
+            print("reset")
+        session.attach(server)
+        print(session.call(EXISTS, "/once", False))
+    """)
+    faults = [{"when": {"site": "create /once", "before": True}, "do": {action: "app"}}]
+    assert project.run(program, servers=1, fault=faults) == ["reset", "-101"]
+    [lost] = [it for it in history(project) if it.get("request", {}).get("op") == "create"]
+    [outcome] = [it for it in history(project) if it["type"] == "info"]
+    assert (outcome["id"], outcome["sent"]) == (lost["id"], False)
+    project.zabsim("replay", "saved")
+    project.zabsim("check", "saved")
+
+
+def test_a_request_that_a_stall_held_back_is_in_the_history(project):
+    program = script("""
+        session = Session(server)
+        time.sleep(2)
+        session.send(CREATE, "/once", "", OPEN_ACL, 0)
+        time.sleep(2)
+    """)
+    faults = [fault({"client_stall": "app"}, 1, 9), fault({"client_move": "app"}, 3)]
+    project.run(program, servers=1, fault=faults)
+    events = [(it["type"], it.get("sent")) for it in history(project) if "id" in it]
+    assert events == [("invoke", None), ("info", False)]
+
+
+def test_a_send_to_another_program_fails_at_its_site(project):
+    peer = script("""
+        listener = socket.create_server(("", 7000))
+        while True:
+            connection, _ = listener.accept()
+            try:
+                while data := connection.recv(9):
+                    print(data.decode()), connection.send(b".")
+            except ConnectionResetError:
+                print("peer reset")
+    """, name="db", kind="service")
+    program = script("""
+        for word in b"first", b"second":
+            time.sleep(1)
+            connection = socket.create_connection(("db", 7000))
+            try:
+                connection.send(word), connection.recv(1)
+            except ConnectionResetError:
+                print("reset")
+    """)
+    faults = [{"when": {"site": "send db", "before": True}, "do": {"fail_send": "app"}}]
+    assert project.run(peer, program, fault=faults) == ["reset", "peer reset", "second"]
 
 
 @pytest.mark.parametrize(("unreachable", "error"), [(False, "111"), (True, "113")])

@@ -116,6 +116,10 @@ pub(crate) struct ExternalClient {
     pub(crate) server: Option<ServerId>,
     /// The current connection, or `None` while the session is detached.
     pub(crate) connection: Option<ConnectionId>,
+    /// The connection from which the session was last detached, if any.
+    pub(crate) former_connection: Option<ConnectionId>,
+    /// Number of requests that were lost with a connection before they left the client's end.
+    pub(crate) unsent_requests: u32,
     /// Number of connections that the client has used.
     pub(crate) connections: u32,
     /// Number of requests that the client has sent. It is also the xid of the latest one.

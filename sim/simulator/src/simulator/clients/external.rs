@@ -198,6 +198,12 @@ impl Clients {
         std::mem::take(&mut self.external_mut().orders)
     }
 
+    /// Cancels a pending instruction for a program's host, and returns whether there was one.
+    pub(in crate::simulator) fn take_host_order(&mut self, order: (ProgramId, HostOrder)) -> bool {
+        let orders = &mut self.external_mut().orders;
+        orders.extract_if(.., |it| *it == order).next().is_some()
+    }
+
     /// Takes all instructions that faults have given to the programs' hosts, with their times.
     pub(crate) fn take_past_orders(&mut self) -> Vec<(Time, ProgramId, HostOrder)> {
         let external = self.external.as_mut();
@@ -258,6 +264,8 @@ impl Simulator {
                 if let Some(connection) = self.clients.external_mut().connections.get_mut(&id) {
                     connection.held.push_back(frame);
                     self.forward_held_frames(id);
+                } else {
+                    self.lose_frame(id, frame);
                 }
                 None
             }

@@ -25,6 +25,9 @@ use zabsim_types::{
 };
 use zabsim_wire::sasl;
 
+/// The call IDs of unsent requests follow this one. Other requests use their xids, which are lower.
+const FIRST_UNSENT_CALL: u64 = 1 << 31;
+
 impl Simulator {
     /// Opens a connection to `server`. As its placeholder client, the connection reuses a client
     /// that has no session, or else gets a new one. `program` is the program that owns the
@@ -356,8 +359,13 @@ impl Simulator {
         self.detach_session(id);
         let external = self.clients.external_mut();
         let connection = external.connections.remove(&id);
-        let Connection { link, client, .. } = connection.expect("the connection is open");
+        let Connection {
+            link, client, held, ..
+        } = connection.expect("the connection is open");
         external.by_link.remove(&link);
+        for frame in held {
+            self.lose_frame(id, frame);
+        }
         let process = &mut self.clients.processes[client];
         if process.link == Some(link) {
             process.link = None;
@@ -368,6 +376,33 @@ impl Simulator {
         }
         self.on_program_disconnected(client);
         self.end_early_expiry_span(client);
+    }
+
+    /// Records a request that never left the closed connection `id`. Only the history shows it, so
+    /// it changes neither the trace nor the xids of later requests.
+    pub(super) fn lose_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
+        let ClientFrame::Request { op: request, .. } = frame else {
+            return;
+        };
+        let mut clients = self.clients.processes.iter_mut().enumerate();
+        let owner = clients.find_map(|(client, process)| {
+            let external = process.external.as_mut()?;
+            (external.former_connection == Some(id)).then_some((client, external))
+        });
+        let Some((client, external)) = owner.filter(|_| sasl::relayed_token(&request).is_none())
+        else {
+            return;
+        };
+        external.unsent_requests += 1;
+        let call = CallId(FIRST_UNSENT_CALL + u64::from(external.unsent_requests));
+        let id = self.clients[client].history_id(call);
+        self.record_history(client, HistoryKind::Invoke { id, request });
+        let outcome = Outcome::Lost {
+            error: ErrorCode::ConnectionLoss,
+            sent: false,
+            xid: None,
+        };
+        self.complete_call(client, call, outcome);
     }
 
     /// Detaches the session from a connection and records its in-flight requests as lost.
@@ -384,6 +419,7 @@ impl Simulator {
         if let Some(external) = &mut self.clients.processes[client].external {
             external.server = None;
             external.connection = None;
+            external.former_connection = Some(id);
         }
     }
 

@@ -51,7 +51,12 @@ impl Simulator {
             present(&mut self.hosts).accept_ensemble_connection(self.now, id);
         }
         for copy in self.clients.take_expiries() {
-            self.at_site(self.servers.len() + copy, Some(Site::of_expiry()), |_| ());
+            self.at_site(
+                self.servers.len() + copy,
+                Some(Site::of_expiry()),
+                None,
+                |_| (),
+            );
         }
         let mut outputs = Vec::new();
         self.take_external_outputs(&mut outputs);
@@ -119,7 +124,9 @@ impl Simulator {
                 ExternalInput::Frame(_, frame) => Site::of_request(frame),
                 _ => None,
             };
-            self.at_site(host, site, |simulator| simulator.submit_input(request));
+            self.at_site(host, site, Some(number), |simulator| {
+                simulator.submit_input(request)
+            });
         }
         if !can_respond && (has_word || has_pending_fin) {
             (self.hosts().programs.delayed_responses).insert((host, number));

@@ -91,7 +91,7 @@ impl Simulator {
                     Trait::Writes
                 },
             );
-            self.at_site(host, Some(Site::of_disk(op, &file)), |_| ());
+            self.at_site(host, Some(Site::of_disk(op, &file)), None, |_| ());
         }
     }
 

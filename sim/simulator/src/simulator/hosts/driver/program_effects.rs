@@ -102,7 +102,7 @@ impl Simulator {
             Report::Note(note) => self.submit_input(ExternalInput::Note(note)),
             Report::Limitation(reason) => self.report_limitation(host, reason),
             Report::Line(line) => self.observe_line_landmark(host, &line),
-            Report::Site(site) => self.at_site(host, Some(site), |_| ()),
+            Report::Site(site) => self.at_site(host, Some(site), None, |_| ()),
             Report::Ready => self.supervise(supervisor::Input::Ready(copy)),
             Report::CheckFailed => self.supervise(supervisor::Input::CheckFailed(copy)),
             Report::Unready => self.supervise(supervisor::Input::Unready(copy)),
@@ -174,7 +174,10 @@ impl Simulator {
         while self.control.limitation().is_none()
             && let Some(effect) = self.host(host).next_effect(now)
         {
-            let is_send = matches!(effect, Effect::Output(Output::Send { .. }));
+            let sending_socket = match effect {
+                Effect::Output(Output::Send { connection, .. }) => Some(connection),
+                _ => None,
+            };
             match effect {
                 Effect::Event(GuestEvent::File { event }) => {
                     self.perform_program_file_event(host, event)
@@ -190,12 +193,14 @@ impl Simulator {
                         self.hosts().network.apply_socket_event(now, host, event);
                     }
                     let site = self.hosts().site_of_effect(host, &effect);
-                    self.at_site(host, site, |simulator| simulator.perform(host, effect));
+                    self.at_site(host, site, sending_socket, |simulator| {
+                        simulator.perform(host, effect)
+                    });
                     self.serve_gateways(host);
                 }
             }
             self.apply_site_fault(host);
-            if is_send {
+            if sending_socket.is_some() {
                 self.instance(host).count_effect();
                 self.fire_program_triggers(host);
             }

@@ -3,11 +3,12 @@
 
 use super::present;
 use crate::environment::external::ExternalInput;
-use crate::environment::host_event::HostEvent;
+use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::faults::aimed::{Aimer, Site, Situation};
 use crate::simulator::Simulator;
 use crate::spec::{EventPattern, Trigger};
 use zabsim_machine::internal::HostId;
+use zabsim_programs::Input;
 use zabsim_types::{ProgramId, Time};
 
 /// The longest interval between two calls of `aim_timed_fault`, in microseconds. A fault at a site
@@ -30,11 +31,13 @@ impl Simulator {
     }
 
     /// Calls `perform` for a step of the program on `host`, and fires the faults before and after
-    /// its site. Skips `perform` if a fault has crashed the program.
+    /// its site. Skips `perform` if a fault has crashed the program. `socket` is the number of the
+    /// socket on which the step sends, or `None` for other steps.
     pub(super) fn at_site(
         &mut self,
         host: HostId,
         site: Option<Site>,
+        socket: Option<u32>,
         perform: impl FnOnce(&mut Simulator),
     ) {
         let copy = host - self.servers.len();
@@ -53,6 +56,13 @@ impl Simulator {
         for (_, event) in due.extract_if(.., |(is_before, _)| *is_before) {
             self.report(host, event);
             self.handle_due_events();
+            // The processes have already made this send, so the order would fail the one after it.
+            let order = (self.hosts().program_id(host), HostOrder::FailNextSend);
+            if let Some(socket) = socket
+                && self.clients.take_host_order(order)
+            {
+                self.reset_socket(host, socket);
+            }
         }
         if !is_crashed(self) {
             perform(self);
@@ -60,6 +70,17 @@ impl Simulator {
         for (_, event) in due {
             self.report(host, event);
         }
+    }
+
+    /// Resets both ends of a program's connection, so that nothing more is sent on it.
+    fn reset_socket(&mut self, host: HostId, connection: u32) {
+        let to_server = self.instance(host).connections.get(&connection);
+        if let Some(id) = to_server.and_then(|it| it.id) {
+            self.submit_input(ExternalInput::Close(id));
+        }
+        (present(&mut self.hosts).network).abort(self.now, host, connection);
+        self.host(host).deliver(Input::Reset { connection });
+        self.schedule_host(host);
     }
 
     /// Lets a fault that fired at a site reach the host's processes. [`Self::at_site`] cannot do
