@@ -90,6 +90,10 @@ pub struct Options {
     /// Whether to end the program before it changes a file outside its own directories.
     #[doc(hidden)]
     pub protects_outside_files: bool,
+    /// The modeled CPU time for which a thread may repeat a call on a closed descriptor, in
+    /// nanoseconds. Other failing calls get a multiple of it. `None` means no limit.
+    #[doc(hidden)]
+    pub spin_limit_ns: Option<u64>,
     /// How to show this machine's files to the replay of a saved run. The executable and `PATH`
     /// must have this machine's paths, and all other settings those of the saved run.
     #[doc(hidden)]

@@ -227,6 +227,12 @@ pub fn source() -> String {
         code += &format!("pub const {name}: Errno = Errno({value});\n");
     }
 
+    code += "pub fn error_name(error: Errno) -> Option<&'static str> {\nmatch error {\n";
+    for (name, ..) in ERRORS {
+        code += &format!("{name} => Some({name:?}),\n");
+    }
+    code += "_ => None,\n}\n}\n";
+
     code += "}\n#[allow(non_upper_case_globals, reason = \"calls keep their Linux names\")]\n";
     code += "#[allow(dead_code, reason = \"unsupported calls are listed for their names\")]\n";
     code += "pub mod nr {\n";

@@ -45,6 +45,11 @@ impl Hang {
     }
 }
 
+/// Returns the stored reason for a thread that repeats the failing `call`.
+pub(crate) fn encode_spin(thread: &str, call: &str, stack: &str) -> String {
+    format!("spins: its thread {thread} repeats {call}{stack}{WATCHDOG_HINT}")
+}
+
 /// The reason in a `ProgramEnd::Failed` or `ProgramEnd::Hung`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum EndReason<'a> {

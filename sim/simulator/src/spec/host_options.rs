@@ -68,7 +68,8 @@ pub struct HostOptions {
     pub memory_mib: Option<u32>,
     /// The watchdog limit, in microseconds. It bounds both a thread's CPU time between two system
     /// calls and the virtual time that the program runs without blocking. `None` means 30 s,
-    /// doubled until it covers the scenario's duration.
+    /// doubled until it covers the scenario's duration. It also replaces the limit of 2 s for
+    /// spinning on a failing call.
     pub watchdog_us: Option<u64>,
     /// The number of CPUs that the program sees. `None` means 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]

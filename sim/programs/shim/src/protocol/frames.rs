@@ -77,6 +77,9 @@ pub struct Setup {
     pub pauses_python: bool,
     /// Whether to end the program before it changes a file outside its own directories.
     pub protects_outside_files: bool,
+    /// The modeled CPU time for which a thread may repeat a call on a closed descriptor, in
+    /// nanoseconds. Other failing calls get a multiple of it. `None` means no limit.
+    pub spin_limit_ns: Option<u64>,
     /// The host's root file system. With `None`, the program uses the machine's files directly.
     pub root: Option<Root>,
     /// The native directory for the host's copies of the machine's files, which is part of its
@@ -111,7 +114,7 @@ encode_struct!(Setup {
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
     health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwards namespace
     full_name kubelet
-    standbys pauses_python protects_outside_files
+    standbys pauses_python protects_outside_files spin_limit_ns
 });
 
 impl Setup {

@@ -649,6 +649,12 @@ pub enum Event {
         /// The output of the last attempt if the probe has failed, and otherwise `None`.
         failure: Option<String>,
     },
+    /// A thread repeats a failing system call. [`Output::Busy`] follows.
+    #[doc(hidden)]
+    Spins {
+        /// The call and its result.
+        call: String,
+    },
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -689,4 +695,5 @@ encode_enum!(Event {
     50 Locked { path is_acquired }
     51 LoadsClasses { invocation }
     52 UnknownName { name }
+    53 Spins { call }
 });

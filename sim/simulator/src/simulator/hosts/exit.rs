@@ -2,7 +2,7 @@
 //! failures from limitations of zabsim.
 
 use super::text_volume::FLOOD_MESSAGE;
-use crate::environment::end_reason::Hang;
+use crate::environment::end_reason::{Hang, encode_spin};
 use crate::environment::external::ProgramEnd;
 use zabsim_programs::{End, Event, MEMORY_LIMIT};
 
@@ -23,6 +23,8 @@ pub(super) struct Limitations {
     has_chosen_memory: bool,
     /// The time in nanoseconds of the most recent allocation beyond the default size, if any.
     refused_allocation_ns: Option<u64>,
+    /// The failing call on which a thread has reached the limit for spinning, if any.
+    repeated_call: Option<String>,
 }
 
 impl Limitations {
@@ -43,6 +45,7 @@ impl Limitations {
             Event::Suspected { call } => {
                 self.unsupported_call = call.clone().map(|(name, for_ns)| (at_ns + for_ns, name));
             }
+            Event::Spins { call } => self.repeated_call = Some(call.clone()),
             _ => {}
         }
     }
@@ -86,7 +89,11 @@ pub(super) fn program_end(
             ProgramEnd::Hung(Hang::Computing.encode(&thread, &format_stack(&stack)))
         }
         End::Busy { thread, stack } => {
-            ProgramEnd::Hung(Hang::BusyLoop.encode(&thread, &format_stack(&stack)))
+            let stack = format_stack(&stack);
+            ProgramEnd::Hung(match &limitations.repeated_call {
+                Some(call) => encode_spin(&thread, call, &stack),
+                None => Hang::BusyLoop.encode(&thread, &stack),
+            })
         }
     })
 }

@@ -87,12 +87,14 @@ impl Task {
             self.observe_fallback(call, a, 0);
         }
         let (caller, last_wait) = (self.tid, self.thread().wait_serial);
+        let start_ns = self.now;
         let result = self.io_call(call, a, context);
         // After `vfork`, the running thread is a child that does not exist yet. It cannot block.
         if self.tid != caller {
             return result;
         }
         self.release_held_files();
+        self.detect_spinning((call, a), result, self.now.saturating_sub(start_ns));
         if let Ok(value) = result {
             self.observe_fallback(call, a, value);
         }

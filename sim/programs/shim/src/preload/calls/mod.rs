@@ -16,6 +16,7 @@ mod net;
 mod path_calls;
 mod process;
 pub mod signal;
+mod spinning;
 mod system;
 mod time;
 mod unsupported;

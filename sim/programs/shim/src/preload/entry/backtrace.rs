@@ -96,7 +96,23 @@ impl Task {
         }
     }
 
-    /// Follows the frame pointers of a static executable with this load `bias`.
+    /// Like [`Self::native_stack`], for a thread that is in a system call. The regular unwinder ends
+    /// at Go's assembly function for system calls, so this then follows the frame pointers.
+    pub fn stack_of_call(&mut self, registers: &Registers) -> String {
+        let stack = self.native_stack(registers);
+        let frames = stack.lines().filter(|it| !it.trim().starts_with("at "));
+        let maps = fs::read_text("/proc/thread-self/maps").unwrap_or_default();
+        // The executable has the lowest address, which is small unless it is position-independent.
+        let start = maps.split('-').next().unwrap_or_default();
+        match usize::from_str_radix(start, 16) {
+            Ok(base) if frames.count() == 1 && self.process().image.load_bias.is_none() => {
+                self.walk_frame_pointers(registers, if base >> 32 == 0 { 0 } else { base })
+            }
+            _ => stack,
+        }
+    }
+
+    /// Follows the frame pointers of an executable with this load `bias`.
     fn walk_frame_pointers(&mut self, registers: &Registers, bias: usize) -> String {
         let path = self.process().image.executable.clone();
         let symbols = read_symbols(&self.native_path(&path)).unwrap_or_default();

@@ -163,13 +163,17 @@ impl Task {
         if self.request_java_stack(&reason) {
             return;
         }
-        if let Output::Hung { .. } = reason {
+        let is_in_call = matches!(reason, Output::Busy { .. });
+        if !is_in_call {
             context.prepare_unwinding();
         }
         self.queue_output(reason);
         self.flush_report();
         self.scheduler.frozen = true;
-        let stack = (self.python_stack()).unwrap_or_else(|| self.native_stack(&context.registers));
+        let stack = (self.python_stack()).unwrap_or_else(|| match is_in_call {
+            true => self.stack_of_call(&context.registers),
+            false => self.native_stack(&context.registers),
+        });
         self.finish(Output::Stack { stack })
     }
 }

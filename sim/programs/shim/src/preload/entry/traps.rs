@@ -85,9 +85,14 @@ unsafe extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context
     }
 }
 
-/// Returns to the program, or ends it if it has run for too long without blocking.
+/// Returns to the program, or ends it if it spins or has run for too long without blocking.
 fn resume(task: &mut Task, context: &mut Context, result: Option<SysResult>) {
-    if task.exceeds_busy_limit() {
+    let tid = task.tid;
+    let spins = task.scheduler.spinner.take_if(|it| *it == tid).is_some();
+    if spins {
+        task.acquire_gil();
+    }
+    if spins || task.exceeds_busy_limit() {
         task.report_stall(context, |thread| Output::Busy { thread });
     }
     task.return_to_program(context, result);

@@ -4,6 +4,7 @@
 pub mod clock;
 pub mod credentials;
 pub mod exec;
+pub mod failures;
 pub mod file;
 pub mod freezer;
 pub mod fs;

@@ -5,6 +5,7 @@
 
 use super::clock::Deadline;
 use super::credentials::Credentials;
+use super::failures::Failures;
 use super::ids::{FileId, Pid};
 use super::memory::{Layout, Location, SharedMapping};
 use super::preemption::instrumentation::Instrumentation;
@@ -73,6 +74,7 @@ pub struct Thread {
     pub yields_on_wake: bool,
     /// The number of times that the thread has passed a site in a spin loop since it last blocked.
     pub spin_passes: u64,
+    pub failures: Failures,
     /// Whether the thread's current wait has been reported as part of a deadlock.
     pub is_deadlocked: bool,
     /// The text that an agent is assembling, or the class file that it is about to take.

@@ -1,6 +1,6 @@
 //! The state of the thread scheduler, which is in `task/scheduler.rs`.
 
-use super::ids::FileId;
+use super::ids::{FileId, Pid};
 use super::process::{Thread, Wait, Woken};
 
 /// The scheduler's state, apart from what it stores in each thread.
@@ -26,6 +26,8 @@ pub struct Scheduler {
     pub busy_calls: u32,
     /// The virtual time since all threads were last blocked, in nanoseconds.
     pub busy_time_ns: u64,
+    /// The thread that spins on a failing call. The program ends when that call returns.
+    pub spinner: Option<Pid>,
 }
 
 impl Scheduler {

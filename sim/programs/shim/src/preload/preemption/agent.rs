@@ -46,7 +46,13 @@ impl Task {
             op::JVM_STARTED => self.warn_of_missing_sites("the agent needs HotSpot 9 or newer"),
             op::WAIT => {
                 self.block(Wait::Agent, Some(self.after(WAIT_NS)));
-                return Ok(self.instrumentation().pending_stall.is_some().into());
+                return Ok(match self.instrumentation().pending_stall {
+                    Some((tid, Output::Busy { .. })) => {
+                        self.read_clock(Clock::ThreadCpu(tid)).max(1) as usize
+                    }
+                    Some(_) => 1,
+                    None => 0,
+                });
             }
             op::WAKE => _ = self.wake_agent(),
             op::DEADLOCK if self.thread().agent_buffer.is_empty() => self.retract_deadlock(),

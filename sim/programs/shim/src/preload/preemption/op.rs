@@ -22,7 +22,8 @@ pub const INSTRUMENT_CLASS: usize = 0x7a16;
 pub const SITES_CLASS: usize = 0x7a17;
 /// Reports whether the JVM's agent works.
 pub const JVM_STARTED: usize = 0x7a18;
-/// Waits for a while. Returns 1 if the shim needs the stack of a stalled thread.
+/// Waits for a while, and returns 0 unless the shim needs the stack of a stalled thread. The result
+/// is then the thread's CPU time in nanoseconds if it is in a system call, and otherwise 1.
 pub const WAIT: usize = 0x7a19;
 /// Reports the deadlock that the agent's buffer describes. An empty buffer retracts it.
 pub const DEADLOCK: usize = 0x7a1a;

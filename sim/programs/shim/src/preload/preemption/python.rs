@@ -256,6 +256,16 @@ impl Task {
         (self.preemptions.sites).register((file, line as u64), file, Weight::Medium, place)
     }
 
+    /// Takes the GIL for [`Self::python_stack`] if the process is CPython, which releases the GIL
+    /// for most system calls. Other threads may run first. The thread cannot continue afterward.
+    pub fn acquire_gil(&mut self) -> Option<()> {
+        let api = self.reentry();
+        if api.is_initialized()?() != 0 {
+            api.acquire_gil()?();
+        }
+        Some(())
+    }
+
     /// Returns the Python stack of the running thread, or `None` if it is not running Python code.
     /// The thread cannot continue afterward.
     pub fn python_stack(&mut self) -> Option<String> {

@@ -156,12 +156,16 @@ pub(crate) fn select_version<'a>(
 
 /// Applies a scenario's `cpus` and `watchdog` keys, or their defaults.
 pub(crate) fn set_cpu_limits(
-    launch: &mut Launch,
+    host: &mut Host,
     plan: &Plan,
     cpus: Option<u32>,
     watchdog_us: Option<u64>,
 ) {
     const WATCHDOG_US_MIN: u64 = 30_000_000;
+    // A spinning thread uses about as much real CPU time as virtual time.
+    const SPIN_US_MAX: u64 = 2_000_000;
+    host.options.spin_limit_ns = Some(watchdog_us.unwrap_or(SPIN_US_MAX).saturating_mul(1_000));
+    let launch = &mut host.launch;
     // Grow in large steps, because runs share a checkpoint only if their limits are equal.
     let default_us = WATCHDOG_US_MIN * plan.safety_us.div_ceil(WATCHDOG_US_MIN).next_power_of_two();
     let limit = Duration::from_micros(watchdog_us.unwrap_or(default_us));

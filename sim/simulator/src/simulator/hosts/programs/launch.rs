@@ -52,7 +52,8 @@ pub(crate) fn program_host(
         launch.limits.memory_bytes = u64::from(mib) << 20;
         host.has_chosen_memory = true;
     }
-    set_cpu_limits(launch, plan, options.cpus, options.watchdog_us);
+    set_cpu_limits(&mut host, plan, options.cpus, options.watchdog_us);
+    let launch = &mut host.launch;
     sample_hash_seed(launch, &mut stream);
     if options.copy_on_write && !options.layers.has_image() {
         // Python never syncs its caches, so a power loss could tear one and break a correct program.

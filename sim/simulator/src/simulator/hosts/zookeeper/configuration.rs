@@ -77,7 +77,7 @@ pub(crate) fn server_hosts(
         )?;
         host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
         host.launch.limits.output_bytes = u64::MAX;
-        set_cpu_limits(&mut host.launch, plan, settings.cpus, settings.watchdog_us);
+        set_cpu_limits(&mut host, plan, settings.cpus, settings.watchdog_us);
         let address = Ipv4Addr::new(10, 0, 0, server as u8 + 1);
         configure_server(&mut host, (server, address), &versions, &plan.relocation)?;
         host.pod.needs_new_layer = false;

@@ -120,6 +120,7 @@ impl Task {
                 0
             };
             if events != 0 {
+                self.observe_ready_file(self.readiness(interest.file, self.tid));
                 ready.push(EpollEvent {
                     events,
                     data: interest.data,

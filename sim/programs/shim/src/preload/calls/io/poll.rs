@@ -36,15 +36,19 @@ impl Task {
             let (mut count, mut files) = (0, Vec::new());
             for entry in entries.iter_mut() {
                 let events = u32::from(entry.events) | always;
-                entry.ready = match self.file_id(entry.fd) {
+                let readiness = match self.file_id(entry.fd) {
                     Ok(id) => {
                         files.push((id, events));
-                        self.readiness(id, self.tid) & events
+                        self.readiness(id, self.tid)
                     }
                     Err(_) if entry.fd < 0 => 0,
                     Err(_) => POLLNVAL,
-                } as u16;
-                count += usize::from(entry.ready != 0);
+                };
+                entry.ready = (readiness & (events | POLLNVAL)) as u16;
+                if entry.ready != 0 {
+                    count += 1;
+                    self.observe_ready_file(readiness);
+                }
             }
             if count > 0 || self.has_passed(deadline) {
                 return Ok(count);

@@ -126,6 +126,15 @@ impl Tools {
         state
     }
 
+    /// Requests the capability `can_get_thread_cpu_time`, and returns a thread's CPU time in
+    /// nanoseconds.
+    pub fn thread_cpu_ns(self, thread: Object) -> usize {
+        let (capabilities, mut cpu_ns) = (1u128 << 23, 0usize);
+        invoke!(self, 141, &raw const capabilities);
+        invoke!(self, 136, thread, &raw mut cpu_ns);
+        cpu_ns
+    }
+
     /// Starts `thread` as a daemon thread that runs `body`.
     pub fn run_thread(self, thread: Object, body: extern "C" fn(Tools, Env, usize)) -> Option<()> {
         const NORMAL_PRIORITY: usize = 5;

@@ -47,7 +47,10 @@ pub extern "C" fn stop(_: Tools, env: Env) {
 
 extern "C" fn run(tools: Tools, env: Env, _: usize) {
     let mut has_deadlock = false;
-    while env.call_shim(op::WAIT, 0, 0) == 0 {
+    let cpu_ns = loop {
+        if let cpu_ns @ 1.. = env.call_shim(op::WAIT, 0, 0) {
+            break Some(cpu_ns).filter(|it| *it > 1);
+        }
         if IS_EXITING.load(Relaxed) {
             return;
         }
@@ -58,8 +61,8 @@ extern "C" fn run(tools: Tools, env: Env, _: usize) {
                 env.call_shim(op::DEADLOCK, 0, 0);
             }
         });
-    }
-    append_running_stack(tools, env);
+    };
+    append_stalled_stack(tools, env, cpu_ns);
     env.call_shim(op::STALLED, 0, 0);
 }
 
@@ -150,8 +153,10 @@ fn append_deadlock(env: Env, threads: Object) {
     }
 }
 
-/// Appends the stack of a thread that is executing Java code, with one frame on each line.
-fn append_running_stack(tools: Tools, env: Env) -> Option<()> {
+/// Appends the stack of the stalled thread, with one frame on each line. The JVM does not reveal
+/// native thread IDs, so that is the thread with the CPU time `cpu_ns`, or else one that is
+/// executing Java code.
+fn append_stalled_stack(tools: Tools, env: Env, cpu_ns: Option<usize>) -> Option<()> {
     // This call stops all threads at a safepoint. Since Java 19, `getStackTrace` lets a stalled
     // thread continue, and the agent would not run again.
     let all = env.call_static((THREAD, c"getAllStackTraces", c"()Ljava/util/Map;"), &[])?;
@@ -164,6 +169,10 @@ fn append_running_stack(tools: Tools, env: Env) -> Option<()> {
         let is_running =
             |it: &&Object| tools.thread_state(**it) & (RUNNABLE | IN_NATIVE) == RUNNABLE;
         let stack = |it: &Object| env.call(all, get, &[*it]);
+        if let Some(cpu_ns) = cpu_ns {
+            let distance = |it: &&Object| tools.thread_cpu_ns(**it).abs_diff(cpu_ns);
+            return stack(threads.iter().min_by_key(distance)?);
+        }
         // A thread that is entering a wait still counts as runnable, but is in a native method.
         let is_native = (c"java/lang/StackTraceElement", c"isNativeMethod", c"()Z");
         let is_in_java = |stack: &Object| {
