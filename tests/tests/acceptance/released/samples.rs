@@ -114,8 +114,10 @@ pub(super) fn assert_real_run_opens(samples: &str) {
         let ran = copy.call(&format!("report /real-servers --format {format}"));
         assert_eq!(ran.code, 0, "{ran:?}");
     }
+    // The stored violation was false: its transaction belongs to a `check` outside a multi.
     let ran = copy.call("check /real-servers/history.jsonl");
-    assert_eq!(ran.code, 1, "{ran:?}");
+    assert_eq!(ran.code, 0, "{ran:?}");
+    assert!(ran.out.contains("all 37 responses follow"), "{ran:?}");
 }
 
 /// Asserts that `campaign`, `programs` and `night` can be reported, and merged without a loss.
