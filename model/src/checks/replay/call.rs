@@ -33,7 +33,21 @@ pub(crate) enum Outcome<'a> {
     Unsent,
 }
 
-impl Outcome<'_> {
+impl<'a> Outcome<'a> {
+    /// Classifies a reply without an error in its header. Older releases reject the session of a
+    /// multi with an error in its first part.
+    pub(crate) fn of_reply(reply: &'a Reply) -> Self {
+        use ErrorCode::{SessionExpired, SessionMoved};
+        match reply {
+            Reply::MultiFailed { errors }
+                if matches!(errors.first(), Some(SessionExpired | SessionMoved)) =>
+            {
+                Outcome::Refused
+            }
+            _ => Outcome::Ok(reply),
+        }
+    }
+
     /// Classifies an error reply.
     pub(crate) fn of_error(code: ErrorCode) -> Self {
         if is_refusal(code) {

@@ -342,7 +342,7 @@ impl<'a> History<'a> {
                 conn,
                 result,
             } => {
-                let outcome = Outcome::Ok(result);
+                let outcome = Outcome::of_reply(result);
                 self.complete((at, event, client), *id, outcome, (*zxid, *conn, *xid))?;
             }
             HistoryKind::Fail {

@@ -459,6 +459,26 @@ mod tests {
     }
 
     #[test]
+    fn a_multi_whose_first_part_rejects_the_session_must_have_no_effect() {
+        for code in [ErrorCode::SessionMoved, ErrorCode::SessionExpired] {
+            let mut ensemble = TestEnsemble::new(1, 1);
+            let ops = vec![create("/a"), create("/b")];
+            ensemble.execute(1, Op::Multi { ops });
+            let mut run = ensemble.finish();
+            for event in &mut run.history {
+                if let HistoryKind::Ok { result, .. } = &mut event.kind {
+                    let errors = vec![code, ErrorCode::RuntimeInconsistency];
+                    *result = Reply::MultiFailed { errors };
+                }
+            }
+            assert!(!report(&run, NAME).ok());
+            let txn = run.witness.txns.last_mut().expect("the multi is logged");
+            txn.what = TxnKind::Error { code };
+            assert!(run.reports().iter().all(|it| it.ok()), "{code:?}");
+        }
+    }
+
+    #[test]
     fn a_logged_check_may_never_get_a_response() {
         let mut ensemble = TestEnsemble::new(1, 1);
         ensemble.execute(1, create("/a"));
