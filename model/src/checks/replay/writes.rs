@@ -131,8 +131,12 @@ impl<'a> Replay<'a> {
             // The call that ends the range may have completed at this very zxid.
             let invoked_calls = &history.sessions[session_index].invoked_calls;
             let calls = invoked_calls.iter().take(end + 1).skip(range.start);
-            let mut calls = calls.map(|at| &history.calls[*at as usize]);
-            if calls.any(|call| is_logged_check(model, history, call, txn, stamp)) {
+            let calls = calls.map(|at| &history.calls[*at as usize]);
+            let has_check = |model: &mut Model, xid: Xid| {
+                let mut calls = calls.clone().filter(|call| call.xid == xid);
+                calls.any(|call| is_logged_check(model, history, call, txn, stamp))
+            };
+            if has_check(model, txn.cxid) {
                 model.skip(stamp);
                 return Ok(());
             }
@@ -157,6 +161,11 @@ impl<'a> Replay<'a> {
                 } else if !is_failure(&result) && !matches!(txn.what, TxnKind::Error { .. }) {
                     mismatched = mismatched.or(Some((at, result)));
                 }
+            }
+            // A request that is still in flight at the end has no xid, so it is the last resort.
+            if candidates.is_empty() && has_check(model, Xid(0)) {
+                model.skip(stamp);
+                return Ok(());
             }
             self.unanswered.push(Unanswered {
                 position: position as u32,
@@ -295,7 +304,7 @@ pub(super) fn force_apply(
 }
 
 /// Whether `call` is a `check` outside a multi, and `txn` is its correct result. Releases before
-/// 3.8.5 and 3.9.3 log such a request, and never respond if it succeeds (ZOOKEEPER-2623).
+/// 3.8.5 and 3.9.3 log such a request, and may never respond (ZOOKEEPER-2623).
 fn is_logged_check(
     model: &mut Model,
     history: &History<'_>,
@@ -303,12 +312,10 @@ fn is_logged_check(
     txn: &CommittedTxn,
     stamp: Stamp,
 ) -> bool {
-    let may_be_cause = match txn.what {
-        TxnKind::Error { .. } => call.xid == txn.cxid,
-        TxnKind::Check { .. } => call.xid == txn.cxid || could_cause(call, txn),
-        _ => false,
-    };
-    if !may_be_cause || !matches!(call.op(), Op::Check { .. }) {
+    let may_be_cause =
+        matches!(txn.what, TxnKind::Error { .. }) || txn.what.is_effect_of(call.op());
+    if !may_be_cause || !matches!(call.op(), Op::Check { .. }) || call.outcome() == Outcome::Unsent
+    {
         return false;
     }
     let is_logged =
@@ -321,6 +328,7 @@ fn is_logged_check(
 /// the xid distinguishes a retry from the original request.
 fn could_cause(call: &Call<'_>, txn: &CommittedTxn) -> bool {
     call.is_unknown()
+        && !matches!(call.op(), Op::Check { .. })
         && (call.xid == Xid(0) || call.xid == txn.cxid)
         && txn.what.is_effect_of(call.op())
 }

@@ -480,19 +480,26 @@ mod tests {
 
     #[test]
     fn a_logged_check_may_never_get_a_response() {
-        let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.execute(1, create("/a"));
-        let mut run = ensemble.finish();
-        let (id, path, version) = (CallId(99), "/a".into(), -1);
-        let request = Op::Check { path, version };
-        let last = run.history.last().expect("/a was created").clone();
-        let kind = HistoryKind::Invoke { id, request };
-        run.history.push(HistoryEvent { kind, ..last });
-        let mut txn = run.witness.txns.last().expect("/a exists").clone();
-        (txn.zxid, txn.cxid) = (Zxid(txn.zxid.0 + 1), Xid(99));
-        txn.what = TxnKind::Check { path: "/a".into() };
-        run.witness.txns.push(txn);
-        assert!(report(&run, NAME).ok() && report(&run, "unknown-outcomes").ok());
+        let code = ErrorCode::NoNode;
+        for (path, what, is_legal) in [
+            ("/a", TxnKind::Check { path: "/a".into() }, true),
+            ("/missing", TxnKind::Error { code }, true),
+            ("/a", TxnKind::Error { code }, false),
+        ] {
+            let mut ensemble = TestEnsemble::new(1, 1);
+            ensemble.execute(1, create("/a"));
+            let mut run = ensemble.finish();
+            let (id, path, version) = (CallId(99), path.into(), -1);
+            let request = Op::Check { path, version };
+            let last = run.history.last().expect("/a was created").clone();
+            let kind = HistoryKind::Invoke { id, request };
+            run.history.push(HistoryEvent { kind, ..last });
+            let mut txn = run.witness.txns.last().expect("/a exists").clone();
+            (txn.zxid, txn.cxid, txn.what) = (Zxid(txn.zxid.0 + 1), Xid(99), what);
+            run.witness.txns.push(txn);
+            assert_eq!(report(&run, NAME).ok(), is_legal);
+            assert!(report(&run, "unknown-outcomes").ok());
+        }
     }
 
     #[test]
