@@ -33,7 +33,21 @@ pub(crate) enum Outcome<'a> {
     Unsent,
 }
 
-impl Outcome<'_> {
+impl<'a> Outcome<'a> {
+    /// Classifies a reply without an error in its header. Older releases reject the session of a
+    /// multi with an error in its first part.
+    pub(crate) fn of_reply(reply: &'a Reply) -> Self {
+        use ErrorCode::{SessionExpired, SessionMoved};
+        match reply {
+            Reply::MultiFailed { errors }
+                if matches!(errors.first(), Some(SessionExpired | SessionMoved)) =>
+            {
+                Outcome::Refused
+            }
+            _ => Outcome::Ok(reply),
+        }
+    }
+
     /// Classifies an error reply.
     pub(crate) fn of_error(code: ErrorCode) -> Self {
         if is_refusal(code) {
@@ -223,6 +237,11 @@ impl<'a> Call<'a> {
         if zxid == Zxid::NO_STATE {
             self.zxid = Zxid::ZERO;
             self.flags.0 &= !CallFlags::HAS_STATE_ZXID;
+            // A server rejects an opcode that it lacks before the request enters its pipeline. The
+            // response therefore shows nothing about the session's other updates.
+            if outcome == Outcome::Fail(ErrorCode::Unimplemented) {
+                self.flags.0 &= !CallFlags::UPDATE;
+            }
         }
     }
 

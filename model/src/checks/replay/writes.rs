@@ -9,7 +9,7 @@ use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{AccessContext, Model, Stamp};
 use zabsim_types::internal::facts::Facts;
 use zabsim_types::text::{self, contrast, differences};
-use zabsim_types::{Id, OpResult, SessionId, Xid, Zxid};
+use zabsim_types::{Id, Op, OpResult, SessionId, Xid, Zxid};
 
 impl<'a> Replay<'a> {
     /// Applies the transaction at `position` in the log. Fails if it contradicts the model.
@@ -128,6 +128,18 @@ impl<'a> Replay<'a> {
             let end =
                 advance_candidate_range(history, session_index, &mut cursor.range_start, txn.zxid);
             let range = cursor.range_start..end;
+            // The call that ends the range may have completed at this very zxid.
+            let invoked_calls = &history.sessions[session_index].invoked_calls;
+            let calls = invoked_calls.iter().take(end + 1).skip(range.start);
+            let calls = calls.map(|at| &history.calls[*at as usize]);
+            let has_check = |model: &mut Model, xid: Xid| {
+                let mut calls = calls.clone().filter(|call| call.xid == xid);
+                calls.any(|call| is_logged_check(model, history, call, txn, stamp))
+            };
+            if has_check(model, txn.cxid) {
+                model.skip(stamp);
+                return Ok(());
+            }
             let mut candidates = Vec::new();
             let mut first = None;
             for index in range {
@@ -149,6 +161,11 @@ impl<'a> Replay<'a> {
                 } else if !is_failure(&result) && !matches!(txn.what, TxnKind::Error { .. }) {
                     mismatched = mismatched.or(Some((at, result)));
                 }
+            }
+            // A request that is still in flight at the end has no xid, so it is the last resort.
+            if candidates.is_empty() && has_check(model, Xid(0)) {
+                model.skip(stamp);
+                return Ok(());
             }
             self.unanswered.push(Unanswered {
                 position: position as u32,
@@ -286,10 +303,32 @@ pub(super) fn force_apply(
     }
 }
 
+/// Whether `call` is a `check` outside a multi, and `txn` is its correct result. Releases before
+/// 3.8.5 and 3.9.3 log such a request, and may never respond (ZOOKEEPER-2623).
+fn is_logged_check(
+    model: &mut Model,
+    history: &History<'_>,
+    call: &Call<'_>,
+    txn: &CommittedTxn,
+    stamp: Stamp,
+) -> bool {
+    let may_be_cause =
+        matches!(txn.what, TxnKind::Error { .. }) || txn.what.is_effect_of(call.op());
+    if !may_be_cause || !matches!(call.op(), Op::Check { .. }) || call.outcome() == Outcome::Unsent
+    {
+        return false;
+    }
+    let is_logged =
+        |result: &OpResult| has_effect(result, &txn.what) && same_error(result, &txn.what);
+    let rights = choose_rights(model, history, call, stamp, is_logged);
+    is_logged(&model.probe_as(call.op(), stamp, rights))
+}
+
 /// Whether `txn` could result from `call`, which got no reply. A known xid must match, because only
 /// the xid distinguishes a retry from the original request.
 fn could_cause(call: &Call<'_>, txn: &CommittedTxn) -> bool {
     call.is_unknown()
+        && !matches!(call.op(), Op::Check { .. })
         && (call.xid == Xid(0) || call.xid == txn.cxid)
         && txn.what.is_effect_of(call.op())
 }
