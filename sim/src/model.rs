@@ -1,5 +1,5 @@
-//! Checks that your own object is linearizable: that its concurrent calls behave like the calls of a
-//! sequential [`Model`], in some order that respects real time.
+//! Checks that your own object is linearizable: that its concurrent calls behave like the calls of
+//! a sequential [`Model`], in some order that respects real time.
 //!
 //! Wrap each operation in [`History::call`]. zabsim checks the history when the run has ended.
 //!

@@ -45,9 +45,9 @@ const CLIENTS: usize = 6;
 
 /// Runs `test` once for each seed, with a setup and an input that the seed generates.
 ///
-/// Use [`ensembles`] for `setups`, or `Just(zabsim::ensemble(3))`. After a failure, proptest shrinks
-/// both, and zabsim reports and saves only the result. The seed reproduces it, so proptest's
-/// regressions file is not needed. A search stops at its first failure.
+/// Use [`ensembles`] for `setups`, or `Just(zabsim::ensemble(3))`. After a failure, proptest
+/// shrinks both, and zabsim reports and saves only the result. The seed reproduces it, so
+/// proptest's regressions file is not needed. A search stops at its first failure.
 ///
 /// # Panics
 /// In the same cases as [`simulate`](crate::simulate).
@@ -138,8 +138,8 @@ pub enum Server {
 }
 
 impl Fault {
-    /// Starts the fault and returns immediately, so that the next operation meets it. Does nothing if
-    /// the fault has no target, such as the leader during an election.
+    /// Starts the fault and returns immediately, so that the next operation meets it. Does nothing
+    /// if the fault has no target, such as the leader during an election.
     pub async fn inject(self, sim: &Sim) {
         let on_client =
             |client, fault, ms| inject_numbered(sim, client, fault, Duration::from_millis(ms));

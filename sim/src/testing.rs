@@ -150,8 +150,8 @@ use zabsim_types::Time;
 ///
 /// See [`testing`](crate::testing) for examples, and [`ensemble`] to add random faults.
 ///
-/// zabsim calls `test` on the run's own thread, so its future may hold an `Rc`. It calls `test` more
-/// than once for a seed to record, shrink or confirm a failure.
+/// zabsim calls `test` on the run's own thread, so its future may hold an `Rc`. It calls `test`
+/// more than once for a seed to record, shrink or confirm a failure.
 ///
 /// # Panics
 /// If the test panics or returns an error, a check fails, the run stops making progress, or `seeds`

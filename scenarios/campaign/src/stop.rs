@@ -2,8 +2,8 @@
 //!
 //! After the first signal, the process finishes its current work and prints its results. A later
 //! signal makes the process exit immediately, which loses no more than SIGKILL would. Signals in
-//! quick succession count as one, because `timeout` signals both the process and its group. A signal
-//! that the parent process ignores, as `nohup` does, stays ignored.
+//! quick succession count as one, because `timeout` signals both the process and its group. A
+//! signal that the parent process ignores, as `nohup` does, stays ignored.
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::sync::Arc;

@@ -77,9 +77,9 @@ impl<M: Model> History<M> {
 
     /// Awaits `perform`, records it as a call of `op`, and returns its result.
     ///
-    /// The call stays *open* if `perform` returns an error or is dropped, as in a crash or a timeout.
-    /// An open call may take effect at any later time, or never. Return a definite refusal as an
-    /// output instead.
+    /// The call stays *open* if `perform` returns an error or is dropped, as in a crash or a
+    /// timeout. An open call may take effect at any later time, or never. Return a definite refusal
+    /// as an output instead.
     pub async fn call(
         &self,
         op: M::Op,

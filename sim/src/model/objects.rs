@@ -26,7 +26,8 @@ use Response::{Done, Refused, Value};
 /// The calls of a supplied model.
 type Calls<Op, T> = [Recorded<Op, Response<T>>];
 
-/// Translates `calls` with `action`. Returns `None` if the specification cannot express one of them.
+/// Translates `calls` with `action`. Returns `None` if the specification cannot express one of
+/// them.
 fn translate<'a, Op, T, A>(
     calls: &'a Calls<Op, T>,
     mut action: impl FnMut(&'a Op, Option<&'a Response<T>>) -> Option<A>,

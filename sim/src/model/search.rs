@@ -67,8 +67,8 @@ pub(super) trait Numbered {
     fn bytes(&self) -> usize;
 }
 
-/// Like [`decide`]. It is not generic, so that the search is compiled with this crate's optimization
-/// and not with that of the test.
+/// Like [`decide`]. It is not generic, so that the search is compiled with this crate's
+/// optimization and not with that of the test.
 pub(super) fn decide_numbered(model: &mut dyn Numbered, calls: Vec<Call<u32>>) -> Decision {
     decide(NumberedSpec(model), calls)
 }

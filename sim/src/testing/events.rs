@@ -1,5 +1,5 @@
-//! Selects the events that a failure's message shows: those of the hosts that the violation concerns
-//! and the faults, up to the violation.
+//! Selects the events that a failure's message shows: those of the hosts that the violation
+//! concerns and the faults, up to the violation.
 
 use zabsim_types::Time;
 use zabsim_types::internal::facts::facts_of;

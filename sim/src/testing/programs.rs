@@ -301,8 +301,8 @@ impl Programs {
     ///
     /// # Panics
     ///
-    /// If a run does not pass. The message has the first failing seed, the events that led to it and the
-    /// command that reproduces it. This method also panics if a pattern of
+    /// If a run does not pass. The message has the first failing seed, the events that led to it
+    /// and the command that reproduces it. This method also panics if a pattern of
     /// [`claims`](Self::claims) never matches, a property never examines anything, or the
     /// [`processes`](Self::processes) never connect, claim or finish. With `ZABSIM_SEED`, these
     /// give only a warning.

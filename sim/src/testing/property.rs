@@ -1,8 +1,9 @@
 //! Runs a test whose setup and input come from proptest's strategies.
 //!
 //! The seed generates the input. The runs that shrink a failing input print and save nothing, and
-//! only the smallest input goes through an ordinary [`Session`](super::session::Session). Its record
-//! stores a [`Recipe`], so the `zabsim` command and a regression get the same input after a fix.
+//! only the smallest input goes through an ordinary [`Session`](super::session::Session). Its
+//! record stores a [`Recipe`], so the `zabsim` command and a regression get the same input after a
+//! fix.
 
 use super::closure::Closure;
 use super::exercise::Exercise;

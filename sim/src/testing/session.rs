@@ -1,4 +1,5 @@
-//! One call of `simulate`, `check` or `run`: passes the test to the driver, and translates its events.
+//! One call of `simulate`, `check` or `run`: passes the test to the driver, and translates its
+//! events.
 
 use super::call::{self, SavedFailure, env_var};
 use super::exercise::Exercise;

@@ -6,8 +6,8 @@ use madsim::runtime::Handle;
 use madsim::time::sleep;
 use zabsim::{ProcessHandle, simulate};
 
-/// Starts a sender that owns `/sender` and sends a datagram every 100 ms from a madsim task. Returns
-/// it, and the number of datagrams that have arrived.
+/// Starts a sender that owns `/sender` and sends a datagram every 100 ms from a madsim task.
+/// Returns it, and the number of datagrams that have arrived.
 async fn pair(sim: &Sim) -> (ProcessHandle, Count) {
     let received = Count::default();
     let count = received.clone();
@@ -38,8 +38,8 @@ async fn pair(sim: &Sim) -> (ProcessHandle, Count) {
     (sender, received)
 }
 
-/// Checks that nothing arrives and the session expires in the next 15 s, and that both recover after
-/// `undo`.
+/// Checks that nothing arrives and the session expires in the next 15 s, and that both recover
+/// after `undo`.
 async fn assert_outage(sim: &Sim, received: &Count, undo: impl FnOnce()) -> Result {
     sim.sleep(ms(50)).await;
     let before = received.get();

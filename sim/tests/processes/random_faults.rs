@@ -15,7 +15,8 @@ fn lock_test(setup: Setup, mistake: Mistake) {
     });
 }
 
-/// Checks that `mistake` violates `check`, and that at most `faults_max` faults reproduce it. Returns the message.
+/// Checks that `mistake` violates `check`, and that at most `faults_max` faults reproduce it.
+/// Returns the message.
 fn assert_found(mistake: Mistake, check: &str, faults_max: usize) -> String {
     let message = failure(|| lock_test(standard(), mistake));
     let (_, script) = message.split_once(".script(r#\"").expect(&message);

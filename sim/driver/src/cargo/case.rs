@@ -90,7 +90,8 @@ impl Case {
         case
     }
 
-    /// Returns the same case for code that starts processes, so that its aimed faults can be guided.
+    /// Returns the same case for code that starts processes, so that its aimed faults can be
+    /// guided.
     pub fn with_processes(&self) -> Case {
         Case {
             has_processes: self.programs().is_empty(),

@@ -115,8 +115,9 @@ pub fn shrink(
 impl Cases<'_> {
     /// Searches new runs of a test's processes, with few faults each, for the same failure.
     ///
-    /// Many faults only shift the processes' loops, so that the cause hits the right step. No removal
-    /// then succeeds. A run of programs would cost a hundred times more, so they are not searched.
+    /// Many faults only shift the processes' loops, so that the cause hits the right step. No
+    /// removal then succeeds. A run of programs would cost a hundred times more, so they are not
+    /// searched.
     fn try_short_runs(&self, shrinker: &mut Shrinker<'_, Case>) {
         let best = &shrinker.best;
         let test = best.scenario.random_test();
@@ -140,7 +141,8 @@ impl Cases<'_> {
         }
     }
 
-    /// If `case` has the original failure, returns it with the faults that it needs, and their number.
+    /// If `case` has the original failure, returns it with the faults that it needs, and their
+    /// number.
     fn reduced(&self, case: &Case) -> Option<(Found<Case>, usize)> {
         let (wanted, seed) = (&self.original.fingerprint, case.seed);
         let outcome = (self.code)(case.variation())(None, false);

@@ -24,8 +24,8 @@ impl Sim {
     ///
     /// Faults pause a process, cut it off, expire its session, lose its requests and replies, and
     /// crash it. A pause stops all its tasks. A crash drops them without any cleanup in ZooKeeper,
-    /// and the restart calls `main` again with a new client. Variables that `main` captures survive,
-    /// like a disk. The process can use the clock and the timers of its client, of
+    /// and the restart calls `main` again with a new client. Variables that `main` captures
+    /// survive, like a disk. The process can use the clock and the timers of its client, of
     /// [`Sim::current`] or of madsim, which all behave the same.
     ///
     /// | Result of `main` | Effect |
@@ -36,9 +36,9 @@ impl Sim {
     ///
     /// Processes keep running after the test's body has returned, until the faults have ended. They
     /// must then stop returning errors, and each of their [claims](Client::claim) must get a holder
-    /// again. Then zabsim stops them, so await [`ProcessHandle::finished`] if a process must reach its
-    /// end. A process is one holder, even with several clients. Names that differ only in a final number, such as `worker-1` and `worker-2`, are
-    /// copies of one program.
+    /// again. Then zabsim stops them, so await [`ProcessHandle::finished`] if a process must reach
+    /// its end. A process is one holder, even with several clients. Names that differ only in a
+    /// final number, such as `worker-1` and `worker-2`, are copies of one program.
     ///
     /// # Panics
     /// If `name` is in use, or is not a valid host name.
@@ -138,7 +138,8 @@ impl Drop for ExitGuard {
     }
 }
 
-/// A test's handle to one of its processes, from [`Sim::process`]. Dropping it lets the process run.
+/// A test's handle to one of its processes, from [`Sim::process`]. Dropping it lets the process
+/// run.
 ///
 /// The methods that inject a fault return immediately, and the fault ends by itself.
 #[derive(Clone)]

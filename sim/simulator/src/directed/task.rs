@@ -13,8 +13,8 @@ use std::time::Duration;
 use zabsim_client::{Either, select};
 
 impl Sim {
-    /// Spawns a concurrent task. It belongs to the process that spawns it, if any, and is paused and
-    /// dropped with that process. A panic in the task fails the test.
+    /// Spawns a concurrent task. It belongs to the process that spawns it, if any, and is paused
+    /// and dropped with that process. A panic in the task fails the test.
     #[track_caller]
     pub fn spawn<T: Send + 'static>(
         &self,

@@ -80,7 +80,8 @@ impl ClientProcess {
         }
     }
 
-    /// Returns the index of the program or of the test's process that the client belongs to, if any.
+    /// Returns the index of the program or of the test's process that the client belongs to, if
+    /// any.
     pub(crate) fn owner(&self) -> Option<usize> {
         let program = || Some(self.external.as_ref()?.program?.0 as usize - 1);
         self.test_process.or_else(program)

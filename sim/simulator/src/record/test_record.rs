@@ -13,7 +13,8 @@ pub struct TestRecord {
     pub aims: Vec<(Time, Aim)>,
     /// Whether aimed faults replaced the generated faults of the plan.
     pub has_replaced_faults: bool,
-    /// Whether a random or scripted fault has fired, as opposed to one that the test's code injects.
+    /// Whether a random or scripted fault has fired, as opposed to one that the test's code
+    /// injects.
     pub has_planned_faults: bool,
     /// The results of the checks of the test's own code.
     pub checks: Vec<TestCheck>,
@@ -21,7 +22,8 @@ pub struct TestRecord {
     pub end: Time,
     /// The source locations of the test's partitions that separated nothing.
     pub idle_partitions: Vec<String>,
-    /// A resource that has lost its holder, if the control run could not tell whether that is wrong.
+    /// A resource that has lost its holder, if the control run could not tell whether that is
+    /// wrong.
     pub unjudged_vacancy: Option<String>,
 }
 

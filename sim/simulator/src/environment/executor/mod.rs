@@ -70,8 +70,8 @@ pub(crate) trait Executor {
     }
 }
 
-/// Returns the number of the process whose task is running. The result is [`TEST_PROCESS`] for a task
-/// that belongs to no other process.
+/// Returns the number of the process whose task is running. The result is [`TEST_PROCESS`] for a
+/// task that belongs to no other process.
 pub(crate) type CurrentProcess = Arc<dyn Fn() -> u32 + Send + Sync>;
 
 /// The executor process in which a test's body runs.

@@ -21,7 +21,8 @@ use zabsim_types::{
 pub(crate) enum Claimant {
     /// A simulated client, by index.
     Client(usize),
-    /// A named holder: an unmodified program, a test's process, or one that a control command names.
+    /// A named holder: an unmodified program, a test's process, or one that a control command
+    /// names.
     Named(Arc<str>),
 }
 

@@ -69,7 +69,8 @@ pub(crate) struct Clients {
     wire_connections: Option<Lookup<u32, WireConnection>>,
     /// The state of the async test, or `None` if no test drives the run.
     test_driver: Option<TestDriver>,
-    /// The hosts that faults can name, in ID order: the unmodified programs or the test's processes.
+    /// The hosts that faults can name, in ID order: the unmodified programs or the test's
+    /// processes.
     programs: Vec<ProgramProcess>,
     /// The code and the progress of the test's processes.
     test_processes: TestProcesses,

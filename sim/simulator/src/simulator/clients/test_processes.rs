@@ -1,8 +1,8 @@
 //! The life cycle of a test's *processes*: async code that faults can pause, cut off and crash.
 //!
-//! Faults treat a process as an unmodified program, so both have an entry in `Clients::programs` with
-//! the same index. A fault changes that entry, and [`Simulator::update_process`] then applies the
-//! entry to the process's tasks and clients. Each start of a process creates a new client.
+//! Faults treat a process as an unmodified program, so both have an entry in `Clients::programs`
+//! with the same index. A fault changes that entry, and [`Simulator::update_process`] then applies
+//! the entry to the process's tasks and clients. Each start of a process creates a new client.
 
 mod ending;
 mod nodes;
@@ -26,8 +26,8 @@ use zabsim_types::{Op, ProgramId, Time};
 /// The time from a process's transient error to its restart, in microseconds.
 const RESTART_US: u64 = 1_000_000;
 
-/// The interval of [`Event::PollProcesses`] in microseconds. It is prime, so that timed faults do not
-/// keep a fixed phase with the test's own timers.
+/// The interval of [`Event::PollProcesses`] in microseconds. It is prime, so that timed faults do
+/// not keep a fixed phase with the test's own timers.
 const POLL_US: u64 = 97_003;
 
 /// The processes of a test.

@@ -96,8 +96,8 @@ impl Task {
         }
     }
 
-    /// Like [`Self::native_stack`], for a thread that is in a system call. The regular unwinder ends
-    /// at Go's assembly function for system calls, so this then follows the frame pointers.
+    /// Like [`Self::native_stack`], for a thread that is in a system call. The regular unwinder
+    /// ends at Go's assembly function for system calls, so this then follows the frame pointers.
     pub fn stack_of_call(&mut self, registers: &Registers) -> String {
         let stack = self.native_stack(registers);
         let frames = stack.lines().filter(|it| !it.trim().starts_with("at "));

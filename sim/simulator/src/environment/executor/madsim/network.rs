@@ -1,8 +1,8 @@
 //! Connects the named processes of a test to madsim's network.
 //!
 //! The servers are not in that network, so one node stands for them. madsim does not reveal whether
-//! a path is clogged. Each process therefore has a *probe*, a connection to that node: madsim counts
-//! a message on it only if the path is open.
+//! a path is clogged. Each process therefore has a *probe*, a connection to that node: madsim
+//! counts a message on it only if the path is open.
 
 use crate::environment::executor::{BoxFuture, NodeStatus};
 use madsim::net::{Endpoint, NetSim, Sender};
@@ -172,8 +172,8 @@ impl Network {
     }
 }
 
-/// Sends an empty message, and returns whether it passed the network. The receiver has been dropped,
-/// so the send completes immediately and stores nothing.
+/// Sends an empty message, and returns whether it passed the network. The receiver has been
+/// dropped, so the send completes immediately and stores nothing.
 fn is_delivered(net: &NetSim, sender: &Sender) -> bool {
     let before = net.stat().msg_count;
     let _ = pin!(sender.send(Box::new(()))).poll(&mut Context::from_waker(Waker::noop()));

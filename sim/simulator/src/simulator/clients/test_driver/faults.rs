@@ -28,7 +28,8 @@ impl Simulator {
         false
     }
 
-    /// Like [`Self::inject_for_test`], and notes a partition from the `caller` that separates nothing.
+    /// Like [`Self::inject_for_test`], and notes a partition from the `caller` that separates
+    /// nothing.
     pub(super) fn inject_requested(
         &mut self,
         action: Action,

@@ -34,8 +34,8 @@ const ERRORS_MIN: usize = 3;
 /// The maximum number of waiting processes that a message describes.
 const WAITS_MAX: usize = 3;
 
-/// Executes the test without faults until this time, and returns the claims of that run, or `None` if
-/// it fails.
+/// Executes the test without faults until this time, and returns the claims of that run, or `None`
+/// if it fails.
 pub(crate) type ControlRun<'a> = &'a dyn Fn(Time) -> Option<Holders>;
 
 impl Simulator {
@@ -88,8 +88,8 @@ impl Simulator {
         self.wait_of(self.clients[*client].id)
     }
 
-    /// Runs the phases and stops the processes. Returns their claims. Without a `control_run`, every
-    /// vacancy counts.
+    /// Runs the phases and stops the processes. Returns their claims. Without a `control_run`,
+    /// every vacancy counts.
     pub(crate) fn finish_processes(&mut self, control_run: Option<ControlRun<'_>>) -> Holders {
         self.run_phase(Simulator::have_faults_ended);
         if self.control.is_halted() {

@@ -38,8 +38,8 @@ impl Simulator {
     /// Makes a new process a target.
     ///
     /// The plan was generated before the test showed that it has processes. Its faults would hide
-    /// the damage of the aimed ones, which include faults of the servers, so they are dropped unless
-    /// they have begun.
+    /// the damage of the aimed ones, which include faults of the servers, so they are dropped
+    /// unless they have begun.
     pub(super) fn aim_at_process(&mut self, name: &str) {
         let aiming = &mut self.clients.test_processes.aiming;
         if let Some(aimer) = &mut aiming.aimer {
@@ -138,8 +138,8 @@ impl Simulator {
         });
     }
 
-    /// Ends a claim of `client`. The process at `index` holds the resource until all its clients have
-    /// released it.
+    /// Ends a claim of `client`. The process at `index` holds the resource until all its clients
+    /// have released it.
     pub(in crate::simulator::clients) fn release_in_process(
         &mut self,
         index: usize,
@@ -153,8 +153,8 @@ impl Simulator {
         }
     }
 
-    /// Calls `perform` for a step of `client`, and fires the faults before and after its site. Skips
-    /// `perform` if a fault has crashed the client.
+    /// Calls `perform` for a step of `client`, and fires the faults before and after its site.
+    /// Skips `perform` if a fault has crashed the client.
     fn at_process_site(
         &mut self,
         client: usize,
