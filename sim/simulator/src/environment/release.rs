@@ -2,7 +2,7 @@
 //!
 //! Source: `ZooDefs.OpCode` in the releases.
 
-use zabsim_types::{Op, OpKind};
+use zabsim_types::{Op, OpKind, WatcherType};
 
 /// A release of Apache ZooKeeper, as its major, minor and patch numbers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -54,6 +54,15 @@ impl Release {
                 } if *with_stat || mode.replies_with_stat() => self.0 >= [3, 7, 0],
                 part => self.supports(part),
             }),
+            // ZOOKEEPER-4472 added these types.
+            Op::RemoveWatches { kind, .. } | Op::CheckWatches { kind, .. }
+                if matches!(
+                    kind,
+                    WatcherType::Persistent | WatcherType::PersistentRecursive
+                ) =>
+            {
+                self.0 >= [3, 9, 0]
+            }
             op => self.supports_kind(op.kind()),
         }
     }
@@ -76,6 +85,17 @@ mod tests {
         let first_minor = |op: &Op| (4..10).find(|minor| Release([3, *minor, 9]).supports(op));
         assert_eq!(first_minor(&create), Some(5));
         assert_eq!(first_minor(&Op::Multi { ops }), Some(7));
+    }
+
+    #[test]
+    fn a_persistent_watch_can_be_removed_by_its_type_from_3_9() {
+        let first_minor = |kind| {
+            let path = "/a".into();
+            let op = Op::RemoveWatches { path, kind };
+            (4..10).find(|minor| Release([3, *minor, 9]).supports(&op))
+        };
+        assert_eq!(first_minor(WatcherType::Any), Some(5));
+        assert_eq!(first_minor(WatcherType::Persistent), Some(9));
     }
 
     #[test]
