@@ -23,7 +23,7 @@ pub(super) struct Aiming {
 enum Due {
     /// The fault with this index in the plan.
     Listed(usize),
-    Aimed(Aim),
+    Aimed(Box<Aim>),
 }
 
 impl Simulator {
@@ -85,7 +85,7 @@ impl Simulator {
             (0..one).for_each(|other| aimer.usage.observe_peers(one, other));
         }
         if let Some(aim) = self.choose(|aimer, situation| aimer.poll(now_us, situation)) {
-            self.fire_due(0, Due::Aimed(aim));
+            self.fire_due(0, Due::Aimed(aim.into()));
         }
     }
 
@@ -201,7 +201,7 @@ impl Simulator {
             && let Some(aim) =
                 self.choose(|aimer, state| aimer.aim(now_us, index, Some(site), state))
         {
-            due.push((aim.fires_before(), Due::Aimed(aim)));
+            due.push((aim.fires_before(), Due::Aimed(aim.into())));
         }
         due
     }
@@ -220,7 +220,7 @@ impl Simulator {
             Due::Aimed(aim) => {
                 let now = self.now;
                 self.add_aimed_faults(index, &aim);
-                self.test_driver().record.aims.push((now, aim));
+                self.test_driver().record.aims.push((now, *aim));
             }
         }
         self.clients.test_processes.is_at_site = was_at_site;
