@@ -102,6 +102,8 @@ impl Task {
         let has_polled_hang_up = std::mem::take(&mut self.thread().failures.has_polled_hang_up);
         match result {
             Err(EAGAIN | EINTR | ETIMEDOUT | EINPROGRESS | EALREADY | ENOMSG) => None,
+            // A long computation may poll for a file between its steps.
+            Err(ENOENT) => None,
             Err(RESTART | ALWAYS_RESTART) => None,
             Err(_) if call == futex => None,
             Err(error @ (EPIPE | EBADF | ENOTCONN | ENOTSOCK)) => Some(Reason::Broken(error)),

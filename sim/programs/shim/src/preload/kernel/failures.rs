@@ -19,13 +19,13 @@ const SLEEP_PER_FAILURE_NS: u64 = 5_000;
 const ITERATION_CALLS_MAX: u32 = 1_000;
 
 /// The factor by which the limit grows for [`Reason::Error`]. Another process can end such a loop,
-/// for example by creating a file.
+/// for example by starting to listen.
 const ERROR_LIMIT_FACTOR: u64 = 5;
 
 /// Why a call had no useful result.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Reason {
-    /// An error that may not last, such as `ENOENT`.
+    /// An error that may not last, such as `ECONNREFUSED`.
     Error(Errno),
     /// A poll has reported a descriptor whose peer has closed it.
     HangUp,
