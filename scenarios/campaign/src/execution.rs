@@ -110,8 +110,11 @@ impl Campaign {
                 }
             }
             let now_ms = self.elapsed_ms();
-            if for_ms.is_some_and(|it| now_ms >= cutoff_ms(it)) && self.may_abandon(goal.runs_min) {
-                pool_stop.set();
+            if for_ms.is_some_and(|it| now_ms >= cutoff_ms(it)) {
+                match self.may_abandon(goal.runs_min) {
+                    true => pool_stop.set(),
+                    false => progress.announce_overtime(),
+                }
             }
             if now_ms >= synced_ms + SYNC_EVERY_MS {
                 self.journal.sync()?;
@@ -125,7 +128,8 @@ impl Campaign {
         result?;
         let mut notes = Vec::from_iter(self.totals.findings.programs.changes(&self.spec.scenarios));
         if !stop.is_set() {
-            notes.extend(self.describe_abandoned(&in_flight(), &guide(), dir)?);
+            self.abandoned = self.describe_abandoned(&in_flight(), &guide(), dir)?;
+            notes.extend(self.abandoned.clone());
         }
         self.add_notes(notes, last)?;
         self.journal.sync()

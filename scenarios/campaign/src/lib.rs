@@ -182,6 +182,8 @@ struct Campaign {
     started: Instant,
     /// The warnings that this process has found, which it prints at the end.
     warnings: Vec<String>,
+    /// The warning about the runs that the time limit has cut off, if any.
+    abandoned: Option<String>,
 }
 
 impl Campaign {
@@ -267,6 +269,7 @@ impl Campaign {
             resumed_at_ms: 0,
             sites: 0,
             warnings: Vec::new(),
+            abandoned: None,
             started: clock::now(),
         })
     }
@@ -350,6 +353,7 @@ impl Campaign {
         cut_short: Option<String>,
     ) -> CampaignEnd {
         let mut ended = CampaignEnd {
+            abandoned: self.abandoned.clone(),
             results: self
                 .totals
                 .results(self.elapsed_ms(), cut_short.clone(), &dir.path),

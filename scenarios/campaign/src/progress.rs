@@ -49,6 +49,8 @@ pub(super) struct Progress<'a> {
     log: &'a mut dyn Write,
     reported_at: Instant,
     resume_point: ResumePoint,
+    /// Whether the campaign has said that it continues after its time limit.
+    is_overtime: bool,
 }
 
 impl<'a> Progress<'a> {
@@ -70,6 +72,7 @@ impl<'a> Progress<'a> {
             log,
             reported_at: clock::now(),
             resume_point,
+            is_overtime: false,
         }
     }
 
@@ -101,7 +104,19 @@ impl<'a> Progress<'a> {
     /// Prints a failure above the progress bar, without a rate limit.
     pub(super) fn announce(&mut self, NewFailure { summary, command }: &NewFailure) {
         let summary = summary.replace('\n', "\n           ");
-        let text = format!("Found      {summary}\nReproduce  {command}");
+        self.print(&format!("Found      {summary}\nReproduce  {command}"));
+    }
+
+    /// Explains once why the campaign continues after its time limit.
+    pub(super) fn announce_overtime(&mut self) {
+        if !std::mem::replace(&mut self.is_overtime, true) {
+            self.print(
+                "Waiting    past the time limit for the first runs, at most until --watchdog",
+            );
+        }
+    }
+
+    fn print(&mut self, text: &str) {
         let mut print = || _ = writeln!(self.log, "{text}").and_then(|()| self.log.flush());
         match &self.bar {
             Some(bar) => bar.suspend(print),

@@ -35,6 +35,8 @@ pub struct CampaignEnd {
     pub dir: PathBuf,
     /// Warnings and notes for the user.
     pub remarks: Vec<String>,
+    /// The remark about the runs that the time limit has cut off, if any.
+    pub abandoned: Option<String>,
     /// The error that ended the campaign early, if any. The summary still covers the runs before
     /// it.
     pub broken: Option<String>,

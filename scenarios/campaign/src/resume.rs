@@ -101,6 +101,7 @@ impl Campaign {
         let damaged = extent.damaged.clone();
         let resumed = Campaign {
             warnings: Vec::new(),
+            abandoned: None,
             sites: 0,
             corpus,
             journal: Journal::resume(path, extent)?,

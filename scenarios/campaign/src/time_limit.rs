@@ -40,8 +40,10 @@ impl Campaign {
     ) -> Result<Option<String>, String> {
         let mut text = match abandoned.len() {
             0 => return Ok(None),
-            1 => "abandoned 1 run at the time limit, so it has no verdict:".to_string(),
-            count => format!("abandoned {count} runs at the time limit, so they have no verdict:"),
+            1 => "abandoned 1 run at the time limit, and only --resume repeats it:".to_string(),
+            count => {
+                format!("abandoned {count} runs at the time limit, and only --resume repeats them:")
+            }
         };
         let mut runs = Vec::from_iter(abandoned.iter().map(|(item, started)| (started, item)));
         runs.sort();

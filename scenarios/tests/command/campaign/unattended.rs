@@ -170,7 +170,7 @@ fn a_run_that_outlasts_the_time_limit_is_abandoned_and_named() {
     test_dir.assert_exit(0, "merge night --require-complete --out merged");
     let merged = fs::read_to_string(test_dir.path("merged/summary.txt")).expect("a summary");
     for text in [stderr(&output), merged] {
-        let warning = "abandoned 1 run at the time limit, so it has no verdict:\n  \
+        let warning = "abandoned 1 run at the time limit, and only --resume repeats it:\n  \
                        zabsim run small.toml --seed 1 ";
         assert!(text.contains(warning), "{text}");
     }
@@ -183,6 +183,7 @@ fn a_run_that_outlasts_the_time_limit_is_abandoned_and_named() {
 fn the_only_run_of_a_scenario_is_not_abandoned() {
     let test_dir = TestDir::new();
     let campaign = "campaign small.toml --for 1ms --jobs 1 --no-shrink --out night";
-    test_dir.assert_exit(6, &format!("{campaign} --plant spin@1 --watchdog 7s"));
+    let output = test_dir.assert_exit(6, &format!("{campaign} --plant spin@1 --watchdog 7s"));
+    assert_eq!(stderr(&output).matches("past the time limit").count(), 1);
     assert_eq!(test_dir.summary("night").verdicts["hung"], 1);
 }
