@@ -2,6 +2,7 @@
 # .gitlab-ci.yml, add a pipeline schedule, and set ZABSIM_GIT to zabsim's URL.
 #
 # The file shares the pipeline with your jobs, so it has no global variables or common job names.
+# If you list your own `stages`, include `test`.
 .zabsim:
   image: rust
   variables:

@@ -15,7 +15,7 @@ import (
 var commandLine = append([]string(nil), os.Args[1:]...)
 
 var (
-	secretFlag = regexp.MustCompile(`(?i)(password|secret|token|api.?key)$`)
+	secretFlag = regexp.MustCompile(`(?i)password|passwd|secret|(token|[-_.]key|apikey)$`)
 	nonWord    = regexp.MustCompile(`\W`)
 	space      = regexp.MustCompile(`\s`)
 )

@@ -96,7 +96,7 @@ func TestCase(t *testing.T) {
 var (
 	flawed   = flag.Bool("flawed", false, "fail the subtests of TestFlags")
 	label    = flag.String("label", "", "a part of the failure")
-	password = flag.String("db-password", "", "another part")
+	password = flag.String("db-password-prod", "", "another part")
 )
 
 func TestFlags(t *testing.T) {
