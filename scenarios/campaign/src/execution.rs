@@ -102,7 +102,7 @@ impl Campaign {
         let result = Pool::new(config.clone(), &pool_stop).run_all(next, observe, |run| {
             if let Some(run) = run {
                 let failure = run.record.failure.as_ref();
-                let is_new = failure.is_some_and(|it| self.totals.failed.is_new(it));
+                let is_new = failure.is_some_and(|failure| self.totals.failed.is_new(failure));
                 let record = last.insert(self.record_run(dir, run)?);
                 if is_new && let Some(failure) = self.describe_failure(record, dir) {
                     progress.announce(&failure);
@@ -110,7 +110,7 @@ impl Campaign {
                 }
             }
             let now_ms = self.elapsed_ms();
-            if for_ms.is_some_and(|it| now_ms >= cutoff_ms(it)) {
+            if for_ms.is_some_and(|limit_ms| now_ms >= cutoff_ms(limit_ms)) {
                 match self.may_abandon(goal.runs_min) {
                     true => pool_stop.set(),
                     false => progress.announce_overtime(),
@@ -141,7 +141,12 @@ impl Campaign {
         let check = failure.property.as_ref().unwrap_or(&failure.check);
         let mut summary = format!("{check}: {}", failure.message);
         // The new failure may be one of these.
-        summary.extend(failure.others.values().map(|it| format!("\nand: {it}")));
+        summary.extend(
+            failure
+                .others
+                .values()
+                .map(|other| format!("\nand: {other}")),
+        );
         let command = typed(&self.header_index.command(record, dir)?);
         Some(NewFailure { summary, command })
     }

@@ -54,7 +54,7 @@ impl Stop {
 
         let stop = Stop::default();
         let flag = stop.clone();
-        let mut signals = Signals::new(SIGNALS.into_iter().filter(|it| !is_ignored(*it)))
+        let mut signals = Signals::new(SIGNALS.into_iter().filter(|signal| !is_ignored(*signal)))
             .map_err(|error| format!("cannot install signal handlers: {error}"))?;
         std::thread::spawn(move || {
             let mut first: Option<Instant> = None;
@@ -94,8 +94,8 @@ impl Stop {
 #[cfg(unix)]
 fn is_ignored(signal: i32) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|it| it.strip_prefix("SigIgn:"));
-    match mask.and_then(|it| u128::from_str_radix(it.trim(), 16).ok()) {
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    match mask.and_then(|digits| u128::from_str_radix(digits.trim(), 16).ok()) {
         Some(mask) => mask >> (signal - 1) & 1 == 1,
         None => child_survives(signal),
     }
@@ -106,7 +106,7 @@ fn is_ignored(signal: i32) -> bool {
 fn child_survives(signal: i32) -> bool {
     let mut shell = std::process::Command::new("sh");
     let status = shell.args(["-c", &format!("kill -{signal} $$")]).status();
-    status.is_ok_and(|it| it.success())
+    status.is_ok_and(|status| status.success())
 }
 
 /// Makes a worker ignore the shutdown signals. A signal to a whole group of processes is meant for

@@ -83,7 +83,7 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         match (arguments.json, summary.failures.is_empty()) {
             (true, _) => {
                 let json = serde_json::to_string(&ended.results.with_additions(&summary));
-                output.print_json(&json.map_err(|it| it.to_string())?);
+                output.print_json(&json.map_err(|error| error.to_string())?);
             }
             (false, true) => {
                 output.print(&ended.results.render());

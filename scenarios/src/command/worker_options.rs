@@ -70,7 +70,9 @@ impl WorkerArguments {
         match &self.shrink_for {
             _ if self.no_shrink => Ok(Duration::ZERO),
             Some(text) => positive_duration("--shrink-for", text),
-            None => Ok(duration.map_or(longest, |it| (it / 2).clamp(shortest, longest))),
+            None => {
+                Ok(duration.map_or(longest, |duration| (duration / 2).clamp(shortest, longest)))
+            }
         }
     }
 }
@@ -91,7 +93,8 @@ mod tests {
             let limit = parse(options).shrink_for(for_s.map(Duration::from_secs));
             limit.expect("valid").as_secs()
         };
-        let defaults = [None, Some(1), Some(40), Some(8 * 3_600)].map(|it| seconds(&[], it));
+        let defaults =
+            [None, Some(1), Some(40), Some(8 * 3_600)].map(|limit_s| seconds(&[], limit_s));
         assert_eq!(defaults, [300, 10, 20, 300]);
         assert_eq!(seconds(&["--shrink-for", "1h"], Some(40)), 3_600);
     }

@@ -115,12 +115,14 @@ pub(super) fn require_session(outcome: &Outcome) -> Result<(), SessionOver> {
 /// rarest kind occurs once in a few hundred samples.
 fn random_allowed_op(actor: &mut Actor) -> Op {
     let release = actor.release.filter(|release| {
-        let mut kinds = MIXED.iter().map(|it| it.1);
-        kinds.any(|it| it != OpKind::AddAuth && is_allowed(actor, it) && release.supports_kind(it))
+        let mut kinds = MIXED.iter().map(|(_, kind, ..)| *kind);
+        kinds.any(|kind| {
+            kind != OpKind::AddAuth && is_allowed(actor, kind) && release.supports_kind(kind)
+        })
     });
     loop {
         let op = random_op(actor);
-        if is_allowed(actor, op.kind()) && release.is_none_or(|it| it.supports(&op)) {
+        if is_allowed(actor, op.kind()) && release.is_none_or(|release| release.supports(&op)) {
             return op;
         }
     }

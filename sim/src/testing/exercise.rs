@@ -23,8 +23,8 @@ pub(super) struct Exercise {
     processes: BTreeSet<String>,
     /// A resource that a client claimed outside any process.
     unreachable_claim: Option<String>,
-    /// A resource without a holder that no control run could judge.
-    unjudged_vacancy: Option<String>,
+    /// A resource without a holder, which was not checked because its control run failed.
+    unchecked_vacancy: Option<String>,
     /// The source locations of the partitions that separated nothing.
     idle_partitions: BTreeSet<String>,
     /// Whether each check of the test's own code has examined anything, by its name.
@@ -57,8 +57,8 @@ impl Exercise {
                 _ => None,
             });
         }
-        if self.unjudged_vacancy.is_none() {
-            self.unjudged_vacancy.clone_from(&record.unjudged_vacancy);
+        if self.unchecked_vacancy.is_none() {
+            self.unchecked_vacancy.clone_from(&record.unchecked_vacancy);
         }
         self.idle_partitions
             .extend(record.idle_partitions.iter().cloned());
@@ -108,7 +108,7 @@ impl Exercise {
                 quoted(what)
             )
         }));
-        warnings.extend(self.unjudged_vacancy.iter().map(|what| {
+        warnings.extend(self.unchecked_vacancy.iter().map(|what| {
             format!(
                 "{} has no holder at the end, and the test fails without its faults, so zabsim \
                  cannot tell whether that is wrong\nhint: set a deadline with `held`",

@@ -158,7 +158,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         for (file, record) in store::regressions(&self.reporter.test)? {
             if let Some(text) = self.own_input(record.test) {
                 let recipe =
-                    Recipe::parse(&text).map_err(|it| format!("{}: {it}", file.display()))?;
+                    Recipe::parse(&text).map_err(|error| format!("{}: {error}", file.display()))?;
                 self.with_input(recipe, &|setup, code, reporter| {
                     setup
                         .session(&|run| code(run), Variables::default())

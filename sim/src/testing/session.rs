@@ -223,7 +223,7 @@ impl Session<'_> {
                     message += &format!("\nverify a fix with: {command}");
                 }
                 let is_random = test.profile().is_some() || matches!(source, Source::Branch(_));
-                let (script, threads) = (known.map(|it| it.script), self.options().threads);
+                let (script, threads) = (known.map(|record| record.script), self.options().threads);
                 if is_random
                     && reason.is_none()
                     && let Some(record) = shrinking::shrunk(

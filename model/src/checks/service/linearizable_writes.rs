@@ -430,7 +430,7 @@ mod tests {
         let error = ErrorCode::Unimplemented;
         add_failure(&mut run, create("/b"), Zxid::NO_STATE, error);
         assert!(
-            run.reports().iter().all(|it| it.ok()),
+            run.reports().iter().all(|report| report.ok()),
             "{:?}",
             run.reports()
         );
@@ -454,7 +454,11 @@ mod tests {
             txn.what = TxnKind::Error { code };
             run.witness.txns.push(txn);
             let reports = run.reports();
-            assert_eq!(reports.iter().all(|it| it.ok()), is_legal, "{reports:?}");
+            assert_eq!(
+                reports.iter().all(|report| report.ok()),
+                is_legal,
+                "{reports:?}"
+            );
         }
     }
 
@@ -474,7 +478,7 @@ mod tests {
             assert!(!report(&run, NAME).ok());
             let txn = run.witness.txns.last_mut().expect("the multi is logged");
             txn.what = TxnKind::Error { code };
-            assert!(run.reports().iter().all(|it| it.ok()), "{code:?}");
+            assert!(run.reports().iter().all(|report| report.ok()), "{code:?}");
         }
     }
 

@@ -26,8 +26,8 @@ fn a_new_failure_is_printed_once_before_the_next_run_finishes() {
     );
     let log = BufReader::new(child.stderr.take().expect("a pipe")).lines();
     let log = log
-        .map(|it| it.expect("a line"))
-        .filter(|it| !it.contains("% "));
+        .map(|line| line.expect("a line"))
+        .filter(|line| !line.contains("% "));
     let mut printed = Vec::new();
     for line in log {
         let is_last = line.ends_with("--seed 4");
@@ -51,7 +51,7 @@ fn the_printed_command_reproduces_a_derived_run() {
     let log = stderr(&test_dir.assert_exit(1, &format!("{search} --no-shrink")));
     let command = log
         .lines()
-        .find_map(|it| it.strip_prefix("Reproduce  zabsim "));
+        .find_map(|line| line.strip_prefix("Reproduce  zabsim "));
     let command = command.expect(&log);
     assert!(command.contains("/derived/"), "{command}");
     test_dir.assert_exit(1, command);

@@ -83,7 +83,7 @@ impl Case {
         };
         if let Some(profile) = self
             .profile()
-            .filter(|it| !aims_faults(it, self.programs()))
+            .filter(|profile| !aims_faults(profile, self.programs()))
         {
             case.plan.faults = faults_of_seed(self, profile, seed);
         }
@@ -301,8 +301,8 @@ impl Derivable for Case {
     }
 
     fn is_aimed(&self) -> bool {
-        self.profile().is_some_and(|it| {
-            aims_faults(it, self.programs()) || self.has_processes && it == AIMED_PROFILE
+        self.profile().is_some_and(|profile| {
+            aims_faults(profile, self.programs()) || self.has_processes && profile == AIMED_PROFILE
         })
     }
 

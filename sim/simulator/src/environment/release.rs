@@ -12,7 +12,7 @@ impl Release {
     /// Returns the release whose main JAR has this file name, or `None` for any other file.
     pub(crate) fn of_jar(name: &str) -> Option<Release> {
         let version = name.strip_prefix("zookeeper-")?.strip_suffix(".jar")?;
-        let mut numbers = version.split(['.', '-']).map(|it| it.parse().ok());
+        let mut numbers = version.split(['.', '-']).map(|part| part.parse().ok());
         Some(Release([
             numbers.next()??,
             numbers.next()??,

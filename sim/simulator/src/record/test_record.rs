@@ -4,7 +4,7 @@ use crate::spec::Aim;
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 
-/// What a test's run did with its faults and its processes. It is empty for any other run.
+/// The faults, processes and checks of a test's run. It is empty for any other run.
 #[derive(Clone, Debug, Default)]
 pub struct TestRecord {
     /// The names of the test's processes.
@@ -24,7 +24,7 @@ pub struct TestRecord {
     pub idle_partitions: Vec<String>,
     /// A resource that has lost its holder, if the control run could not tell whether that is
     /// wrong.
-    pub unjudged_vacancy: Option<String>,
+    pub unchecked_vacancy: Option<String>,
 }
 
 /// The result of a check of the test's own code.

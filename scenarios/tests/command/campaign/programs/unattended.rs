@@ -25,7 +25,7 @@ impl TestDir {
         let output = self.start_with(command, arguments).wait_with_output();
         let output = output.expect("the process exits");
         assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");
-        [output.stdout, output.stderr].map(|it| String::from_utf8_lossy(&it).into_owned())
+        [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 }
 
@@ -66,7 +66,7 @@ fn json_output_has_the_keys_of_the_summary_file() {
         let [printed, _] = test_dir.with_secret(5, &format!("{command} --json --out {dir}"));
         let stored = fs::read_to_string(test_dir.path(dir).join("summary.json")).expect("a file");
         let [printed, stored]: [Value; 2] =
-            [printed, stored].map(|it| serde_json::from_str(&it).expect("valid JSON"));
+            [printed, stored].map(|text| serde_json::from_str(&text).expect("valid JSON"));
         for key in ["causes", "properties"] {
             assert!(
                 stored[key].is_object() && printed[key] == stored[key],

@@ -114,7 +114,10 @@ pub fn is_inside_runtime() -> bool {
 }
 
 /// Whether `error` comes from the runtime's own `timeout`.
-#[cfg_attr(not(feature = "madsim"), expect(unused_variables))]
+#[cfg_attr(
+    not(feature = "madsim"),
+    expect(unused_variables, reason = "only madsim has such an error")
+)]
 pub(crate) fn is_timeout(error: &(dyn std::error::Error + 'static)) -> bool {
     #[cfg(feature = "madsim")]
     return error.is::<::madsim::time::error::Elapsed>();

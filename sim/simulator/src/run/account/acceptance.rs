@@ -10,9 +10,10 @@ use zabsim_types::text::quoted;
 pub fn accepted_uses(report: &RunReport) -> BTreeMap<String, u64> {
     let mut uses = BTreeMap::new();
     // An entry for a documented loss is no mistake if no run suffers that loss.
-    let is_listed = |it: &&Accepted| it.violations > 0 || it.entry.explained_by.is_empty();
-    for it in report.accepted.iter().filter(is_listed) {
-        *uses.entry(label(it, report)).or_default() |= u64::from(it.violations > 0);
+    let is_listed =
+        |accepted: &&Accepted| accepted.violations > 0 || accepted.entry.explained_by.is_empty();
+    for accepted in report.accepted.iter().filter(is_listed) {
+        *uses.entry(label(accepted, report)).or_default() |= u64::from(accepted.violations > 0);
     }
     uses
 }
@@ -25,7 +26,7 @@ pub fn unmatched_entries(
 ) -> Vec<String> {
     let unused = uses.iter().filter(|(_, runs)| **runs == 0);
     Vec::from_iter(unused.map(|(label, _)| {
-        let mismatch = mismatches.get(label).map(|it| format!("; {it}"));
+        let mismatch = mismatches.get(label).map(|text| format!("; {text}"));
         format!(
             "an [[accept]] entry matched no violation: {label}{}\n\
              hint: compare it with the entry that `zabsim explain` prints, or remove it if the \
@@ -53,9 +54,11 @@ pub(super) fn mismatches(report: &RunReport) -> BTreeMap<String, String> {
         )
     };
     let entries = report.accepted.iter();
-    BTreeMap::from_iter(entries.filter_map(|it| Some((label(it, report), describe(&it.entry)?))))
+    BTreeMap::from_iter(
+        entries.filter_map(|accepted| Some((label(accepted, report), describe(&accepted.entry)?))),
+    )
 }
 
 fn label(accepted: &Accepted, report: &RunReport) -> String {
-    (accepted.entry).label(report.accepted.iter().map(|it| &it.entry))
+    (accepted.entry).label(report.accepted.iter().map(|other| &other.entry))
 }

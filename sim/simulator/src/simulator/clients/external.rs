@@ -197,7 +197,10 @@ impl Clients {
     /// Cancels a pending instruction for a program's host, and returns whether there was one.
     pub(in crate::simulator) fn take_host_order(&mut self, order: (ProgramId, HostOrder)) -> bool {
         let orders = &mut self.external_mut().orders;
-        orders.extract_if(.., |it| *it == order).next().is_some()
+        orders
+            .extract_if(.., |queued| *queued == order)
+            .next()
+            .is_some()
     }
 
     /// Takes all instructions that faults have given to the programs' hosts, with their times.

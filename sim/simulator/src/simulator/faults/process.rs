@@ -98,7 +98,7 @@ impl Simulator {
             false => it.is_up() && it.crash.is_none(),
         });
         let intact = up
-            .map(|it| it.id)
+            .map(|server| server.id)
             .filter(|id| !self.faults.damage_budget.is_damaged(*id));
         self.servers.memberships().is_quorum(intact)
     }

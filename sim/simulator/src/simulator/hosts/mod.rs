@@ -208,7 +208,7 @@ impl Hosts {
     /// Gives `host` real processes, which start from the worker's images.
     fn install(&mut self, host: HostId, mut machine: Host) {
         let images = self.start_images.clone();
-        machine.guest.image_cache = images.map(|it| (it, Arc::clone(&self.directory)));
+        machine.guest.image_cache = images.map(|cache| (cache, Arc::clone(&self.directory)));
         self.machines[host] = Some(machine);
     }
 

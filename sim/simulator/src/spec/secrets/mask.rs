@@ -123,13 +123,13 @@ impl Mask {
         let mut masked = String::new();
         for part in name.split_inclusive(SEPARATORS) {
             let word = part.trim_end_matches(SEPARATORS);
-            let is_word = |it: &[u8]| it.eq_ignore_ascii_case(word.as_bytes());
-            let mut values = self.0.iter().flat_map(|it| &it.values);
+            let is_word = |value: &[u8]| value.eq_ignore_ascii_case(word.as_bytes());
+            let mut values = self.0.iter().flat_map(|secret| &secret.values);
             let secret = values.find(|value| match word.len() {
                 ..DISTINCTIVE_BYTES => is_word(value.as_bytes()),
                 length => value.as_bytes().windows(length).any(is_word),
             });
-            masked += &secret.map_or(word.into(), |it| self.apply(it));
+            masked += &secret.map_or(word.into(), |value| self.apply(value));
             masked += &part[word.len()..];
         }
         masked

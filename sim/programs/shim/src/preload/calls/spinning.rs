@@ -1,5 +1,5 @@
-//! Classifies the result of each system call for `kernel/failures.rs`, and describes the call on
-//! which a thread spins.
+//! Classifies the result of each system call for `kernel/failures.rs`, and describes the call that
+//! a spinning thread repeats.
 #![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
 
 use super::path_calls::{PathArgument, first_path};
@@ -20,7 +20,7 @@ fn is_bookkeeping(call: usize) -> bool {
     let groups: [&[usize]; 7] = [
         &polls, &epolls, &sockets, &addresses, &threads, &clocks, &memory,
     ];
-    groups.iter().any(|it| it.contains(&call))
+    groups.iter().any(|group| group.contains(&call))
 }
 
 /// Returns the [`Failure::subject`] of a call with the arguments `a`.
@@ -84,8 +84,8 @@ impl Task {
         };
         if !self.thread().failures.has_streak() {
             let pid = self.pid;
-            let mut siblings = self.threads.values_mut().filter(|it| it.pid == pid);
-            let inherited = siblings.find_map(|it| it.failures.hand_over(failure, now));
+            let mut siblings = self.threads.values_mut().filter(|thread| thread.pid == pid);
+            let inherited = siblings.find_map(|thread| thread.failures.hand_over(failure, now));
             self.thread().failures = inherited.unwrap_or_default();
         }
         let failures = &mut self.thread().failures;

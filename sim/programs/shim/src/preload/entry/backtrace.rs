@@ -100,7 +100,7 @@ impl Task {
     /// ends at Go's assembly function for system calls, so this then follows the frame pointers.
     pub fn stack_of_call(&mut self, registers: &Registers) -> String {
         let stack = self.native_stack(registers);
-        let frames = stack.lines().filter(|it| !it.trim().starts_with("at "));
+        let frames = stack.lines().filter(|line| !line.trim().starts_with("at "));
         let maps = fs::read_text("/proc/thread-self/maps").unwrap_or_default();
         // The executable has the lowest address, which is small unless it is position-independent.
         let start = maps.split('-').next().unwrap_or_default();

@@ -88,7 +88,11 @@ unsafe extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context
 /// Returns to the program, or ends it if it spins or has run for too long without blocking.
 fn resume(task: &mut Task, context: &mut Context, result: Option<SysResult>) {
     let tid = task.tid;
-    let spins = task.scheduler.spinner.take_if(|it| *it == tid).is_some();
+    let spins = task
+        .scheduler
+        .spinner
+        .take_if(|spinner| *spinner == tid)
+        .is_some();
     if spins {
         task.acquire_gil();
     }

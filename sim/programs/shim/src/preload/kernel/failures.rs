@@ -98,13 +98,14 @@ impl Failures {
             streak.score = streak.score.saturating_sub(relief);
             streak.other_calls += 1;
         }
-        (self.streak).take_if(|it| it.score == 0 || it.other_calls > ITERATION_CALLS_MAX);
+        (self.streak)
+            .take_if(|streak| streak.score == 0 || streak.other_calls > ITERATION_CALLS_MAX);
     }
 
     /// Takes the streak if the thread repeats `failure`, for another thread that has that failure
     /// `now`. Runtimes such as Go's move a loop between threads.
     pub fn hand_over(&mut self, failure: Failure, now: Moment) -> Option<Failures> {
-        let streak = self.streak.take_if(|it| it.repeated == failure)?;
+        let streak = self.streak.take_if(|streak| streak.repeated == failure)?;
         let mut successor = Failures {
             streak: Some(Streak {
                 latest: now,
@@ -120,7 +121,7 @@ impl Failures {
     /// Records a failure. Returns whether the thread has spun on that call for more than `limit_ns`
     /// of CPU time, and then starts over.
     pub fn record_failure(&mut self, failure: Failure, now: Moment, limit_ns: u64) -> bool {
-        (self.streak).take_if(|it| it.repeated.reason.rank() < failure.reason.rank());
+        (self.streak).take_if(|streak| streak.repeated.reason.rank() < failure.reason.rank());
         let streak = self.streak.get_or_insert(Streak {
             repeated: failure,
             spent_ns: 0,
@@ -140,7 +141,7 @@ impl Failures {
             Reason::Error(_) => limit_ns.saturating_mul(ERROR_LIMIT_FACTOR),
             _ => limit_ns,
         };
-        let spins = |it: &mut Streak| it.score == SCORE_MAX && it.spent_ns > limit_ns;
+        let spins = |streak: &mut Streak| streak.score == SCORE_MAX && streak.spent_ns > limit_ns;
         self.streak.take_if(spins).is_some()
     }
 }

@@ -160,7 +160,7 @@ impl Simulator {
         let mut vacant = Vec::from_iter(holders.vacant().filter(|_| self.faults.has_any_fired()));
         if let (Some((what, _)), Some(control_run)) = (vacant.first(), control_run) {
             let control = control_run(self.faults.healed_at());
-            self.test_driver().record.unjudged_vacancy =
+            self.test_driver().record.unchecked_vacancy =
                 control.is_none().then(|| what.to_string());
             vacant.retain(|resource| {
                 (control.as_ref())

@@ -75,7 +75,7 @@ impl Simulator {
     /// Resets both ends of a program's connection, so that nothing more is sent on it.
     fn reset_socket(&mut self, host: HostId, connection: u32) {
         let to_server = self.instance(host).connections.get(&connection);
-        if let Some(id) = to_server.and_then(|it| it.id) {
+        if let Some(id) = to_server.and_then(|request| request.id) {
             self.submit_input(ExternalInput::Close(id));
         }
         (present(&mut self.hosts).network).abort(self.now, host, connection);
@@ -96,8 +96,9 @@ impl Simulator {
         // Only the masked name is stored, but a scenario may have been written with the other one.
         let masked = site.masked(self.recorder.redaction.mask());
         let (original, site) = (site, masked.as_ref().unwrap_or(site));
-        let is_named = |name: &str| site.names().chain(original.names()).any(|it| it == name);
-        let matches = |it: &_| matches!(it, EventPattern::Site { site, .. } if is_named(site));
+        let is_named = |name: &str| site.names().chain(original.names()).any(|own| own == name);
+        let matches =
+            |pattern: &_| matches!(pattern, EventPattern::Site { site, .. } if is_named(site));
         let scripted = self.count_program_event(copy, matches).into_iter();
         let mut due = Vec::from_iter(scripted.map(|index| {
             let fault = &self.plan.faults[index];

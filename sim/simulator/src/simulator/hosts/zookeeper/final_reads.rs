@@ -19,7 +19,7 @@ pub(crate) fn final_reads() -> Program {
     Box::new(|context| {
         Box::pin(async move {
             let release = context.release;
-            let reads_acls = release.is_none_or(|it| it.supports_kind(OpKind::GetAcl));
+            let reads_acls = release.is_none_or(|release| release.supports_kind(OpKind::GetAcl));
             let client = context.client;
             while read_tree(&client, reads_acls).await.is_err() {}
             let _ = client.close().await;

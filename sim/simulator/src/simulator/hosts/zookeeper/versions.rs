@@ -26,7 +26,7 @@ fn release_of(settings: &ProcessSettings) -> Option<Release> {
     }
     settings.image.as_ref()?;
     let values = placeholders(Path::new(""), 0);
-    let (image, _) = image::resolve(settings, &|it| expand(it, &values)).ok()?;
+    let (image, _) = image::resolve(settings, &|text| expand(text, &values)).ok()?;
     let mut images = IMAGES.lock().unwrap_or_else(PoisonError::into_inner);
     let known = images.entry(image.id.clone());
     *known.or_insert_with(|| oldest_below(&image.root))
@@ -35,13 +35,13 @@ fn release_of(settings: &ProcessSettings) -> Option<Release> {
 /// Returns the release of one entry of a class path. Debian's JAR is a link to a versioned name.
 fn release_of_entry(entry: &str) -> Option<Release> {
     let of_jar = |path: &Path| {
-        let of_name = |it: &Path| Release::of_jar(it.file_name()?.to_str()?);
+        let of_name = |file: &Path| Release::of_jar(file.file_name()?.to_str()?);
         of_name(path).or_else(|| of_name(&path.canonicalize().ok()?))
     };
     match entry.strip_suffix('*') {
         Some(directory) => {
             let files = fs::read_dir(directory).ok()?.flatten();
-            files.filter_map(|it| of_jar(&it.path())).min()
+            files.filter_map(|file| of_jar(&file.path())).min()
         }
         None => of_jar(Path::new(entry)),
     }

@@ -49,7 +49,7 @@ extern "C" fn run(tools: Tools, env: Env, _: usize) {
     let mut has_deadlock = false;
     let cpu_ns = loop {
         if let cpu_ns @ 1.. = env.call_shim(op::WAIT, 0, 0) {
-            break Some(cpu_ns).filter(|it| *it > 1);
+            break Some(cpu_ns).filter(|spent_ns| *spent_ns > 1);
         }
         if IS_EXITING.load(Relaxed) {
             return;
@@ -170,7 +170,7 @@ fn append_stalled_stack(tools: Tools, env: Env, cpu_ns: Option<usize>) -> Option
             |it: &&Object| tools.thread_state(**it) & (RUNNABLE | IN_NATIVE) == RUNNABLE;
         let stack = |it: &Object| env.call(all, get, &[*it]);
         if let Some(cpu_ns) = cpu_ns {
-            let distance = |it: &&Object| tools.thread_cpu_ns(**it).abs_diff(cpu_ns);
+            let distance = |thread: &&Object| tools.thread_cpu_ns(**thread).abs_diff(cpu_ns);
             return stack(threads.iter().min_by_key(distance)?);
         }
         // A thread that is entering a wait still counts as runnable, but is in a native method.
