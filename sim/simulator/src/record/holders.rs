@@ -123,10 +123,11 @@ impl Holders {
     /// their numbers. Faults can change which slots or terms are in use.
     fn count_held_like(&self, what: &str) -> usize {
         let stem = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "");
+        let wanted = stem(what);
         let alike = self
             .resources
             .iter()
-            .filter(|(name, _)| stem(name) == stem(what));
+            .filter(|(name, _)| stem(name) == wanted);
         alike
             .filter(|(_, resource)| self.is_held_again(resource))
             .count()

@@ -195,14 +195,6 @@ impl Simulator {
             .then(|| format!("a future of the crashed client {crashed} never completes{tasks}"))
     }
 
-    /// Lets the tasks that are about to run read the current time.
-    #[inline]
-    pub(super) fn update_test_clocks(&self) {
-        if (self.clients.test_driver.as_ref()).is_some_and(|driver| driver.mode.has_exact_clocks) {
-            self.set_task_clocks();
-        }
-    }
-
     /// Performs the test's pending requests. A request for the leader waits until one is
     /// established.
     pub(in crate::simulator) fn handle_requests(&mut self) {

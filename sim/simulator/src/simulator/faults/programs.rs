@@ -7,6 +7,7 @@ use super::targets::{format_range, join_names};
 use super::{FaultContext, Undo};
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
+use crate::faults::aimed::{CopyState, Situation};
 use crate::simulator::Simulator;
 use crate::simulator::clients::Claimant;
 use crate::spec::{ProgramFault, Target, Unsynced};
@@ -28,6 +29,18 @@ pub(super) enum ProgramUndo {
 }
 
 impl Simulator {
+    /// Returns the state from which faults are aimed at `copies`, which are programs or processes.
+    pub(in crate::simulator) fn situation(&self, copies: Vec<CopyState>) -> Situation<'_> {
+        let up = self.servers.iter().filter(|server| server.is_up());
+        Situation {
+            plan: &self.plan,
+            seed: self.branches.seed,
+            copies,
+            servers: up.map(|server| server.id).collect(),
+            leader: self.established_leader(),
+        }
+    }
+
     /// Applies a fault to the `named` programs. If `named` is empty, a connection fault affects all
     /// programs, and any other fault affects a random one. Returns a description, or `None` if no
     /// program was affected.

@@ -24,7 +24,7 @@ struct TaskView<'a> {
 impl SimulatorView for TaskView<'_> {
     fn set_time(&self, now: Time) {
         self.step_counter.next_step();
-        self.set_clocks(now);
+        set_clocks(self.clients, self.test, now);
     }
 
     fn has_work(&self) -> bool {
@@ -32,29 +32,27 @@ impl SimulatorView for TaskView<'_> {
     }
 }
 
-impl TaskView<'_> {
-    fn set_clocks(&self, now: Time) {
-        for client in self.clients {
-            if client.alive && client.pause_count == 0 {
-                client.port.set_now(now);
-            }
+/// Sets the clocks of the test and of the running clients.
+fn set_clocks(clients: &[ClientProcess], test: Option<&TestChannel>, now: Time) {
+    for client in clients {
+        if client.alive && client.pause_count == 0 {
+            client.port.set_now(now);
         }
-        if let Some(test) = self.test {
-            test.set_now(now);
-        }
+    }
+    if let Some(test) = test {
+        test.set_now(now);
     }
 }
 
 impl Simulator {
-    /// Sets the clocks of the test and of its running clients to the current time.
-    pub(super) fn set_task_clocks(&self) {
-        let view = TaskView {
-            clients: &self.clients.processes,
-            clients_with_commands: &self.clients.with_commands,
-            test: (self.clients.test_driver.as_ref()).map(|driver| &driver.channel),
-            step_counter: &self.clients.step_counter,
-        };
-        view.set_clocks(self.now);
+    /// Lets the tasks that are about to run read the current time.
+    #[inline]
+    pub(in crate::simulator::clients) fn update_test_clocks(&self) {
+        if let Some(driver) = &self.clients.test_driver
+            && driver.mode.has_exact_clocks
+        {
+            set_clocks(&self.clients.processes, Some(&driver.channel), self.now);
+        }
     }
 
     /// Advances the executor's clock to the next event, or to `until` if that is earlier.

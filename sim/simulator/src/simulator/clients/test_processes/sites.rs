@@ -239,17 +239,10 @@ impl Simulator {
             claims: self.claims_of(program.name()),
             server: (process.clients.iter()).find_map(|client| self.clients[*client].attached_to()),
         });
-        let up = self.servers.iter().filter(|server| server.is_up());
-        let situation = Situation {
-            plan: &self.plan,
-            seed: self.branches.seed,
-            copies: copies.collect(),
-            servers: up.map(|server| server.id).collect(),
-            leader: self.established_leader(),
-        };
-        choose(
-            self.clients.test_processes.aiming.aimer.as_mut()?,
-            &situation,
-        )
+        let copies = copies.collect();
+        let mut aimer = self.clients.test_processes.aiming.aimer.take()?;
+        let aim = choose(&mut aimer, &self.situation(copies));
+        self.clients.test_processes.aiming.aimer = Some(aimer);
+        aim
     }
 }

@@ -135,14 +135,10 @@ impl Simulator {
                 let may_run = it.is_up() && it.faults.pause_count == 0;
                 hosts.copy_state(host, may_run, self.claims_of(it.name()))
             });
-        let up = self.servers.iter().filter(|server| server.is_up());
-        let situation = Situation {
-            plan: &self.plan,
-            seed: self.branches.seed,
-            copies: copies.collect(),
-            servers: up.map(|server| server.id).collect(),
-            leader: self.established_leader(),
-        };
-        choose(self.hosts.as_mut()?.aimer.as_mut()?, &situation)
+        let copies = copies.collect();
+        let mut aimer = self.hosts.as_mut()?.aimer.take()?;
+        let chosen = choose(&mut aimer, &self.situation(copies));
+        self.hosts.as_mut()?.aimer = Some(aimer);
+        chosen
     }
 }
