@@ -1,15 +1,7 @@
 //! Released accessors that zabsim itself no longer uses.
 
-use crate::checks::Report;
 use crate::znode::Conflict;
 use crate::znode::conflict::WRONG_RESULT;
-use zabsim_types::run::CheckReport;
-
-impl From<Report> for CheckReport {
-    fn from(report: Report) -> CheckReport {
-        zabsim_types::internal::run::CheckReport::from(report).into()
-    }
-}
 
 impl Conflict {
     /// For an incorrect response, the end of `sentence` that states how updates with unknown

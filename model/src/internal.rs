@@ -1,8 +1,13 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
-pub use crate::checks::{all_overlaps, diagnose_run, first_overlap};
 pub use crate::conformance::configuration::recorded_configuration;
-pub use crate::reference::start::Start;
+pub use crate::mutate::rng::Rng;
 pub use crate::znode::conflict::{Reference, SentenceParts};
-pub use crate::znode::read::native_format::write_history;
 pub use crate::znode::verdict::sentence_parts;
+pub use zabsim_guarantees::internal::history_file::write_history;
+pub use zabsim_guarantees::internal::{Start, all_overlaps, diagnose_run, first_overlap};
+
+/// The check options that the format and metadata of a recorded history imply.
+pub fn options_for(recording: &crate::znode::Recording) -> crate::Options {
+    crate::znode::options_for(recording)
+}

@@ -35,19 +35,16 @@
 //! assert!(second.result.is_err() && second.zxid > first.zxid);
 //! ```
 
-pub mod checks;
-mod committed_log;
 mod compat;
 pub mod conformance;
-pub mod holders;
 #[doc(hidden)]
 pub mod internal;
 // Test support, which is public for the acceptance tests.
 #[doc(hidden)]
 pub mod mutate;
-pub mod reference;
 pub mod znode;
 
+pub use zabsim_guarantees::{checks, holders, reference};
 pub use zabsim_histories::linear;
 
 /// Reads and checks histories that other tools wrote.
@@ -57,13 +54,13 @@ pub mod intake {
 }
 
 pub use checks::{Options, Staleness, check_all};
-pub use committed_log::{CommittedLog, CommittedTxn, TxnKind};
+pub use zabsim_guarantees::{CommittedLog, CommittedTxn, TxnKind};
 // Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::AccessContext as Rights;
-#[doc(hidden)]
-pub use committed_log::CommittedLog as Witness;
 pub use reference::{
     AccessContext, InitialNode, InitialTree, InvalidTree, Life, Model, Service, Settings, Stamp,
     Trigger, WatchList, WatchesToSet,
 };
+#[doc(hidden)]
+pub use zabsim_guarantees::CommittedLog as Witness;

@@ -9,15 +9,15 @@
 //! a random target, and returns `None` if the target is unsuitable.
 
 mod replies;
-#[cfg(test)]
-mod tests;
+pub(crate) mod rng;
 mod updates;
 mod watches;
 
-use crate::checks::replay::history::{Call, History, Outcome};
-use crate::checks::stat_of;
+use rng::Rng;
 use std::collections::BTreeMap;
 use zabsim_collections::{CompactSort, Lookup};
+use zabsim_guarantees::internal::history::{Call, History, Outcome};
+use zabsim_guarantees::internal::stat_of;
 use zabsim_types::{HistoryEvent, HistoryKind, Op, Reply, Stat, Zxid, parent_of};
 
 /// A kind of corruption.
@@ -116,24 +116,6 @@ pub struct Mutator<'a> {
     newest_by_epoch: Lookup<u32, Zxid>,
     /// The nodes that updates with unknown outcomes may have changed, including parents.
     uncertain_paths: Vec<&'a str>,
-}
-
-/// The SplitMix64 random number generator (Steele, Lea and Flood, OOPSLA 2014).
-pub(crate) struct Rng(pub(crate) u64);
-
-impl Rng {
-    pub(crate) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    /// A random number in `0..bound`, or 0 if `bound` is 0.
-    fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound.max(1) as u64) as usize
-    }
 }
 
 /// The reason in [`Corrupted::may_be_legal`] if a request without a response may have changed the

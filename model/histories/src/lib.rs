@@ -5,4 +5,5 @@
 //! ZooKeeper. ZooKeeper histories are checked by `zabsim-model`.
 
 pub mod intake;
-pub mod linear;
+
+pub use zabsim_linearizability as linear;

@@ -16,6 +16,7 @@ use crate::reference::{Notice, Service, Settings};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
+use zabsim_guarantees::internal::service_with_access;
 use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{ConnectReply, ErrorCode, Op, ServerId, SessionId, WatchEvent, Zxid};
 
@@ -122,7 +123,7 @@ struct Conn {
 impl ModelBackend {
     fn new(settings: Settings, access: AccessControl, race: Race) -> ModelBackend {
         ModelBackend {
-            service: Service::with(settings).with_access(access),
+            service: service_with_access(settings, access),
             comparison: Comparison::exact(),
             conns: BTreeMap::new(),
             race,

@@ -5,10 +5,10 @@ use super::{
     Corrupted, Mutator, Rng, UNKNOWN_WRITER, UNSEEN, collect_paths, each_stat, read_key, set_reply,
     stat_mut,
 };
-use crate::checks::replay::history::{Call, Outcome};
-use crate::checks::stat_of;
 use std::sync::Arc;
 use zabsim_collections::{CompactSort, Lookup};
+use zabsim_guarantees::internal::history::{Call, Outcome};
+use zabsim_guarantees::internal::stat_of;
 use zabsim_types::{ErrorCode, HistoryKind, Op, Reply, SessionId, Stat, Zxid};
 
 impl<'a> Mutator<'a> {

@@ -10,13 +10,13 @@ use super::read::Recording;
 use super::search::{Failure, Reason, first_path};
 use super::subtree::{Contradiction, is_within};
 use crate::checks::Diagnosed;
-use crate::checks::describe_call;
-use crate::checks::replay::history::{Call, History, Outcome};
-use crate::committed_log::CommittedLog;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 use zabsim_collections::CompactSort;
+use zabsim_guarantees::CommittedLog;
+use zabsim_guarantees::internal::describe_call;
+use zabsim_guarantees::internal::history::{Call, History, Outcome};
 use zabsim_types::cause::Cause;
 use zabsim_types::text::{self, Difference, short};
 use zabsim_types::{

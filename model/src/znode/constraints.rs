@@ -13,14 +13,14 @@ mod initial;
 pub(super) mod local_sessions;
 mod pinned;
 
-use crate::checks::replay::history::{Call, History, Outcome};
-use crate::checks::stat_of;
 use crate::reference::Settings;
 pub(super) use initial::Reach;
 use local_sessions::SessionLifetime;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_guarantees::internal::history::{Call, History, Outcome};
+use zabsim_guarantees::internal::stat_of;
 use zabsim_types::{
     HistoryEvent, HistoryKind, Op, Reply, SessionChange, SessionId, Stat, WatchKind, ZPath, Zxid,
 };

@@ -44,11 +44,11 @@ use super::subtree::{Contradiction, LOCAL_CHECKS, SubtreeResult, WholeHistory};
 pub use super::search::SearchResult as Fill;
 use super::search::{Failure, Search};
 use crate::checks::Options;
-use crate::checks::replay::history::History;
-use crate::committed_log::{CommittedLog, CommittedTxn};
 use crate::reference::Settings;
 use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
+use zabsim_guarantees::internal::history::History;
+use zabsim_guarantees::{CommittedLog, CommittedTxn};
 use zabsim_types::cause::Cause;
 use zabsim_types::{Xid, ZPath, Zxid, parent_of};
 

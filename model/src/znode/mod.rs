@@ -50,13 +50,13 @@ pub use conflict::{Conflict, Operation};
 use verdict::{Case, WRITE_ORDER};
 
 pub use fill::{ReconstructedLog, SearchResult};
-pub use read::native_format::{Recorded, Writer, write, write_from};
 pub use read::{CLOCK_SLACK_MS, Format, Recording, begins, read, read_initial_tree};
+pub use zabsim_guarantees::internal::history_file::{Recorded, Writer, write, write_from};
+pub use zabsim_guarantees::internal::name_changes;
 // The name under which this type was first released.
 #[doc(hidden)]
 pub use fill::SearchResult as Fill;
 
-use crate::checks::replay::history::{History, Outcome};
 use crate::checks::{Options, Report};
 use crate::intake::InputError;
 use std::collections::BTreeMap;
@@ -64,6 +64,8 @@ use std::fmt;
 use std::io::Read;
 use std::path::Path;
 use zabsim_collections::LookupSet;
+use zabsim_guarantees::internal::allows_release_3_4;
+use zabsim_guarantees::internal::history::{History, Outcome};
 use zabsim_types::internal::run::{Verdict, Violation};
 use zabsim_types::{HistoryEvent, HistoryKind, Id, SessionChange, SessionId, Time};
 
@@ -257,7 +259,7 @@ pub fn check_with_summary(
         .map_err(|(_, what)| InputError::new(0, what.message))?;
     history.initial = recording.initial_tree();
     history.access = recording.options.access;
-    history.may_lack_config = options.allows_release_3_4();
+    history.may_lack_config = allows_release_3_4(&options);
     if options.settings.local_sessions {
         constraints::local_sessions::mark_closes(&mut history);
     }
@@ -305,16 +307,6 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
         options.set_client_address(*client, *address);
     }
     options
-}
-
-/// Whether any watch event carries the zxid of its change, as events do since ZooKeeper 3.9.
-pub fn name_changes(events: &[HistoryEvent]) -> bool {
-    let event_zxid = |event: &HistoryEvent| match event.kind {
-        HistoryKind::Watch { zxid, .. } => Some(zxid),
-        _ => None,
-    };
-    let mut notifications = events.iter().filter_map(event_zxid);
-    notifications.any(|zxid| zxid.is_some())
 }
 
 fn summarize(recording: &Recording, history: &History<'_>) -> HistorySummary {

@@ -17,25 +17,27 @@
 //! most [`CLOCK_SLACK_MS`].
 
 mod fields;
-pub(crate) mod native_format;
+mod native_format;
 mod operations;
 mod recorded_format;
 mod reorder;
 mod tree_lines;
 
-use crate::committed_log::CommittedLog;
 use crate::intake::json_lines::is_surrounding_text;
 use crate::intake::source::Source;
 use crate::intake::{InputError, json, json_error_message};
 use crate::reference::{InitialTree, Settings};
 use fields::Fields;
-use native_format::{CheckOptions, END, Metadata, SETTINGS, TXN};
+use native_format::{CheckOptions, Metadata};
 use reorder::restore_receive_order;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Read;
-use tree_lines::{PartialTree, TREE};
+use tree_lines::PartialTree;
 use zabsim_collections::{Lookup, LookupSet};
+use zabsim_guarantees::CommittedLog;
+use zabsim_guarantees::internal::history_file::tree_lines::TREE;
+use zabsim_guarantees::internal::history_file::{END, SETTINGS, TXN};
 use zabsim_types::{CallId, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId};
 
 /// The maximum decrease of timestamps between lines, in milliseconds. A recorder's thread may be

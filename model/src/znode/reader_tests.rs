@@ -3,9 +3,9 @@
 
 use super::*;
 use crate::checks::Staleness;
-use crate::committed_log::{CommittedLog, CommittedTxn, TxnKind};
 use crate::reference::digest;
 use proptest::prelude::*;
+use zabsim_guarantees::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::{HistoryEvent, Xid, Zxid};
 
 /// A small, legal history in the recorded format, which the tests modify.

@@ -13,8 +13,8 @@
 //! These checks need no search and no assumptions about unknown outcomes.
 
 use super::conflict::{Conflict, ConflictContext, DiagnosedConflict};
-use crate::checks::replay::history::Step;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_guarantees::internal::history::Step;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::diagnosis;
 use zabsim_types::{HistoryKind, Op, ProcessId, SessionChange, SessionId, WatchEvent, Zxid};

@@ -17,10 +17,7 @@ mod unchanged;
 pub(super) use failure::{Failure, Reason, first_path};
 
 use super::constraints::{Constraints, ObservedChange, sessions};
-use crate::checks::replay::history::History;
-use crate::checks::replay::permissions::{could_return, write_with_permissions};
-use crate::committed_log::{CommittedTxn, TxnKind};
-use crate::reference::{AccessContext, Fnv, Mark, Model, Settings, Stamp, Trigger};
+use crate::reference::{AccessContext, Model, Settings, Stamp, Trigger};
 use candidates::{Candidate, SWEEP_RACE, effect};
 use lookahead::Lookahead;
 use std::cell::Cell;
@@ -29,6 +26,11 @@ use std::hash::{Hash, Hasher};
 use std::ops::Bound::{Excluded, Unbounded};
 use unchanged::UnchangedSpans;
 use zabsim_collections::{Lookup, LookupSet};
+use zabsim_guarantees::internal::backtracking;
+use zabsim_guarantees::internal::history::History;
+use zabsim_guarantees::internal::{Fnv, Mark};
+use zabsim_guarantees::internal::{could_return, write_with_permissions};
+use zabsim_guarantees::{CommittedTxn, TxnKind};
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 
 /// The outcome of the search.
@@ -455,7 +457,7 @@ impl<'h, 'a> Search<'h, 'a> {
     /// Restores `choice` and takes its next alternative.
     fn roll_back(&mut self, mut choice: Choice) -> State {
         self.has_backtracked = true;
-        self.model.roll_back_to(choice.model);
+        backtracking::roll_back_to(&mut self.model, choice.model);
         self.txns.truncate(choice.txns);
         self.undo_choices(choice.txns);
         let next = choice
@@ -480,10 +482,10 @@ impl<'h, 'a> Search<'h, 'a> {
         if self.lookahead.is_none() || self.lenient {
             return;
         }
-        self.model.keep_journal();
+        backtracking::keep_journal(&mut self.model);
         self.choices.push(Choice {
             before: *state,
-            model: self.model.mark(),
+            model: backtracking::mark(&self.model),
             txns: self.txns.len(),
             rest,
         });
@@ -541,7 +543,7 @@ impl<'h, 'a> Search<'h, 'a> {
     /// A hash of everything that determines the rest of the search.
     fn digest(&self, state: &State) -> u64 {
         let mut hasher = Fnv::default();
-        self.model.digest().hash(&mut hasher);
+        backtracking::state_digest(&self.model).hash(&mut hasher);
         // `sweepable` affects the search only while a failed container removal is still possible.
         let swept = state.at.0 - state.sweepable.0 <= SWEEP_RACE;
         let swept = swept.then_some(state.sweepable);
@@ -653,7 +655,7 @@ impl<'h, 'a> Search<'h, 'a> {
             write_with_permissions(&mut self.model, self.history, call, stamp, matches_reply);
         let is_match = matches_reply(&result);
         let what = effect(call.op(), observed);
-        if self.model.has_sweepable() {
+        if backtracking::has_sweepable(&self.model) {
             state.sweepable = zxid;
         }
         self.push(stamp, call.xid, what);

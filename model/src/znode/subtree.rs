@@ -17,12 +17,13 @@
 
 use super::constraints::{Constraints, ObservedChange, UnansweredUpdate, sessions};
 use super::search::{Failure, Search};
-use crate::checks::replay::history::{Call, History, Outcome};
-use crate::checks::{Options, accepts};
-use crate::committed_log::CommittedLog;
+use crate::checks::Options;
 use crate::reference::Settings;
 use std::borrow::Cow;
 use zabsim_collections::{CompactSort, Lookup};
+use zabsim_guarantees::CommittedLog;
+use zabsim_guarantees::internal::accepts;
+use zabsim_guarantees::internal::history::{Call, History, Outcome};
 use zabsim_types::{
     Acl, AddWatchMode, CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult,
     Reply, SyncMode, ZPath, Zxid, parent_of,
@@ -436,7 +437,8 @@ impl Subtree {
                 let inside = parent_of(path).is_some_and(|parent| self.contains(parent));
                 // If this create may have named the root or an ancestor, the subtree cannot be
                 // isolated.
-                let could_be = |made: &str| crate::committed_log::sequence_of(made, path).is_some();
+                let could_be =
+                    |made: &str| zabsim_guarantees::internal::sequence_of(made, path).is_some();
                 let mut above = Some(&*self.root);
                 while let (Some(node), false) = (above, inside) {
                     if could_be(node) {

@@ -3,9 +3,9 @@
 
 use super::recorded::{NAMES, file, recording};
 use super::*;
-use crate::committed_log::TxnKind;
 use crate::intake::source::Source;
 use serde_json::Value;
+use zabsim_guarantees::TxnKind;
 use zabsim_types::HistoryEvent;
 use zabsim_types::{ErrorCode, Op, Reply, Zxid};
 

@@ -7,9 +7,10 @@
 use super::conflict::{ConflictContext, DiagnosedConflict, SentenceParts};
 use super::fill::{self, OtherLogs, Proof, ReconstructedLog, SearchOptions, SearchResult};
 use super::{CheckedHistory, HistorySummary, search};
-use crate::checks::{Diagnosed, Options, Report, diagnose};
-use crate::committed_log::{CommittedLog, CommittedTxn};
+use crate::checks::{Diagnosed, Options, Report};
 use std::cell::OnceCell;
+use zabsim_guarantees::internal::{diagnose, without_cause};
+use zabsim_guarantees::{CommittedLog, CommittedTxn};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::Violation;
 use zabsim_types::{HistoryEvent, HistoryKind, ZPath};
@@ -122,10 +123,7 @@ impl Case<'_, '_> {
 
     /// Runs all checks against the log in `filled`. The first report describes the log itself.
     fn run_checks(&self, filled: &ReconstructedLog) -> Vec<Diagnosed> {
-        let mut reports = vec![Diagnosed {
-            report: write_order_report(filled),
-            cause: None,
-        }];
+        let mut reports = vec![without_cause(write_order_report(filled))];
         let events = &self.context.recording.events;
         let (start, log) = (self.context.history.start(), Some(&filled.witness));
         reports.extend(diagnose(start, events, log, self.options));

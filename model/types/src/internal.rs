@@ -12,3 +12,8 @@ pub use crate::report::{circumstances, downtime};
 pub mod run {
     pub use crate::report::*;
 }
+
+/// Program exits, file systems and the effects of faults on a simulated machine.
+pub mod machine {
+    pub use crate::machine::*;
+}

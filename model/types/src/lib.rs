@@ -22,6 +22,7 @@ mod history;
 mod ids;
 #[doc(hidden)]
 pub mod internal;
+mod machine;
 mod op;
 mod path;
 pub mod phrases;

@@ -20,8 +20,6 @@ mod mappings;
 pub use crash::Loss;
 pub use files::{Files, create_for_host};
 
-use crate::file_system::FileSystem;
-use crate::random::Stream;
 use cache::CachedFile;
 use journal::{Entry, Journal};
 use mappings::{Mappings, Store};
@@ -29,7 +27,9 @@ use std::collections::VecDeque;
 use std::io;
 use zabsim_collections::Lookup;
 use zabsim_programs::files::{ALL_FILES, FileEvent, WHOLE_FILE};
+use zabsim_random::internal::{Stream, duplicate_stream};
 use zabsim_types::Time;
+use zabsim_types::internal::machine::FileSystem;
 
 /// The time after which background writeback has written a dirty page, in microseconds. It is the
 /// sum of Linux's defaults for `vm.dirty_expire_centisecs` and `vm.dirty_writeback_centisecs`.
@@ -71,7 +71,7 @@ struct DiskStream(Stream);
 
 impl Clone for DiskStream {
     fn clone(&self) -> DiskStream {
-        DiskStream(self.0.duplicate())
+        DiskStream(duplicate_stream(&self.0))
     }
 }
 
@@ -217,7 +217,8 @@ impl Disk {
         match self.file_system {
             FileSystem::Ext4 => at.plus(EXT4_COMMIT_US + COMMIT_SLACK_US),
             FileSystem::Xfs => at.plus(XFS_COMMIT_US + COMMIT_SLACK_US),
-            FileSystem::Posix => Time(u64::MAX),
+            // POSIX promises no periodic commit.
+            _ => Time(u64::MAX),
         }
     }
 

@@ -13,12 +13,8 @@
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod disk;
-mod exit;
-mod faults;
-mod file_system;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod network;
-mod random;
 mod supervisor;
 
 /// The interface for zabsim's other crates. Any release can change it.
@@ -29,10 +25,6 @@ pub mod internal {
         pub use crate::supervisor::*;
     }
 
-    pub use crate::exit::ProgramEnd;
-    pub use crate::faults::{Impairment, Unsynced};
-    pub use crate::file_system::FileSystem;
-    pub use crate::random::{Stream, reseed_streams};
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     pub use crate::{
         disk::{Disk, Files, Loss, create_for_host, renumber},
@@ -40,4 +32,8 @@ pub mod internal {
             Delivery, Flow, GatewayInput, GatewayOutput, HOSTS_MAX, HostId, Network, is_incoming,
         },
     };
+    pub use zabsim_random::internal::{Stream, reseed_streams};
+    pub use zabsim_types::internal::machine::FileSystem;
+    pub use zabsim_types::internal::machine::ProgramEnd;
+    pub use zabsim_types::internal::machine::{Impairment, Unsynced};
 }

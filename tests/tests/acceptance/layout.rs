@@ -11,10 +11,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const ACYCLIC_CRATES: [&str; 33] = [
+const ACYCLIC_CRATES: [&str; 36] = [
     "model",
     "model/properties",
     "model/collections",
+    "model/core/guarantees",
+    "model/core/linearizability",
     "model/histories",
     "model/types",
     "model/verdicts",
@@ -34,6 +36,7 @@ const ACYCLIC_CRATES: [&str; 33] = [
     "sim",
     "sim/bugs",
     "sim/client",
+    "sim/core/random",
     "sim/driver",
     "sim/explore",
     "sim/images",

@@ -8,9 +8,10 @@ use super::calls::Calls;
 use super::locks::{BoundLock, LockParts};
 use super::object::Object;
 use super::parts::{Bound, Part};
+use crate::linear::internal::{Start, find_core};
 use crate::linear::models::Bank;
 use crate::linear::{
-    self, Call, Core, Effort, History, Limit, Outcome, Refutation, Spec, Start, check_parts,
+    self, Call, Core, Effort, History, Limit, Outcome, Refutation, Spec, check_parts,
 };
 
 /// The result of the search.
@@ -84,7 +85,7 @@ impl<S: Spec> Contradiction for RefutedHistory<S> {
 
     fn core(&mut self, effort: Effort) -> Core {
         let (history, refutation) = (&self.history, &self.refutation);
-        linear::find_core(&mut self.spec, history, refutation, effort, self.start)
+        find_core(&mut self.spec, history, refutation, effort, self.start)
     }
 
     fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core {

@@ -146,7 +146,8 @@ pub fn bind_lock(calls: &Calls, model: CountingLock) -> Result<BoundLock, InputE
                 "acquire" => ReentrantAction::Acquire(owner, call.token().filter(|_| has_tokens)),
                 _ => ReentrantAction::Release(owner),
             };
-            let parts = groups.map(|group| bind_key(group, model, |_| ReentrantMutex, to_action));
+            let parts = groups
+                .map(|group| bind_key(group, model, |_| ReentrantMutex::default(), to_action));
             LockParts::Reentrant(parts.collect::<Result<_, _>>()?)
         }
         Some(permits) => {

@@ -5,10 +5,10 @@
 //! *upgrades* the session with a createSession transaction before that create. Closing a session
 //! that was never upgraded is not a transaction.
 
-use crate::checks::replay::history::{Call, History};
-use crate::reference::makes_ephemeral;
 use std::collections::BTreeMap;
 use zabsim_collections::{Lookup, LookupSet};
+use zabsim_guarantees::internal::history::{Call, History};
+use zabsim_guarantees::internal::makes_ephemeral;
 use zabsim_types::{Op, SessionId, Zxid};
 
 /// The bounds on a session's lifetime that follow from the history.
@@ -117,8 +117,8 @@ pub(crate) fn lifetimes(history: &History<'_>, all: Vec<SessionLifetime>) -> Vec
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::committed_log::TxnKind;
     use crate::znode::{CheckedHistory, SearchResult, Settings, check, write};
+    use zabsim_guarantees::TxnKind;
     use zabsim_types::internal::run::Verdict;
 
     /// One session is upgraded by an ephemeral create, and the other stays local.

@@ -6,8 +6,8 @@
 //! backtrack only much later.
 
 use super::{Constraints, ObservedChange, UnansweredUpdate};
-use crate::checks::replay::history::{History, Outcome};
 use zabsim_collections::Lookup;
+use zabsim_guarantees::internal::history::{History, Outcome};
 use zabsim_types::{Data, Op, Reply, WatchKind, ZPath, Zxid};
 
 /// The data that reads returned, by path and `mzxid`.

@@ -2,12 +2,14 @@
 //! reply. A candidate is kept only if applying it to the model agrees with what clients observed.
 
 use super::{Search, State};
-use crate::committed_log::{TxnKind, life_of};
 use crate::reference::{AccessContext, Stamp, Trigger};
 use crate::znode::constraints::ObservedChange;
 use crate::znode::constraints::local_sessions::SessionLifetime;
 use std::borrow::Cow;
 use zabsim_collections::CompactSort;
+use zabsim_guarantees::TxnKind;
+use zabsim_guarantees::internal::backtracking;
+use zabsim_guarantees::internal::life_of;
 use zabsim_types::{CONFIG_NODE, ErrorCode, Op, OpResult, Reply, SessionId, Xid, ZPath, Zxid};
 
 /// A possible transaction in a gap.
@@ -151,7 +153,7 @@ impl<'h, 'a> Search<'h, 'a> {
             all.append(&mut rejections);
         }
         all.append(&mut of_initial_tree);
-        self.model.keep_journal();
+        backtracking::keep_journal(&mut self.model);
         let mut fitting = Vec::with_capacity(all.len());
         for candidate in all {
             if let Some(priority) = self.try_candidate(state, &candidate, is_optional) {
@@ -159,7 +161,7 @@ impl<'h, 'a> Search<'h, 'a> {
             }
         }
         if !self.has_choices() {
-            self.model.stop_journal();
+            backtracking::stop_journal(&mut self.model);
         }
         if self.lookahead.is_some() {
             // The sort is stable, so candidates without a deadline keep their order.
@@ -243,7 +245,7 @@ impl<'h, 'a> Search<'h, 'a> {
         is_optional: bool,
     ) -> Option<Priority> {
         let (stamp, _, op) = self.candidate_request(state, candidate);
-        let mark = self.model.mark();
+        let mark = backtracking::mark(&self.model);
         let priority = match (candidate, op) {
             (_, Some(op)) => {
                 if stamp.session != SessionId::NONE && !self.model.has_session(stamp.session) {
@@ -281,7 +283,7 @@ impl<'h, 'a> Search<'h, 'a> {
                 return has_no_observed_change.then_some(Priority::by(Zxid::NO_STATE));
             }
         };
-        self.model.roll_back_to(mark);
+        backtracking::roll_back_to(&mut self.model, mark);
         priority
     }
 

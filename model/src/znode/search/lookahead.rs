@@ -12,12 +12,13 @@
 //! ignored if an update with unknown outcome could create or delete the node between the candidate
 //! and that observation.
 
-use crate::checks::replay::history::{Call, History, Outcome};
-use crate::checks::stat_of;
 use crate::reference::{Life, Model, Trigger, WatchList};
 use crate::znode::constraints::UnansweredUpdate;
 use std::sync::Arc;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_guarantees::internal::backtracking;
+use zabsim_guarantees::internal::history::{Call, History, Outcome};
+use zabsim_guarantees::internal::stat_of;
 use zabsim_types::{ErrorCode, Op, Reply, SessionId, Stat, WatchKind, ZPath, Zxid, parent_of};
 
 /// The observations of one path.
@@ -147,7 +148,7 @@ impl Lookahead {
                 Reply::Created { path, .. },
             ) => {
                 if let Some(parent) = parent_of(path) {
-                    let number = crate::committed_log::sequence_of(path, requested);
+                    let number = zabsim_guarantees::internal::sequence_of(path, requested);
                     let earlier_creates =
                         number.map(|number| number.wrapping_sub(self.first_sequence));
                     let observations = self.observations(&parent.into());
@@ -293,7 +294,7 @@ impl Lookahead {
     /// Like `deadline`, for the creation of a child of `path`.
     fn child_count_deadline(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
         let (Some(observations), Some((created_by, creates))) =
-            (self.by_path.get(path), model.creates(path))
+            (self.by_path.get(path), backtracking::creates(model, path))
         else {
             return Some(Zxid::NO_STATE);
         };
@@ -315,7 +316,7 @@ impl Lookahead {
     /// Like `deadline`, for a change of the data of `path`.
     fn version_deadline(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
         let (Some(observations), Some((created_by, version))) =
-            (self.by_path.get(path), model.version(path))
+            (self.by_path.get(path), backtracking::version(model, path))
         else {
             return Some(Zxid::NO_STATE);
         };

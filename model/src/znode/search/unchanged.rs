@@ -9,10 +9,11 @@
 //! in the servers. The search allows lost events only if it finds no other log, and the `watches`
 //! check then reports the loss.
 
-use crate::checks::replay::history::{Call, History, Step};
-use crate::reference::{Trigger, WatchList, watch_of};
+use crate::reference::{Trigger, WatchList};
 use std::collections::BTreeMap;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_guarantees::internal::history::{Call, History, Step};
+use zabsim_guarantees::internal::watch_of;
 use zabsim_types::{
     AddWatchMode, ErrorCode, HistoryKind, Op, ProcessId, Reply, SessionChange, WatchEvent,
     WatchKind, WatcherType, ZPath, Zxid, parent_of,

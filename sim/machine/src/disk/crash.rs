@@ -17,9 +17,6 @@ use super::files::{open_for_writing, path_of, restore_bytes, undo_contents};
 use super::journal::{Entry, Journal};
 use super::mappings::Mappings;
 use super::{Disk, EXT4_COMMIT_US, Sync};
-use crate::faults::Unsynced;
-use crate::file_system::FileSystem;
-use crate::random::Stream;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::FileExt;
@@ -27,7 +24,10 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_programs::files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
+use zabsim_random::internal::Stream;
 use zabsim_types::Time;
+use zabsim_types::internal::machine::FileSystem;
+use zabsim_types::internal::machine::Unsynced;
 
 const SECTORS: usize = (PAGE_BYTES / SECTOR_BYTES) as usize;
 

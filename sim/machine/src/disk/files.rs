@@ -1,7 +1,6 @@
 //! Changes the real files of a host's disk: undoes operations, and flips bits. It never changes a
 //! file that is outside the disk or has a hard link outside it, because that file is the user's.
 
-use crate::random::Stream;
 use std::ffi::OsStr;
 use std::fs::{self, File, FileTimes, OpenOptions, Permissions};
 use std::io;
@@ -10,6 +9,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_programs::files::FileEvent;
+use zabsim_random::internal::Stream;
 
 /// The real directories of a disk.
 #[derive(Clone)]

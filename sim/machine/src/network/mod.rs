@@ -26,7 +26,6 @@ pub use connection::Flow;
 pub use gateway::{GatewayInput, GatewayOutput};
 pub use tcp::{HOSTS_MAX, is_incoming};
 
-use crate::faults::Impairment;
 use paths::Paths;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
@@ -34,6 +33,7 @@ use timeouts::Timeouts;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_programs::{Control, Input};
 use zabsim_types::Time;
+use zabsim_types::internal::machine::Impairment;
 
 /// The index of a host. Servers come first, then the copies of programs.
 pub type HostId = usize;

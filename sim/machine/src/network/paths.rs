@@ -2,10 +2,10 @@
 //! use, so the cost does not grow with the square of the number of hosts.
 
 use super::HostId;
-use crate::faults::Impairment;
-use crate::random::Stream;
 use zabsim_collections::Lookup;
+use zabsim_random::internal::Stream;
 use zabsim_types::Time;
+use zabsim_types::internal::machine::Impairment;
 
 /// Latency and loss on a path between hosts. The index identifies both ends.
 /// Changing this name changes runs.

@@ -5,8 +5,8 @@ use super::Supervisor;
 use super::messages::{Effect, Next, Progress, UnitId};
 use super::policy::ReadyWhen;
 use super::unit::{Phase, Unit};
-use crate::exit::ProgramEnd;
 use zabsim_types::Time;
+use zabsim_types::internal::machine::ProgramEnd;
 
 /// With a backoff, a failure counts toward a crash loop only if the uptime or the next delay
 /// reaches this many microseconds. The first restarts are too quick for a dependency to recover.

@@ -1,8 +1,8 @@
 //! The supervisor's inputs and effects.
 
-use crate::exit::ProgramEnd;
-use crate::faults::Unsynced;
 use zabsim_types::Time;
+use zabsim_types::internal::machine::ProgramEnd;
+use zabsim_types::internal::machine::Unsynced;
 
 /// The index of a unit, in the order of the policies.
 pub type UnitId = usize;

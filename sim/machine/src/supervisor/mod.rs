@@ -23,13 +23,13 @@ pub use messages::{Continuation, Effect, Input, Progress, UnitId};
 pub use policy::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
 pub use unit::Unit;
 
-use crate::exit::ProgramEnd;
-use crate::faults::Unsynced;
 use messages::Next;
 use rolling_restart::RollingRestart;
 use std::collections::BTreeMap;
 use unit::Phase;
 use zabsim_types::Time;
+use zabsim_types::internal::machine::ProgramEnd;
+use zabsim_types::internal::machine::Unsynced;
 
 /// The end of a program that receives SIGKILL.
 const KILLED: ProgramEnd = ProgramEnd::Killed(9);

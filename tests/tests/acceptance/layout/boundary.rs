@@ -94,10 +94,10 @@ fn no_run_parameter_is_a_thread_local() {
             "sim/src/testing/shrinking",
             // The injected bugs whose code the current run has reached.
             "sim/bugs/src/",
+            // The latest change of seed, which the run itself sets for its clients' streams.
+            "sim/core/random/src/stream",
             // Whether a panic is being caught.
             "sim/invariants/src/panics",
-            // The latest change of seed, which the run itself sets for its clients' streams.
-            "sim/machine/src/random",
             // The problem of the machine that has disturbed the current run.
             "sim/programs/src/machine_problem",
             // A cache of decoded transactions.

@@ -1,0 +1,11 @@
+//! Named random streams, the source of all randomness in a run.
+//!
+//! The simulator and the models of hosts share this crate. It has no stable interface of its own.
+
+mod stream;
+
+/// The interface for zabsim's other crates. Any release can change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::stream::{Stream, duplicate_stream, reseed_streams};
+}
