@@ -236,12 +236,20 @@ pub fn source() -> String {
     code += "}\n#[allow(non_upper_case_globals, reason = \"calls keep their Linux names\")]\n";
     code += "#[allow(dead_code, reason = \"unsupported calls are listed for their names\")]\n";
     code += "pub mod nr {\n";
-    let mut arms = String::new();
     for (name, kind, value) in SYSTEM_CALLS {
         let name = name.strip_prefix("__NR_").unwrap_or(name);
         code += &format!("pub const {name}: {kind} = {value};\n");
-        arms += &format!("{value} => Some({name:?}),\n");
     }
-    code += "}\npub fn call_name(number: usize) -> Option<&'static str> {\n";
-    code + &format!("match number {{\n{arms}_ => None,\n}}\n}}\n")
+    code + "}\n"
+}
+
+/// Returns the source code of the module `call_names`.
+pub fn call_names_source() -> String {
+    let mut code = "pub fn call_name(number: usize) -> Option<&'static str> {\n".to_string();
+    code += "match number {\n";
+    for (name, _, value) in SYSTEM_CALLS {
+        let name = name.strip_prefix("__NR_").unwrap_or(name);
+        code += &format!("{value} => Some({name:?}),\n");
+    }
+    code + "_ => None,\n}\n}\n"
 }

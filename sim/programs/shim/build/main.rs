@@ -35,8 +35,8 @@ fn build() {
     );
 }
 
-/// Writes the Linux constants to `abi.rs` and compiles `adapter.so` and `shim.so`, all in
-/// `OUT_DIR`.
+/// Writes the Linux constants to `abi.rs` and `call_names.rs`, and compiles `adapter.so` and
+/// `shim.so`, all in `OUT_DIR`.
 #[cfg(target_arch = "x86_64")]
 fn build() {
     use std::path::PathBuf;
@@ -44,6 +44,8 @@ fn build() {
 
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("Cargo sets OUT_DIR"));
     std::fs::write(out.join("abi.rs"), constants::source()).expect("OUT_DIR is writable");
+    std::fs::write(out.join("call_names.rs"), constants::call_names_source())
+        .expect("OUT_DIR is writable");
     println!("cargo::rustc-cfg=supported");
 
     // Clippy never runs the library, and optimizing it takes five times as long.

@@ -3,19 +3,26 @@
 //! This crate is an implementation detail of `zabsim-programs`. It is compiled twice:
 //!
 //! - Cargo builds an ordinary library. It exports the [`protocol`] between the simulator and the
-//!   shim, and the shared library itself through [`library`].
+//!   shim, and the shared library itself through [`library`]. It omits the `preload` module, except
+//!   for tests and fuzzing.
 //! - The build script builds the shared library from the same source, with `--cfg preloaded`. That
 //!   build has no dependencies and includes the global allocator and the ELF constructor.
 
-#[cfg(supported)]
+#[cfg(all(supported, any(preloaded, test, fuzzing)))]
 mod abi {
     //! Linux constants from `linux-raw-sys`, listed in `build/constants.rs`.
     include!(concat!(env!("OUT_DIR"), "/abi.rs"));
 }
 
+#[cfg(supported)]
+mod call_names {
+    //! The names of the system calls that `build/constants.rs` lists.
+    include!(concat!(env!("OUT_DIR"), "/call_names.rs"));
+}
+
 #[cfg(all(supported, any(test, fuzzing)))]
 pub mod fuzzing;
-#[cfg(supported)]
+#[cfg(all(supported, any(preloaded, test, fuzzing)))]
 mod preload;
 pub mod protocol;
 
@@ -24,7 +31,7 @@ pub mod protocol;
 #[cfg_attr(not(supported), allow(unused_variables, reason = "there is no table"))]
 pub fn call_name(number: u32) -> Option<&'static str> {
     #[cfg(supported)]
-    let name = abi::call_name(number as usize);
+    let name = call_names::call_name(number as usize);
     #[cfg(not(supported))]
     let name = None;
     name

@@ -9,4 +9,5 @@ pub(crate) use super::sys::native;
 pub use super::sys::{ALWAYS_RESTART, Errno, RESTART, SysResult, reserved, user};
 pub use super::task::Task;
 pub use crate::abi::{errno::*, *};
+pub use crate::call_names::call_name;
 pub use crate::protocol::{Event, Output};
