@@ -5,10 +5,8 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
-import sysconfig
 import tempfile
 import time
 import urllib.error
@@ -19,6 +17,7 @@ from .failure import commands
 from .host import Host
 from .regressions import verify
 from .simulation import simulate
+from .toolchain import command
 
 __all__ = ["Ensemble", "Host", "Refused", "Violation", "command", "simulate", "verify"]
 
@@ -39,17 +38,6 @@ class Refused(Exception):
 
 class Violation(AssertionError):
     """A test that did not pass: clients were told what ZooKeeper never says, or two held at once what they claimed."""
-
-
-def command() -> str:
-    """Where the program `zabsim` is: $ZABSIM, the one that came with this package, or one on the PATH."""
-    named = os.environ.get("ZABSIM")
-    beside = os.path.join(sysconfig.get_path("scripts"), "zabsim")
-    found = shutil.which(named) if named else shutil.which(beside) or shutil.which("zabsim")
-    if not found:
-        missing = f"program {named}, which ZABSIM names" if named else f"zabsim on the PATH, nor {beside}"
-        raise FileNotFoundError(f"there is no {missing}: set ZABSIM to the program, or leave it unset and put zabsim on the PATH")
-    return found
 
 
 def seconds(span: str) -> float:

@@ -12,8 +12,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from . import command
 from .scenario import SetupError
+from .toolchain import command
 
 EVENTS_VERSION = 1
 # The exit code of a release that has no `test` command.

@@ -5,8 +5,6 @@ from __future__ import annotations
 import os
 import subprocess
 
-import zabsim
-
 from . import toolchain
 
 
@@ -14,7 +12,7 @@ def verify(failures: str | os.PathLike[str]) -> None:
     """Fail unless `zabsim verify` finds a failure, or each one in a directory, to be fixed."""
     __tracebackhide__ = True
     result = subprocess.run(
-        [zabsim.command(), "verify", "--", os.fspath(failures)],
+        [toolchain.command(), "verify", "--", os.fspath(failures)],
         env={**os.environ, **toolchain.variables()},
         stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", check=False,
     )

@@ -15,7 +15,7 @@ import pytest
 from _pytest.config import parse_warning_filter
 
 from . import output, toolchain, warm_up
-from .simulation import Simulation
+from .options import Simulation
 
 # Finds tables and the keys of a program that depend on when it starts.
 TIMED_KEYS = re.compile(r"""^\s*(\[|["']?(ready|after|setup|expect)\b)""", re.M)

@@ -18,8 +18,8 @@ import pytest
 
 from . import driver, fixtures, host_coverage, toolchain
 from .failure import commands, describe
+from .options import Simulation
 from .scenario import SetupError, render
-from .simulation import Simulation
 
 
 def _test_id(item: pytest.Function, start: Path) -> str:

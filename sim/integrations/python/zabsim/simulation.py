@@ -5,32 +5,10 @@ from __future__ import annotations
 import functools
 import inspect
 import sys
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import Any, NamedTuple, overload
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Any, overload
 
-
-class Program(NamedTuple):
-    """A function, the number of hosts that run it, and more TOML for their `[[program]]`."""
-
-    function: Callable[..., object]
-    copies: int
-    keys: str = ""
-
-
-class Simulation(NamedTuple):
-    """The options of one simulated test. The first program is the test function."""
-
-    programs: dict[str, Program]
-    endless: bool
-    seeds: Sequence[int]
-    servers: int
-    duration: str
-    faults: str
-    environment: Mapping[str, str]
-    scenario: str
-    held_within: Mapping[str, str]
-    strict: bool
-    ignore_fixtures: Collection[str]
+from .options import Program, Simulation
 
 
 def _role_name(role: str | Callable[..., object]) -> str:

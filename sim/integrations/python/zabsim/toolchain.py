@@ -1,10 +1,28 @@
-"""Describes this interpreter and its packages, to which adopted regressions only refer."""
+"""Locates zabsim, this interpreter and its packages, to which adopted regressions only refer."""
 
 from __future__ import annotations
 
 import os
+import shutil
 import sys
+import sysconfig
 from pathlib import Path
+
+
+def command() -> str:
+    """Return the path of `zabsim`: $ZABSIM, the one that came with this package, or one on PATH."""
+    named = os.environ.get("ZABSIM")
+    bundled = os.path.join(sysconfig.get_path("scripts"), "zabsim")
+    found = shutil.which(named) if named else shutil.which(bundled) or shutil.which("zabsim")
+    if not found:
+        missing = f"zabsim on the PATH, nor {bundled}"
+        if named:
+            missing = f"program {named}, which ZABSIM names"
+        raise FileNotFoundError(
+            f"there is no {missing}: set ZABSIM to the program, "
+            "or leave it unset and put zabsim on the PATH"
+        )
+    return found
 
 
 def search_path() -> list[str]:
