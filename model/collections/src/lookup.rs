@@ -5,7 +5,7 @@
 //! `in_any_order`.
 //!
 //! Entries are also dropped in arbitrary order. Store values whose drop has side effects, such as
-//! wakers, in a `BTreeMap`.
+//! wakers, in a `SortedMap`.
 
 use crate::sort::CompactSort;
 use hashbrown::HashMap;
@@ -67,7 +67,7 @@ impl<K, V> Lookup<K, V> {
 }
 
 impl<K: Ord, V> Lookup<K, V> {
-    /// Iterates over the entries sorted by key. Each call sorts, so use a `BTreeMap` if you do this
+    /// Iterates over the entries sorted by key. Each call sorts, so use a `SortedMap` if you do this
     /// often.
     pub fn in_order(&self) -> IntoIter<(&K, &V)> {
         sorted_by_key(self.0.iter().collect())

@@ -2,8 +2,8 @@
 //! The client-facing checks read this state.
 
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::{BTreeMap, VecDeque};
-use zabsim_collections::Lookup;
+use std::collections::VecDeque;
+use zabsim_collections::{Lookup, SortedMap};
 use zabsim_server::ConnId;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId, Time, Xid};
 
@@ -57,7 +57,7 @@ pub(super) struct Connection {
 /// All connections that are open on the server side.
 #[derive(Clone, Default)]
 pub(super) struct ClientConnections {
-    connections: BTreeMap<ConnId, Connection>,
+    connections: SortedMap<ConnId, Connection>,
     /// For each session, the number of reattach attempts whose connection ended without a reply.
     /// Each of them may still reach the leader and move the session, so each justifies closing one
     /// connection. Attempts do not expire, because the checks cannot tell whether one was dropped

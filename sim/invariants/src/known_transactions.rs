@@ -4,10 +4,10 @@
 //! defines the committed sequence there. A 64-bit hash verifies that later records match, so the
 //! other checks need to compare only zxids.
 
-use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use zab::{Configuration, Epoch, Txn, Zxid};
+use zabsim_collections::SortedMap;
 use zabsim_types::ServerId;
 
 /// The observed facts about one transaction.
@@ -71,7 +71,7 @@ pub(super) struct KnownTransactions {
     /// The committed sequence, oldest first.
     committed: Vec<Zxid>,
     /// Every configuration that was ever proposed.
-    configs: BTreeMap<Zxid, Arc<Configuration>>,
+    configs: SortedMap<Zxid, Arc<Configuration>>,
 }
 
 /// Maximum gap between an epoch's known counters and a new one. A zxid beyond it is treated as

@@ -3,8 +3,9 @@
 
 use super::decode;
 use super::history::History;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use zab::{DiskOp, Epoch, FileName, Payload, Ticket, Zxid};
+use zabsim_collections::SortedSet;
 
 /// A disk operation that is awaiting completion.
 #[derive(Clone, Hash, Debug)]
@@ -60,7 +61,7 @@ pub(super) struct Disk {
     pub(super) history: History,
     /// The generation and zxid of each complete snapshot. The *generation* is the number of times
     /// that a snapshot from a leader had replaced the database.
-    pub(super) snapshots: BTreeSet<(u32, Zxid)>,
+    pub(super) snapshots: SortedSet<(u32, Zxid)>,
     /// The durable acceptedEpoch, or `None` if there is no valid file.
     pub(super) accepted: Option<Epoch>,
     /// The durable currentEpoch, or `None` if there is no valid file.
@@ -80,7 +81,7 @@ impl Disk {
     pub(super) fn new(accepted: Epoch) -> Disk {
         Disk {
             history: History::default(),
-            snapshots: BTreeSet::from([(0, Zxid::ZERO)]),
+            snapshots: SortedSet::from_iter([(0, Zxid::ZERO)]),
             accepted: Some(accepted),
             current: Some(Epoch(0)),
             has_current_file: true,
@@ -93,7 +94,7 @@ impl Disk {
     /// zero.
     pub(super) fn blank() -> Disk {
         Disk {
-            snapshots: BTreeSet::new(),
+            snapshots: SortedSet::new(),
             has_current_file: false,
             is_initialized: false,
             ..Disk::new(Epoch(0))

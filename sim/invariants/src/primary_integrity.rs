@@ -10,8 +10,8 @@
 use super::CheckId::PrimaryIntegrity as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::BTreeMap;
 use zab::{Epoch, Zxid};
+use zabsim_collections::SortedMap;
 use zabsim_types::ServerId;
 use zabsim_types::diagnosis;
 
@@ -24,7 +24,7 @@ pub(super) const ABOUT: &str =
 #[derive(Clone, Default, Hash)]
 pub(super) struct PrimaryIntegrity {
     /// Each epoch's leader, and its applied zxid at the first broadcast.
-    first_broadcasts: BTreeMap<Epoch, (ServerId, Zxid)>,
+    first_broadcasts: SortedMap<Epoch, (ServerId, Zxid)>,
 }
 
 impl PrimaryIntegrity {

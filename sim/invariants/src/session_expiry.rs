@@ -17,8 +17,8 @@
 use super::CheckId::SessionExpiry as ID;
 use super::check_log::CheckLog;
 use super::idle_leader::IdleTick;
-use std::collections::BTreeMap;
 use zab::{PeerId, Time};
+use zabsim_collections::SortedMap;
 use zabsim_server::{InitialState, Txn, TxnBody};
 use zabsim_types::diagnosis;
 use zabsim_types::{ServerId, SessionId};
@@ -51,12 +51,12 @@ pub(super) struct SessionExpiry {
     /// The length of a tick, to which a leader rounds deadlines up, in microseconds.
     tick_us: u64,
     /// The sessions that are open after all committed transactions.
-    sessions: BTreeMap<SessionId, Session>,
+    sessions: SortedMap<SessionId, Session>,
     /// The longest timeout that each session's client has requested or been granted, in
     /// milliseconds.
-    requested_ms: BTreeMap<SessionId, u32>,
+    requested_ms: SortedMap<SessionId, u32>,
     /// The sessions that each server may still report as active.
-    reportable: BTreeMap<(SessionId, ServerId), Frame>,
+    reportable: SortedMap<(SessionId, ServerId), Frame>,
 }
 
 impl SessionExpiry {

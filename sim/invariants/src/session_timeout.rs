@@ -26,9 +26,8 @@ use super::CheckId::SessionTimeout as ID;
 use super::check_log::CheckLog;
 use super::client_connections::{ClientConnections, Connection};
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::{BTreeMap, BTreeSet};
 use zab::{PeerState, Phase, Role, Time};
-use zabsim_collections::{Lookup, LookupSet};
+use zabsim_collections::{Lookup, LookupSet, SortedMap, SortedSet};
 use zabsim_server::{ConnId, SessionStep};
 use zabsim_types::diagnosis;
 use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, SessionId};
@@ -98,9 +97,9 @@ pub(super) struct SessionTimeout {
     global: LookupSet<SessionId>,
     /// The throttled connections that may have unread frames, each with its session. A connection
     /// that closes in that state stays here.
-    throttled: BTreeSet<(SessionId, ConnId)>,
+    throttled: SortedSet<(SessionId, ConnId)>,
     /// The servers that are in the broadcast phase.
-    terms: BTreeMap<ServerId, Term>,
+    terms: SortedMap<ServerId, Term>,
 }
 
 impl SessionTimeout {
@@ -109,8 +108,8 @@ impl SessionTimeout {
             tick_us,
             sessions: Lookup::new(),
             global: LookupSet::new(),
-            throttled: BTreeSet::new(),
-            terms: BTreeMap::new(),
+            throttled: SortedSet::new(),
+            terms: SortedMap::new(),
         }
     }
 

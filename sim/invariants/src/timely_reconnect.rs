@@ -12,8 +12,8 @@
 use super::CheckId::TimelyReconnect as ID;
 use super::check_log::CheckLog;
 use super::timing::Timing;
-use std::collections::BTreeMap;
 use zab::{PeerId, PeerSet};
+use zabsim_collections::SortedMap;
 use zabsim_types::{ProcessId, ServerId, Time, diagnosis};
 
 pub(super) const NAME: &str = "timely-reconnect";
@@ -42,7 +42,7 @@ struct Searching {
 
 /// The clients that are searching for a server.
 #[derive(Clone, Default)]
-pub(super) struct TimelyReconnect(BTreeMap<ProcessId, Searching>);
+pub(super) struct TimelyReconnect(SortedMap<ProcessId, Searching>);
 
 impl TimelyReconnect {
     pub(super) fn on_search(

@@ -5,11 +5,12 @@
 
 use crate::{DiskData, DiskOp, FileName, Input, Payload, format_files};
 use std::collections::BTreeMap;
+use zabsim_collections::SortedMap;
 
 /// One server's data directory, held in memory.
 #[derive(Clone, Default, Hash, Debug)]
 pub struct MemoryDisk {
-    files: BTreeMap<FileName, MemoryFile>,
+    files: SortedMap<FileName, MemoryFile>,
 }
 
 #[derive(Clone, Default, Hash, Debug)]

@@ -43,10 +43,9 @@ use super::retry::wait_for_read_write;
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError, Multi, Watch, Watched, select};
-use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
-use zabsim_collections::CompactCollect;
+use zabsim_collections::{CompactCollect, SortedMap};
 use zabsim_types::{Data, ErrorCode, RecipeStep, ZPath};
 
 /// A handle to the double barrier at a path. It is cheap to create and reusable.
@@ -63,7 +62,7 @@ pub struct DistributedDoubleBarrier {
 #[derive(Default)]
 struct Admitted {
     /// The round in which each client was admitted, by node name.
-    rounds: BTreeMap<Arc<str>, u32>,
+    rounds: SortedMap<Arc<str>, u32>,
     /// The latest round.
     round: u32,
     /// The version of the barrier's node when it was read.

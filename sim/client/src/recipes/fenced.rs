@@ -6,18 +6,30 @@
 
 use crate::Client;
 use crate::bugs::BreakableRules;
+use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_types::{RecipeStep, ZPath, Zxid};
 
 /// The error for a write whose fencing token is lower than one already seen.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("stale fencing token {token}: the resource has already seen {newest}")]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StaleToken {
     /// The rejected token.
     pub token: Zxid,
     /// The highest token that the resource has seen.
     pub newest: Zxid,
 }
+
+impl fmt::Display for StaleToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let StaleToken { token, newest } = self;
+        write!(
+            f,
+            "stale fencing token {token}: the resource has already seen {newest}"
+        )
+    }
+}
+
+impl std::error::Error for StaleToken {}
 
 /// A resource that checks fencing tokens. Clones refer to the same resource, and all clients in a
 /// run may share it.

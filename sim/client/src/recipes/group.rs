@@ -47,8 +47,8 @@ use super::tree_cache::{Node, TreeCache};
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError};
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use zabsim_collections::SortedMap;
 use zabsim_types::{Data, ErrorCode, RecipeStep, ZPath};
 
 /// The text between the GUID and the member's name in a node name.
@@ -240,8 +240,8 @@ impl Members {
     }
 
     /// Returns each member's path and node, by member name. The newest node wins if names collide.
-    fn by_name(&self) -> BTreeMap<&str, (&ZPath, &Node)> {
-        let mut members: BTreeMap<&str, (&ZPath, &Node)> = BTreeMap::new();
+    fn by_name(&self) -> SortedMap<&str, (&ZPath, &Node)> {
+        let mut members: SortedMap<&str, (&ZPath, &Node)> = SortedMap::new();
         for (path, node) in self.view.iter() {
             let Some((_, name)) = path
                 .rsplit('/')

@@ -22,6 +22,7 @@ impl InitialState {
     pub fn new(sessions: BTreeMap<SessionId, u32>, nodes: usize) -> InitialState {
         let mut tree = Tree::new();
         tree.reserve(nodes);
+        let sessions = sessions.into_iter().collect();
         InitialState {
             db: Database::restored(tree, sessions, Zxid::ZERO, Zxid::ZERO),
         }

@@ -12,11 +12,12 @@
 use crate::bugs::BreakableRules;
 use crate::database::node::Node;
 use crate::encoding::txn::Owner;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::hash::{BuildHasherDefault, Hasher};
 use std::ops::Bound;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 use zab::InjectedBugs;
+use zabsim_collections::SortedMap;
 use zabsim_types::{Acl, Data, ErrorCode, Perms, SessionId, Stat, ZPath, Zxid};
 
 /// A deterministic hasher for paths.
@@ -60,7 +61,7 @@ pub(crate) const CONFIG_VERSION: i32 = -1;
 pub(crate) struct Tree {
     nodes: PathMap<Node>,
     /// The paths of each session's ephemeral nodes.
-    ephemerals: BTreeMap<SessionId, BTreeSet<ZPath>>,
+    ephemerals: SortedMap<SessionId, BTreeSet<ZPath>>,
     /// The paths of containers and TTL nodes, which the leader periodically checks for removal.
     sweep_candidates: BTreeSet<ZPath>,
     /// The wrapping sum of all nodes' digests.
@@ -123,7 +124,7 @@ impl Tree {
     pub(crate) fn with_capacity(nodes: usize) -> Tree {
         Tree {
             nodes: PathMap::with_capacity_and_hasher(nodes, Default::default()),
-            ephemerals: BTreeMap::new(),
+            ephemerals: SortedMap::new(),
             sweep_candidates: BTreeSet::new(),
             digest: 0,
             bugs: InjectedBugs::NONE,

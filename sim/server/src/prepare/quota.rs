@@ -15,8 +15,7 @@
 //! `ZooKeeperServer.checkQuota`.
 
 use super::Preparing;
-use std::collections::BTreeMap;
-use zabsim_collections::CompactCollect;
+use zabsim_collections::{CompactCollect, SortedMap};
 use zabsim_types::{Data, ErrorCode, ZPath, parent_of};
 
 /// The root of the quota nodes. Its subtree mirrors the paths that have quotas.
@@ -81,7 +80,7 @@ pub(crate) fn len(data: &Data) -> i64 {
 
 /// The named values in a limits or stats node. A missing or invalid value reads as −1.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct QuotaValues(BTreeMap<String, i64>);
+pub(crate) struct QuotaValues(SortedMap<String, i64>);
 
 impl QuotaValues {
     /// Parses a node's data, such as `count=3,bytes=14=;countHardLimit=5`.

@@ -43,7 +43,7 @@ use syntax::{
     parse_long, skip_whitespace, unsupported,
 };
 use zab::{PeerId, QuorumConfig, QuorumRule};
-use zabsim_collections::CompactCollect;
+use zabsim_collections::{CompactCollect, SortedMap, SortedSet};
 use zabsim_types::{ErrorCode, Zxid};
 
 /// The value of `Change::from_config` that matches every configuration version.
@@ -53,11 +53,11 @@ const ANY_VERSION: i64 = -1;
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 struct Members {
     /// The members, by server ID.
-    servers: BTreeMap<u8, Member>,
+    servers: SortedMap<u8, Member>,
     /// The members of each group, by group number. Empty for majority quorums.
-    groups: BTreeMap<i64, BTreeSet<u8>>,
+    groups: SortedMap<i64, SortedSet<u8>>,
     /// The weight of each voter in a hierarchical quorum. Entries for non-voters are ignored.
-    weights: BTreeMap<u8, u32>,
+    weights: SortedMap<u8, u32>,
 }
 
 /// The arguments of a reconfig request.
@@ -200,7 +200,7 @@ impl Members {
                 if weights.values().all(|weight| *weight == 0) {
                     return Err(Refused::ZooKeeperError(ErrorCode::NewConfigNoQuorum));
                 }
-                let group = |ids: &BTreeSet<u8>| ids.iter().copied().map(PeerId).compact_collect();
+                let group = |ids: &SortedSet<u8>| ids.iter().copied().map(PeerId).compact_collect();
                 let groups = self.groups.values().map(group).collect();
                 QuorumRule::Hierarchical { groups, weights }
             }
@@ -263,12 +263,12 @@ pub fn first_configuration(quorum: &QuorumConfig) -> String {
 }
 
 /// The keys and values of a full configuration. If a key occurs twice, its last value wins.
-struct Properties<'a>(BTreeMap<&'a str, &'a str>);
+struct Properties<'a>(SortedMap<&'a str, &'a str>);
 
 impl<'a> Properties<'a> {
     /// Splits `text` into keys and values as `java.util.Properties` does, but without escapes.
     fn parse(text: &'a str) -> Parsed<Properties<'a>> {
-        let mut lines = BTreeMap::new();
+        let mut lines = SortedMap::new();
         for line in text.split(['\n', '\r']) {
             let line = skip_whitespace(line);
             if matches!(line.bytes().next(), None | Some(b'#' | b'!')) {
@@ -306,7 +306,7 @@ impl<'a> Properties<'a> {
             }
         }
         let mut members = Members::default();
-        let mut grouped = BTreeSet::new();
+        let mut grouped = SortedSet::new();
         for (key, value) in &self.0 {
             if *key == "version" {
                 self.version()?;
@@ -316,7 +316,7 @@ impl<'a> Properties<'a> {
             let number = parse_long(&key[after_dot..])?;
             // A duplicate entry or an empty group is unsupported.
             let is_unsupported = if key.starts_with("group") {
-                let mut group = BTreeSet::new();
+                let mut group = SortedSet::new();
                 for id in java_split(value, ':') {
                     let id = member_id(parse_long(id)?)?;
                     group.insert(id);
@@ -350,7 +350,7 @@ impl<'a> Properties<'a> {
 impl Members {
     /// Checks that the IDs in `grouped` are exactly the voters, and gives each voter without a
     /// weight the weight 1.
-    fn assign_weights(&mut self, grouped: &BTreeSet<u8>) -> Parsed<()> {
+    fn assign_weights(&mut self, grouped: &SortedSet<u8>) -> Parsed<()> {
         let mut non_voters = grouped.clone();
         for (id, _) in self.servers.iter().filter(|(_, server)| !server.observer) {
             if !non_voters.remove(id) {

@@ -18,8 +18,8 @@
 use crate::prepare::sessions::Tracker;
 use crate::service::{Out, Service};
 use crate::{ConnId, Note};
-use std::collections::{BTreeMap, BTreeSet};
 use zab::Time;
+use zabsim_collections::{SortedMap, SortedSet};
 use zabsim_types::{Op, SessionId};
 
 /// The sessions that only this server knows.
@@ -27,9 +27,9 @@ pub(crate) struct LocalSessions {
     tick_us: u64,
     /// The sessions' expiry deadlines.
     pub(crate) tracker: Tracker,
-    timeouts_ms: BTreeMap<SessionId, u32>,
+    timeouts_ms: SortedMap<SessionId, u32>,
     /// Sessions whose upgrade is in flight. This server already treats them as global.
-    upgrading: BTreeSet<SessionId>,
+    upgrading: SortedSet<SessionId>,
 }
 
 impl LocalSessions {
@@ -37,8 +37,8 @@ impl LocalSessions {
         LocalSessions {
             tick_us,
             tracker: Tracker::new(tick_us, zab::InjectedBugs::NONE),
-            timeouts_ms: BTreeMap::new(),
-            upgrading: BTreeSet::new(),
+            timeouts_ms: SortedMap::new(),
+            upgrading: SortedSet::new(),
         }
     }
 

@@ -185,7 +185,7 @@ fn a_new_leader_removes_ephemerals_without_a_session() {
         tree.create(&path.into(), node, 1)
             .expect("the parent exists");
     }
-    let orphaned = Database::restored(tree, BTreeMap::new(), begun, begun);
+    let orphaned = Database::restored(tree, Default::default(), begun, begun);
     let (chunk, last) = SnapshotWriter::new(SnapshotId(1), begun).next_chunk(&orphaned, 99);
     assert!(last);
     for at in 0..2 {

@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::QuorumConfig;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 const LATENCY_US: u64 = 10_000;

@@ -7,6 +7,7 @@ mod rules;
 
 use super::*;
 use crate::{PeerId, QuorumConfig};
+use std::collections::BTreeMap;
 
 /// A complete history, as encoded log records from the first one on. The snapshots in the crash
 /// tests store a history, and recovery must return one.

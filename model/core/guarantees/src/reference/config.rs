@@ -23,10 +23,10 @@
 //! `QuorumPeerConfig.parseDynamicConfig`, `QuorumPeer.QuorumServer`, `QuorumMaj`,
 //! `QuorumHierarchical`, with the defaults (`standaloneEnabled`, one address per member).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
+use zabsim_collections::{SortedMap, SortedSet};
 use zabsim_types::{Data, ErrorCode, ServerId, Zxid};
 
 /// Why a reconfig request is invalid.
@@ -47,11 +47,11 @@ const MARSHALLING_ERROR: ConfigError = ConfigError::BeforeAclCheck(ErrorCode::Ma
 /// The members of an ensemble, with their groups and weights.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(super) struct Configuration {
-    members: BTreeMap<u8, Member>,
+    members: SortedMap<u8, Member>,
     /// The members of each group. Empty for majority quorums.
-    groups: BTreeMap<i64, BTreeSet<u8>>,
+    groups: SortedMap<i64, SortedSet<u8>>,
     /// The voting weight of each member. Empty for majority quorums.
-    weights: BTreeMap<u8, u32>,
+    weights: SortedMap<u8, u32>,
     version: i64,
 }
 
@@ -132,7 +132,7 @@ impl Configuration {
                 .members
                 .iter()
                 .filter(|(other, _)| i64::from(**other) != id);
-            let used_addresses: BTreeSet<_> = others
+            let used_addresses: SortedSet<_> = others
                 .flat_map(|(_, other)| other.exclusive_addresses())
                 .collect();
             if member.client.is_none()
@@ -171,7 +171,7 @@ impl Configuration {
 }
 
 /// Parses a full configuration from its properties.
-fn parse_configuration(lines: BTreeMap<&str, &str>) -> Result<Configuration, ConfigError> {
+fn parse_configuration(lines: SortedMap<&str, &str>) -> Result<Configuration, ConfigError> {
     let is_hierarchy_key = |key: &str| key.starts_with("group") || key.starts_with("weight");
     let known = |key: &str| is_hierarchy_key(key) || key.starts_with("server.") || key == "version";
     if !lines.keys().all(|key| known(key)) {
@@ -216,8 +216,8 @@ fn parse_configuration(lines: BTreeMap<&str, &str>) -> Result<Configuration, Con
 impl Configuration {
     /// Checks that the groups contain exactly the voters, and defaults their weights to 1.
     fn validate_groups(&mut self) -> Result<(), ConfigError> {
-        let grouped: BTreeSet<u8> = self.groups.values().flatten().copied().collect();
-        let voters: BTreeSet<u8> = self.voters().collect();
+        let grouped: SortedSet<u8> = self.groups.values().flatten().copied().collect();
+        let voters: SortedSet<u8> = self.voters().collect();
         if !voters.is_subset(&grouped) {
             return Err(BAD_ARGUMENTS);
         }
@@ -234,8 +234,8 @@ impl Configuration {
     }
 
     /// Parses a group, which must not overlap an existing one.
-    fn parse_group(&self, value: &str) -> Result<BTreeSet<u8>, ConfigError> {
-        let mut members = BTreeSet::new();
+    fn parse_group(&self, value: &str) -> Result<SortedSet<u8>, ConfigError> {
+        let mut members = SortedSet::new();
         for id in split(value, ':') {
             let id = validate_member_id(parse_number(id)?)?;
             let elsewhere = self.groups.values().any(|other| other.contains(&id));
@@ -407,9 +407,9 @@ fn trimmed(text: &str) -> &str {
 }
 
 /// Parses Java's properties format, without backslash escapes. The last line with a given key wins.
-fn parse_properties(text: &str) -> Result<BTreeMap<&str, &str>, ConfigError> {
+fn parse_properties(text: &str) -> Result<SortedMap<&str, &str>, ConfigError> {
     let blank = [' ', '\t', '\u{c}'];
-    let mut found = BTreeMap::new();
+    let mut found = SortedMap::new();
     for line in text.split(['\n', '\r']) {
         let line = line.trim_start_matches(blank);
         if line.is_empty() || line.starts_with(['#', '!']) {

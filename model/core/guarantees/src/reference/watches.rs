@@ -2,8 +2,7 @@
 //! ZooKeeper's `WatchManager`.
 
 use super::model::{Trigger, WatchList};
-use std::collections::BTreeMap;
-use zabsim_collections::Lookup;
+use zabsim_collections::{Lookup, SortedMap};
 use zabsim_types::{
     Acl, AddWatchMode, Op, OpResult, SessionId, WatchEvent, WatchKind, WatcherType, ZPath,
     parent_of,
@@ -43,7 +42,7 @@ impl Modes {
 }
 
 /// The data watches or the child watches: the watching sessions and their modes, by path.
-type List = Lookup<ZPath, BTreeMap<SessionId, Modes>>;
+type List = Lookup<ZPath, SortedMap<SessionId, Modes>>;
 
 /// All registered watches. Setting an existing watch again has no effect.
 #[derive(Clone, Debug, Default)]

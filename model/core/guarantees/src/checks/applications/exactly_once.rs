@@ -18,8 +18,7 @@ use crate::checks::replay::history::NEVER;
 use crate::checks::replay::starting_nodes::StartingNodes;
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
-use std::collections::BTreeMap;
-use zabsim_collections::Lookup;
+use zabsim_collections::{Lookup, SortedMap};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::parent_of;
@@ -38,9 +37,9 @@ struct Pipeline {
     /// The input elements, in log order.
     elements: Vec<Element>,
     /// The result that the pipeline wrote for each window, by window number.
-    results: BTreeMap<u64, Aggregate>,
+    results: SortedMap<u64, Aggregate>,
     /// The result that a sequential execution produces for each window, up to the checkpoint.
-    expected: BTreeMap<u64, Aggregate>,
+    expected: SortedMap<u64, Aggregate>,
     /// The number of elements before the checkpoint.
     processed_count: usize,
 }

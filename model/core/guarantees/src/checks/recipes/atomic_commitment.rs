@@ -9,8 +9,7 @@
 //! systems" (1987), AC1 to AC3.
 
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeSet;
-use zabsim_collections::Lookup;
+use zabsim_collections::{Lookup, SortedSet};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::{ProcessId, RecipeStep, parent_of};
@@ -33,7 +32,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The paths of the yes votes, by the transaction's path.
-    let mut yes_votes: Lookup<&str, BTreeSet<&str>> = Lookup::new();
+    let mut yes_votes: Lookup<&str, SortedSet<&str>> = Lookup::new();
     // The first reported outcome, by the transaction's path.
     let mut outcomes: Lookup<&str, ReportedOutcome> = Lookup::new();
     for record in &history.recipes {
@@ -79,7 +78,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         .about(ProcessId(client(first.client))),
                     );
                 }
-                let yes_count = yes_votes.get(path).map_or(0, BTreeSet::len);
+                let yes_count = yes_votes.get(path).map_or(0, SortedSet::len);
                 if committed && yes_count < participants as usize {
                     fail(diagnosis!(
                         "committed-without-all-votes",

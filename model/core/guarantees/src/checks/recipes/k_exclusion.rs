@@ -17,8 +17,7 @@
 use super::claims::{Hold, Recipe, collect_holds, deletion_zxid, session_close_zxids};
 use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
-use std::collections::BTreeMap;
-use zabsim_collections::{CompactSort, Lookup};
+use zabsim_collections::{CompactSort, Lookup, SortedMap};
 use zabsim_types::diagnosis;
 use zabsim_types::{HistoryKind, RecipeEvent, RecipeStep, Zxid};
 
@@ -58,7 +57,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         false => session_close_zxids(replay),
     };
     let mut finding = evidence.finding();
-    let mut by_object: BTreeMap<u32, Vec<Claim<'_>>> = BTreeMap::new();
+    let mut by_object: SortedMap<u32, Vec<Claim<'_>>> = SortedMap::new();
     for hold in &holds {
         finding.examined += 1;
         let open = by_object.entry(hold.object_index).or_default();

@@ -8,8 +8,7 @@
 //! Source: Karger et al., "Consistent hashing and random trees" (STOC'97), monotonicity.
 
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeSet;
-use zabsim_collections::Lookup;
+use zabsim_collections::{Lookup, SortedSet};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::{ProcessId, RecipeStep, Zxid, parent_of};
@@ -27,14 +26,14 @@ const MEMBER_SEPARATOR: &str = "-member-";
 #[derive(PartialEq, Eq)]
 struct Route<'a> {
     member: &'a str,
-    members: BTreeSet<&'a str>,
+    members: SortedSet<&'a str>,
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The members' nodes, by client and view.
-    let mut views: Lookup<(u32, u64), BTreeSet<&str>> = Lookup::new();
+    let mut views: Lookup<(u32, u64), SortedSet<&str>> = Lookup::new();
     // The distinct routes so far, by group path and key.
     let mut routes: Lookup<(&str, u64), Vec<Route<'_>>> = Lookup::new();
     for record in &history.recipes {

@@ -9,9 +9,8 @@ use super::index::{ById, Clients};
 use super::providers::missing_providers;
 use crate::reference::start::Start;
 use crate::reference::{digest, grants};
-use std::collections::BTreeMap;
 use std::sync::OnceLock;
-use zabsim_collections::{Lookup, LookupSet};
+use zabsim_collections::{Lookup, LookupSet, SortedMap};
 use zabsim_types::authentication::verified_identity;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
@@ -697,14 +696,14 @@ pub(crate) struct BySession<T> {
     /// The values of the sessions that made calls, in the order of `History::sessions`.
     with_calls: Vec<T>,
     /// The values of the sessions that made no calls.
-    others: BTreeMap<SessionId, T>,
+    others: SortedMap<SessionId, T>,
 }
 
 impl<T: Copy + Default> BySession<T> {
     pub fn new(history: &History<'_>) -> BySession<T> {
         BySession {
             with_calls: vec![T::default(); history.sessions.len()],
-            others: BTreeMap::new(),
+            others: SortedMap::new(),
         }
     }
 

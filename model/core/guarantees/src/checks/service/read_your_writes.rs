@@ -20,8 +20,7 @@
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::{At, NEVER};
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
-use zabsim_collections::CompactSort;
+use zabsim_collections::{CompactSort, SortedMap};
 use zabsim_types::diagnosis;
 use zabsim_types::{Xid, Zxid};
 
@@ -77,7 +76,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         lost_writes.compact_sort();
         let mut pending_losses = lost_writes.iter().peekable();
         // The zxid and call index of the newest lost write in each epoch.
-        let mut newest_by_epoch: BTreeMap<u32, (Zxid, u32)> = BTreeMap::new();
+        let mut newest_by_epoch: SortedMap<u32, (Zxid, u32)> = SortedMap::new();
         for at in &session.answered {
             let call = &history.calls[*at as usize];
             while let Some(write) = pending_losses.next_if(|write| write.lost_at < call.done) {
