@@ -63,10 +63,8 @@ pub(crate) struct Disk {
     slowed_until: Time,
     /// Sequence number of the latest append to any file.
     appends: u64,
-    /// The error that the process has encountered, if any, and whether it persists.
-    failed: Option<(DiskError, DiskFault)>,
-    /// Whether the process has received that error. A paused process receives it late.
-    has_received_error: bool,
+    /// The error that the process has encountered, if any, and how long it lasts.
+    failed: Option<(DiskError, ErrorLife)>,
     /// The active slow-disk faults.
     slowdowns: Vec<Slowdown>,
     /// The error that is armed for the next fsync, if any.
@@ -134,7 +132,6 @@ impl Disk {
             slowed_until: Time::ZERO,
             appends: 0,
             failed: None,
-            has_received_error: false,
             slowdowns: Vec::new(),
             fail_next_sync: None,
             filled_by: Vec::new(),
@@ -158,8 +155,7 @@ impl Disk {
     ) -> Option<Time> {
         // Operations that the process submits before it receives a one-time error depend on the
         // failed one, so they must fail too.
-        let is_over = self.has_received_error && self.queue.is_empty();
-        if is_over && matches!(self.failed, Some((_, DiskFault::Once))) {
+        if self.queue.is_empty() && matches!(self.failed, Some((_, ErrorLife::UntilIdle))) {
             self.failed = None;
         }
         let hit_full_disk = self.is_full() && matches!(op, DiskOp::Append { .. });
@@ -291,14 +287,19 @@ impl Disk {
 
     /// Puts the disk into the failed state and returns the error for `op`.
     fn fail(&mut self, op: &DiskOp, error: DiskError, fault: DiskFault) -> Input {
-        self.failed = Some((error, fault));
-        self.has_received_error = false;
+        let life = match fault {
+            DiskFault::Once => ErrorLife::UntilReceived,
+            DiskFault::Persistent => ErrorLife::UntilCrash,
+        };
+        self.failed = Some((error, life));
         failure_input(op, error)
     }
 
     /// Records that the process has received the error that [`Disk::complete`] returned.
     pub(crate) fn receive_error(&mut self) {
-        self.has_received_error = true;
+        if let Some((_, life @ ErrorLife::UntilReceived)) = &mut self.failed {
+            *life = ErrorLife::UntilIdle;
+        }
     }
 
     /// Applies an operation without producing a result.
@@ -411,7 +412,7 @@ impl Disk {
         let applied = self.applied_before_crash(unsynced);
         for queued in self.queue.drain(..).take(applied).collect::<Vec<_>>() {
             match queued.hit_full_disk {
-                true => self.failed = Some((DiskError::Full, DiskFault::Persistent)),
+                true => self.failed = Some((DiskError::Full, ErrorLife::UntilCrash)),
                 false => self.apply(queued.op),
             }
         }
@@ -614,6 +615,16 @@ fn file_of(op: &DiskOp) -> Option<FileName> {
         DiskOp::Rename { from, .. } => Some(*from),
         DiskOp::List { .. } => None,
     }
+}
+
+/// How long a disk's error makes further operations fail.
+#[derive(Clone, Copy, Debug)]
+enum ErrorLife {
+    UntilCrash,
+    /// A one-time error that the process has not received. A paused process receives it late.
+    UntilReceived,
+    /// A one-time error that the process has received. It ends once no operation is queued.
+    UntilIdle,
 }
 
 /// Returns the input that tells the server that `op` failed.
