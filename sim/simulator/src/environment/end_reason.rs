@@ -50,56 +50,22 @@ pub(crate) fn encode_spin(thread: &str, call: &str, stack: &str) -> String {
     format!("spins: its thread {thread} repeats {call}{stack}{WATCHDOG_HINT}")
 }
 
-/// The reason in a `ProgramEnd::Failed` or `ProgramEnd::Hung`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum EndReason<'a> {
-    Hung {
-        hang: Hang,
-        thread: &'a str,
-        stack: &'a str,
-    },
-    /// The program printed too much. Only earlier releases have recorded this reason.
-    OutputLimit,
-    /// A reason that has the same text in a saved run and in a fingerprint.
-    Other(&'a str),
-}
-
-impl EndReason<'_> {
-    /// Reads the form that a saved run stores.
-    pub(crate) fn decode(text: &str) -> EndReason<'_> {
-        let text = text.strip_suffix(WATCHDOG_HINT).unwrap_or(text);
-        let hung = [Hang::Computing, Hang::BusyLoop]
-            .into_iter()
-            .find_map(|hang| {
-                let [before, after] = hang.recorded();
-                let (thread, stack) = text.strip_prefix(before)?.split_once(after)?;
-                Some(EndReason::Hung {
-                    hang,
-                    thread,
-                    stack,
-                })
-            });
-        hung.unwrap_or(match text {
-            "was killed: it exceeded the output limit" => EndReason::OutputLimit,
-            _ => EndReason::Other(text),
-        })
-    }
-
-    /// Returns the text from which the failure's fingerprint is computed.
-    pub(crate) fn fingerprint_text(self) -> String {
-        match self {
-            EndReason::Hung {
-                hang,
-                thread,
-                stack,
-            } => {
-                let [before, after] = hang.fingerprinted();
-                format!("{before}{thread}{after}{stack}")
-            }
-            EndReason::OutputLimit => "was ended: it prints without end".into(),
-            EndReason::Other(text) => text.into(),
-        }
-    }
+/// Converts the stored reason in a `ProgramEnd::Failed` or `ProgramEnd::Hung` to the text from
+/// which the failure's fingerprint is computed.
+pub(crate) fn fingerprint_text(reason: &str) -> String {
+    let reason = reason.strip_suffix(WATCHDOG_HINT).unwrap_or(reason);
+    let convert = |hang: Hang| {
+        let [before, after] = hang.recorded();
+        let (thread, stack) = reason.strip_prefix(before)?.split_once(after)?;
+        let [before, after] = hang.fingerprinted();
+        Some(format!("{before}{thread}{after}{stack}"))
+    };
+    let hung = convert(Hang::Computing).or_else(|| convert(Hang::BusyLoop));
+    hung.unwrap_or_else(|| match reason {
+        // Only earlier releases have recorded this reason.
+        "was killed: it exceeded the output limit" => "was ended: it prints without end".into(),
+        _ => reason.into(),
+    })
 }
 
 #[cfg(test)]
@@ -129,7 +95,7 @@ mod tests {
                 "was ended: it prints without end",
             ),
         ] {
-            assert_eq!(EndReason::decode(recorded).fingerprint_text(), expected);
+            assert_eq!(fingerprint_text(recorded), expected);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Decides which failure of a program a run reports, and describes it with the program's own reason.
 
 use super::ProgramProcess;
-use crate::environment::end_reason::EndReason;
+use crate::environment::end_reason::fingerprint_text;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::record::trace::describe_program_event;
@@ -270,12 +270,12 @@ fn failure_cause(name: &str, exit: &Exit) -> Cause {
             .with("error", error),
         ProgramEnd::Failed(reason) => {
             Diagnosis::new("not-runnable", String::new())
-                .with_error(EndReason::decode(reason).fingerprint_text())
+                .with_error(fingerprint_text(reason))
                 .cause
         }
         ProgramEnd::Hung(reason) => {
             Diagnosis::new("hung", String::new())
-                .with_error(EndReason::decode(reason).fingerprint_text())
+                .with_error(fingerprint_text(reason))
                 .cause
         }
     };
