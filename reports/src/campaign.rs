@@ -18,8 +18,8 @@ use crate::visible;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::fault_coverage::SEEDS_PER_FAULT_CYCLE;
 use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Insights};
+use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
 use zabsim_types::visible::shown;
 
 /// Appends a formatted line to a string.

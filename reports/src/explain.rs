@@ -5,7 +5,7 @@
 use crate::causes::{HOLDER_CHECKS, likely_cause, routine_reason};
 use crate::fault_names::named;
 use crate::hosts::lanes::client_name;
-use crate::lead_up::{ClientHistory, LeadUp, lead_up, names_error};
+use crate::lead_up::{ClientHistory, LeadUp, lead_up};
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
 use crate::text::{PROGRAM, unexercised_parts};
@@ -19,6 +19,7 @@ use zabsim_types::Time;
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::facts::{Facts, writes_at};
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::recording::{Evidence, FaultSpan, Lane, Operation, Recording};
 use zabsim_types::text::by_name;
 use zabsim_types::timeline::TimelineEvent;

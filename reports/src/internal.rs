@@ -26,4 +26,3 @@ pub use crate::violation::{facts, failed_check_command, in_words, reason};
 pub use zabsim_types::visible::{shown, visible};
 
 pub use crate::BUGS;
-pub use crate::lead_up::names_error;

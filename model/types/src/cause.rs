@@ -11,7 +11,6 @@
 pub(crate) mod facts;
 mod last_output;
 pub(crate) mod normalization;
-mod stack_frames;
 
 pub use last_output::LastOutput;
 pub use normalization::without_copy_number;

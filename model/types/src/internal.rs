@@ -3,9 +3,12 @@
 pub use crate::cause::normalization::normalized;
 pub use crate::engine::numbers::grouped;
 pub use crate::engine::{
-    access, api_log, committed_log, facts, fault_coverage, insights, released, symptom, write_error,
+    access, api_log, committed_log, facts, fault_coverage, insights, released, seed_cycles,
+    stack_traces, symptom, write_error,
 };
-pub use crate::fault_labels::{RANDOM_PREFIX, implies_generated};
+pub use crate::fault_labels::{
+    RANDOM_PREFIX, aim_label, first_part, implies_generated, kind_in_label,
+};
 pub use crate::report::{circumstances, downtime};
 
 /// The engine's report of a run.

@@ -16,15 +16,13 @@ use std::ops::RangeInclusive;
 use zabsim_types::Time;
 use zabsim_types::internal::committed_log::TxnKind;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
+use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::recording::Lane;
 use zabsim_types::text::{quoted, rounded_duration};
 use zabsim_types::timeline::TimelineEvent;
 
 /// The maximum number of znodes named for an expired session.
 const NODES_MAX: usize = 2;
-
-/// Output that contains one of these words, in any letter case, counts as an error message.
-const ERROR_WORDS: [&str; 5] = ["error", "exception", "panic", "fatal", "assert"];
 
 /// Adds the events of `subjects`.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
@@ -304,13 +302,6 @@ fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     {
         facts.event(Rank::Related, entry.at, describe(entry));
     }
-}
-
-/// Whether a line of a program's output looks like an error message, and not like a stack frame.
-pub fn names_error(line: &str) -> bool {
-    let is_frame = line.contains("\tat ") || line.contains("    at ");
-    let line = line.to_lowercase();
-    !is_frame && ERROR_WORDS.iter().any(|word| line.contains(word))
 }
 
 /// The subject's timeline entries up to the violation.

@@ -22,7 +22,6 @@ mod tree;
 mod watches;
 
 pub use calls::ClientHistory;
-pub use host_events::names_error;
 
 use facts::Facts;
 use run::Run;

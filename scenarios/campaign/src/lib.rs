@@ -109,7 +109,7 @@ use worker_process::WorkerConfig;
 use zabsim_format::internal::corpus::{self, Corpus};
 use zabsim_format::internal::format::{Scenario, duration_text};
 use zabsim_support::clock;
-use zabsim_types::internal::fault_coverage::SEEDS_PER_FAULT_CYCLE;
+use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
 
 /// The options of a campaign. When resuming, an option that is `None` keeps its stored value.
 #[derive(Clone, Debug)]

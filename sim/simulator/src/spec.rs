@@ -37,7 +37,7 @@ pub(crate) use aim::SiteOccurrence;
 pub use aim::{
     AIMED_PROFILE, ALL_SERVERS, Aim, FaultGoal, FaultSelection, NameFilter, aims_faults,
 };
-pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
+pub use branching::{BranchPoint, Branching, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
 pub use date::Date;
 pub use deliberate_exit::DeliberateExit;
@@ -57,6 +57,7 @@ pub use settings::{Ensemble, Environment};
 pub use zabsim_machine::internal::{FileSystem, Unsynced};
 pub use zabsim_properties::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, ViewedPart};
 pub use zabsim_security::{Requirement, Settings as SecuritySettings};
+pub use zabsim_types::internal::seed_cycles::SEEDS_PER_COLD_RUN;
 
 use std::collections::{BTreeMap, BTreeSet};
 use zab::{QuorumConfig, QuorumRule};

@@ -10,9 +10,6 @@ use std::collections::BTreeMap;
 /// The row for the faults that fire at a time instead of a site.
 pub const ANY_TIME: &str = "any time";
 
-/// The number of consecutive seeds that each favor other kinds of aimed faults.
-pub const SEEDS_PER_FAULT_CYCLE: u64 = 11;
-
 /// The table for the servers' disk steps. No program can have this name.
 pub const DISK_STEPS: &str = "disk steps";
 

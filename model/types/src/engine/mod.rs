@@ -9,5 +9,7 @@ pub mod fault_coverage;
 pub mod insights;
 pub(crate) mod numbers;
 pub mod released;
+pub mod seed_cycles;
+pub mod stack_traces;
 pub mod symptom;
 pub mod write_error;

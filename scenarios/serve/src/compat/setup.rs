@@ -21,6 +21,7 @@ pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String>
     // A released fault has the origin that its label implies.
     for fault in &mut setup.scenario.plan.faults {
         fault.generated = implies_generated(&fault.label);
+        fault.restore_aim();
     }
     Ok(Setup {
         scenario: exactly(&setup.scenario).map_err(|error| error.to_string())?,

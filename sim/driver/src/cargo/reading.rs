@@ -218,7 +218,7 @@ pub(super) fn fault(value: &Value) -> Read<Fault> {
         Trigger::At(Time(it.require("at", micros)?))
     };
     let label = it.get("label", text)?.unwrap_or_default();
-    let fault = Fault {
+    let mut fault = Fault {
         generated: it
             .get("generated", flag)?
             .unwrap_or(implies_generated(&label)),
@@ -227,5 +227,6 @@ pub(super) fn fault(value: &Value) -> Read<Fault> {
         action: it.require("do", action)?,
         lasts_us: it.get("for", micros)?,
     };
+    fault.restore_aim();
     it.finish().map(|()| fault)
 }

@@ -35,6 +35,7 @@ pub(super) fn with_listed<S: Subject>(scenario: &S, preemptions: &[(String, Pree
                 site: Some(preemption.site.as_str().into()),
                 thread: script.thread.as_deref().map(Into::into),
                 skip: script.skip,
+                is_optional: false,
             },
             lasts_us: None,
             generated: true,

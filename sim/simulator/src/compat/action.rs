@@ -43,14 +43,14 @@ action_fields! {
 }
 
 /// Defines the enum and its conversions. Each row has the variant's number in the engine's table,
-/// and each field has its kind of [`Field`].
+/// and each field has its kind of [`Field`]. A `+` precedes a flag that only the engine has.
 macro_rules! actions {
     ($(
         $(#[doc = $about:literal])+
         $number:literal $variant:ident $({$(
             #[doc = $field_about:literal]
             $field:ident: $type:ty $(=> $kind:ident $(($bounds:expr))?)?,
-        )+})?
+        )+ $(+ $newer:ident)?})?
     )+) => {
         /// The effect of a fault. A lasting fault is reverted after `Fault::lasts_us`. Durations
         /// are in microseconds.
@@ -65,7 +65,7 @@ macro_rules! actions {
             fn to_engine(&self) -> engine::Action {
                 match self {
                     $(Action::$variant $({ $($field),+ })? => {
-                        engine::Action::$variant $({ $($field: ActionField::to_field($field)),+ })?
+                        engine::Action::$variant $({ $($field: ActionField::to_field($field),)+ $($newer: false)? })?
                     })+
                 }
             }
@@ -115,6 +115,7 @@ actions! {
     3 RollingRestart {
         /// The interval between two restarts.
         gap_us: u64 => Micros,
+        + waits
     }
     /// Suspends servers, as a long garbage collection pause does.
     2 Pause {

@@ -26,13 +26,15 @@ impl Released for Fault {
     type Engine = engine::Fault;
 
     fn to_engine(&self) -> engine::Fault {
-        engine::Fault {
+        let mut fault = engine::Fault {
             label: self.label.clone(),
             trigger: self.trigger.to_engine(),
             action: self.action.to_engine(),
             lasts_us: self.lasts_us,
             generated: implies_generated(&self.label),
-        }
+        };
+        fault.restore_aim();
+        fault
     }
 
     fn from_engine(engine: &engine::Fault) -> Fault {

@@ -77,7 +77,7 @@ pub(crate) enum Event {
     /// An injection ends, and the simulator undoes its effects.
     EndFault { injection: u32 },
     /// A multi-step fault, such as a rolling restart, takes its next step.
-    ContinueFault { injection: u32, step: u32 },
+    ContinueFault { injection: u32 },
     /// The simulator closes an extra connection that a fault opened for a client's session.
     CloseDuplicate { link: u32 },
     /// The warm-up ends, and the faults begin.

@@ -53,14 +53,15 @@ impl Action {
 impl Fault {
     /// Returns the fault's kind, one of [`FAULT_KINDS`].
     pub fn kind(&self) -> &'static str {
+        let is_crash = matches!(self.action, Action::Crash { .. });
         match (&self.trigger, self.action.kind()) {
             (
                 Trigger::On {
                     event: EventPattern::Disk { op, .. },
                     ..
                 },
-                kind,
-            ) if kind.starts_with("crash") && (op == "read" || op == "list") => "crash-in-recovery",
+                _,
+            ) if is_crash && (op == "read" || op == "list") => "crash-in-recovery",
             (Trigger::On { .. }, "crash") => "crash-at-effect",
             (_, kind) => kind,
         }

@@ -12,6 +12,7 @@ use regex::Regex;
 use zabsim_model::internal::first_overlap;
 use zabsim_properties::{Instance, Observed, assertions};
 use zabsim_types::internal::run::Verdict;
+use zabsim_types::internal::seed_cycles;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
 /// How long a run continues after a program's failure, in microseconds. The report then shows its
@@ -24,10 +25,6 @@ const OVERLAP_US_MAX: u64 = 30_000_000;
 
 /// The history is searched for overlaps at every claim until it has this many, and then less often.
 const CLAIMS_PER_SEARCH: usize = 64;
-
-/// One seed in this many (7, 14, …) never ends early, so that a known failure in every run of a
-/// campaign does not hide a later one.
-const SEEDS_PER_COMPLETE_RUN: u64 = 7;
 
 /// The requirements on one copy of a program.
 struct Requirements {
@@ -65,7 +62,7 @@ impl FailureWatch {
                 _ => None,
             })),
         });
-        (!seed.is_multiple_of(SEEDS_PER_COMPLETE_RUN)).then(|| FailureWatch {
+        seed_cycles::may_end_early(seed).then(|| FailureWatch {
             copies: copies.collect(),
             has_periodic_property: programs
                 .iter()

@@ -9,18 +9,14 @@ use crate::spec::programs::ProgramSpec;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
-
-/// One seed in this many loads its classes lazily, and has its own order of `Set.of`. That includes
-/// the default seed, because a single run gains nothing from an image. The number is prime to the
-/// other cycles of seeds.
-const SEEDS_PER_LAZY_RUN: u64 = 9;
+use zabsim_types::internal::seed_cycles;
 
 /// The length up to which a script is searched for a `java` command.
 const SCRIPT_BYTES_MAX: u64 = 1 << 16;
 
 /// Whether the run with `seed` preloads the classes of its JVMs, if it has any.
 pub(super) fn is_allowed(plan: &Plan, seed: u64, programs: &[ProgramSpec]) -> bool {
-    plan.branching.first_seed(seed) % SEEDS_PER_LAZY_RUN != 1
+    seed_cycles::preloads(plan.branching.first_seed(seed))
         && plan.branching.warm_up.is_none()
         // A campaign gives these a warm-up.
         && !programs.iter().any(|it| it.host.delays_faults())

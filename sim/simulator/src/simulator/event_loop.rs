@@ -114,7 +114,7 @@ impl Simulator {
             Event::ScriptedOp { op } => self.scripted_op_due(op as usize),
             Event::FireFault { fault } => self.fire_fault(fault as usize, Ends::default()),
             Event::EndFault { injection } => self.undo(injection as usize),
-            Event::ContinueFault { injection, step } => self.continue_injection(injection, step),
+            Event::ContinueFault { injection } => self.continue_injection(injection as usize),
             Event::CloseDuplicate { link } => self.expire_duplicate(link),
             Event::EndWarmUp => self.end_warm_up(),
         }

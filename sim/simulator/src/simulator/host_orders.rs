@@ -5,10 +5,7 @@ use super::Simulator;
 use crate::environment::host_event::{HostOrder, NetworkOrder};
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
 use zabsim_machine::internal::supervisor::Supervisor;
-
-/// A seed has no random preemptions if dividing it by this number leaves 1. The default seed
-/// therefore shows a program undisturbed.
-const SEEDS_PER_UNDISTURBED_RUN: u64 = 4;
+use zabsim_types::internal::seed_cycles;
 
 /// The preemptions of each second total at most a tick divided by this number. A client gives up on
 /// its connection a third of its session timeout early, and that timeout is at least two ticks.
@@ -53,7 +50,7 @@ impl Simulator {
         let are_on = self.plan.has_random_preemptions
             && self.faults.origin().is_some()
             && !self.faults.are_healed()
-            && self.branches.seed % SEEDS_PER_UNDISTURBED_RUN != 1;
+            && seed_cycles::preempts(self.branches.seed);
         let tick_us = u64::from(self.plan.ensemble.tick_ms) * 1_000;
         let budget_us = (tick_us / TICK_DIVISOR).min(PREEMPTION_BUDGET_US_MAX);
         if let Some(hosts) = &mut self.hosts {

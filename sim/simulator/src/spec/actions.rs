@@ -14,6 +14,7 @@
 //! - If the first field's key is the fault's own key, a scenario lists the other fields next to it:
 //!   `{ slow_disk = "s1", extra = "5ms" }`. Otherwise all fields are in a nested table:
 //!   `{ stall = { between = "s1" } }`.
+//! - A field without a key is set only by aimed faults, and by [`super::Fault::restore_aim`].
 //! - The kinds are the categories under which reports count the fault. A fault has the first kind
 //!   in its row unless `faults/kinds.rs` selects a more specific one.
 //!
@@ -72,6 +73,8 @@ table! {
     3 RollingRestart "rolling_restart" (ONCE) {
         /// The interval between two restarts.
         gap_us: u64 = Required "rolling_restart" Micros,
+        /// Whether each restart also waits until all servers serve, which keeps the quorum.
+        waits: bool,
     } [
         "rolling-restart": "All servers are stopped and restarted, one at a time."
             r#"do = { rolling_restart = "5s" }"#;
@@ -128,6 +131,8 @@ table! {
         thread: Option<Arc<str>> = Rare "thread" Text,
         /// The number of times that threads pass the site first.
         skip: u32 = Rare "skip" Number(0..=u32::MAX as i64),
+        /// Whether to omit the warning that no thread reached the site.
+        is_optional: bool,
     } [
         "preempt": "One thread stops, while the other threads of its process continue."
             r#"do = { preempt = "s1", thread = "SyncThread:1", by = "3s" }"#;

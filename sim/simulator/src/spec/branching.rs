@@ -5,19 +5,10 @@
 //! a fault-free period before the scenario proper, and ends in a branch point.
 
 use serde::{Deserialize, Serialize};
+use zabsim_types::internal::seed_cycles;
 
 /// The number of consecutive seeds that share a warm-up, unless the plan sets its seed.
 pub const SEEDS_PER_WARM_UP: u64 = 256;
-
-/// One seed in this many gets a *cold run*, which has no warm-up, so that faults also occur during
-/// startup. This rule does not apply if the plan sets the warm-up's seed. The number is prime, so
-/// cold runs are spread over all shards of a campaign.
-pub const SEEDS_PER_COLD_RUN: u64 = 31;
-
-/// A seed has no warm-up if dividing it by [`SEEDS_PER_COLD_RUN`] leaves this remainder. The value
-/// is low, so that even a short campaign has a cold run. It is not 1, so that the default seed
-/// keeps its warm-up.
-const COLD_REMAINDER: u64 = 2;
 
 /// The default length of a warm-up in a run without programs, in microseconds.
 const WARM_UP_US: u64 = 10_000_000;
@@ -97,13 +88,13 @@ impl Branching {
     /// Decides the warm-up of the run with `seed`, unless the warm-up's seed is already set.
     ///
     /// [`SEEDS_PER_WARM_UP`] consecutive seeds get the same warm-up, except that one in
-    /// [`SEEDS_PER_COLD_RUN`] gets none. For a run with branch points, the `parent_seed` of the
+    /// [`super::SEEDS_PER_COLD_RUN`] gets none. For a run with branch points, the `parent_seed` of the
     /// first point decides instead of `seed`.
     pub fn for_seed(mut self, seed: u64) -> Branching {
         let seed = self.first_seed(seed);
         if let Some(warm_up) = self.warm_up.as_mut().filter(|it| it.seed.is_none()) {
             warm_up.seed = Some(seed / SEEDS_PER_WARM_UP);
-            if seed % SEEDS_PER_COLD_RUN == COLD_REMAINDER {
+            if seed_cycles::is_cold(seed) {
                 self.warm_up = None;
             }
         }

@@ -3,7 +3,10 @@
 
 use crate::Time;
 use crate::cause::normalization::without_colors;
-use crate::cause::stack_frames::Frame;
+use crate::engine::stack_traces::{
+    Frame, MINOR_LEVELS, caused_by, has_error_word, is_main_exception, is_rust_panic,
+    leading_exception, without_margin,
+};
 use std::collections::VecDeque;
 
 /// Maximum number of lines to keep per stream, not counting stack frames.
@@ -18,19 +21,13 @@ const MESSAGE_GAP_US_MAX: u64 = 100_000;
 /// Maximum number of characters to keep per line.
 const CHARS_MAX: usize = 300;
 
-/// A line that contains one of these words, in any letter case, is treated as an error message.
-const ERROR_WORDS: [&str; 6] = ["error", "exception", "panic", "fatal", "assert", "abort"];
-
-/// The log levels of lines that do not explain an exit, even if they mention an error.
-const MINOR_LEVELS: [&str; 5] = ["TRACE", "DEBUG", "INFO", "WARN", "WARNING"];
-
 /// How strongly a line explains an exit.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Kind {
     /// A log line with one of [`MINOR_LEVELS`], or the exception that it reports.
     Minor,
     Plain,
-    /// A line with one of [`ERROR_WORDS`], or the message of a Python traceback.
+    /// A line with an error word, or the message of a Python traceback.
     Error,
     /// A test that `go test`, pytest or unittest reports as failed, with its last message.
     Test,
@@ -46,13 +43,12 @@ impl Kind {
             .filter(|it| !it.is_empty())
             .take(8);
         let level = words.find(|it| MINOR_LEVELS.contains(it) || ["ERROR", "FATAL"].contains(it));
-        let lowercase = line.to_lowercase();
         match line {
             _ if line.starts_with("panic: ") || line.starts_with("fatal error: ") => Kind::GoPanic,
             _ if is_failed_test(line) => Kind::Test,
-            _ if line.starts_with("Exception in thread \"main\"") => Kind::MainException,
+            _ if is_main_exception(line) => Kind::MainException,
             _ if level.is_some_and(|it| MINOR_LEVELS.contains(&it)) => Kind::Minor,
-            _ if ERROR_WORDS.iter().any(|word| lowercase.contains(word)) => Kind::Error,
+            _ if has_error_word(line) => Kind::Error,
             _ => Kind::Plain,
         }
     }
@@ -68,16 +64,6 @@ fn is_failed_test(line: &str) -> bool {
         }
         _ => false,
     }
-}
-
-/// Whether a line starts with the name of an exception of the JVM or Node.js.
-fn is_exception(line: &str) -> bool {
-    let name = line.split([' ', ':']).next().unwrap_or(line);
-    name.ends_with("Exception") || name.ends_with("Error")
-}
-
-fn is_rust_panic(line: &str) -> bool {
-    line.starts_with("thread '") && line.contains(" panicked at ")
 }
 
 /// The last lines of stdout or stderr.
@@ -142,12 +128,7 @@ impl Stream {
 
     pub(super) fn push(&mut self, at: Time, line: &str) {
         let line = without_colors(&line.chars().take(CHARS_MAX).collect::<String>());
-        // Python prints the tracebacks of an exception group with a margin.
-        let inner = line
-            .trim_start()
-            .strip_prefix("| ")
-            .filter(|_| line.starts_with(' '));
-        let line = inner.unwrap_or(&line);
+        let line = without_margin(&line);
         let (text, is_indented) = (line.trim(), line.starts_with([' ', '\t']));
         if self.is_in_properties {
             self.is_in_properties = is_indented;
@@ -180,10 +161,9 @@ impl Stream {
             kind: Kind::of(text),
             frame: self.traceback.take(),
         };
-        let starts_with_exception = text
-            .split([' ', ':'])
-            .next()
-            .is_some_and(|it| it.contains('.') && it.ends_with("Exception"));
+        let exception = leading_exception(text);
+        let is_logged_class =
+            exception.is_some_and(|name| name.contains('.') && name.ends_with("Exception"));
         let previous = self.lines.back().filter(|it| it.at == at).map(|it| it.kind);
         match line.kind {
             Kind::Minor | Kind::Plain if is_indented => return,
@@ -200,7 +180,7 @@ impl Stream {
             }
             _ if line.frame.is_some() => self.end_traceback(&mut line),
             // A logger prints its exception in the same write.
-            Kind::Error if previous == Some(Kind::Minor) && starts_with_exception => {
+            Kind::Error if previous == Some(Kind::Minor) && is_logged_class => {
                 line.kind = Kind::Minor
             }
             _ if text.starts_with("=== RUN") => self.test_message = None,
@@ -212,7 +192,7 @@ impl Stream {
             self.fatal.extend(dropped);
         }
         match &mut self.open_exception {
-            _ if is_exception(text) => self.open_exception = Some(OpenException::default()),
+            _ if exception.is_some() => self.open_exception = Some(OpenException::default()),
             Some(open) if line.kind != Kind::Minor => open.kept += 1,
             _ => self.open_exception = None,
         }
@@ -270,7 +250,7 @@ impl Stream {
                 line.text.extend([" ", text.trim_end_matches(':')]);
                 true
             }
-            Some(line) if text.starts_with("Caused by: ") && line.kind != Kind::Plain => {
+            Some(line) if caused_by(text).is_some() && line.kind != Kind::Plain => {
                 (line.text, line.details) = (text.into(), String::new());
                 self.open_exception = Some(OpenException::default());
                 // The wrapper's frame remains only if the cause has no application frame.

@@ -30,6 +30,7 @@ pub(super) fn read(
             fault.generated |= !table.has("generated") && implies_generated(&fault.label);
         }
     }
+    faults.iter_mut().for_each(Fault::restore_aim);
     Ok(())
 }
 

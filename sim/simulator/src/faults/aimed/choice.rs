@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use zabsim_machine::internal::Stream;
 use zabsim_types::ServerId;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
+use zabsim_types::internal::seed_cycles;
 
 /// The factor by which a seed's favorite kinds are more likely.
 const FAVORITE_FACTOR: u64 = 5;
@@ -87,7 +88,7 @@ impl Chooser<'_> {
             self.usage.selection.kinds.included.is_empty(),
         ) {
             (Some(severity), _) => (severity, &[]),
-            (None, true) => THEMES[(self.situation.seed % THEMES.len() as u64) as usize],
+            (None, true) => THEMES[seed_cycles::fault_theme(self.situation.seed)],
             (None, false) => (Severity::Process, &[]),
         }
     }

@@ -3,7 +3,7 @@
 
 use super::site::Class;
 use crate::spec::NameFilter;
-use zabsim_types::internal::fault_coverage::SEEDS_PER_FAULT_CYCLE;
+use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
 
 /// The most that a fault can destroy. A severe fault can hide the damage of a milder one: a restart
 /// ends a deadlock, and an expiry deletes an orphaned node. Each seed therefore has a limit.
@@ -18,8 +18,7 @@ pub(super) enum Severity {
 /// same kind twice, which an even mix rarely gives (Groce et al., "Swarm Testing", ISSTA 2012).
 pub(super) type Theme = (Severity, &'static [&'static str]);
 
-/// Consecutive seeds take these themes in turn. Their number is prime, so that the themes are
-/// independent of shards and of the seeds with preemptions.
+/// Consecutive seeds take these themes in turn.
 pub(super) const THEMES: [Theme; SEEDS_PER_FAULT_CYCLE as usize] = [
     (
         Severity::Process,

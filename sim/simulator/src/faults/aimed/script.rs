@@ -8,7 +8,7 @@ use crate::spec::{
     Action, Aim, EventPattern, Fault, HostTarget, Plan, ProgramFault, Target, Trigger, Unsynced,
 };
 use zabsim_types::Time;
-use zabsim_types::internal::RANDOM_PREFIX;
+use zabsim_types::internal::{aim_label, kind_in_label};
 
 /// How long `lose-reply` lets the receiver process the request, in microseconds.
 const PROCESSING_US: u64 = 100_000;
@@ -74,16 +74,28 @@ const POWER_LOSSES: [Unsynced; 3] = [Unsynced::Lost, Unsynced::Drawn, Unsynced::
 
 /// Returns the kind in the label of an aimed fault, or `None` for any other fault.
 pub(crate) fn aimed_kind(fault: &Fault) -> Option<&'static str> {
-    AIMED_KINDS.iter().map(|it| it.name).find(|kind| {
-        let number = fault.label.strip_prefix(&format!("{RANDOM_PREFIX}{kind}-"));
-        fault.generated && number.is_some_and(|it| it.starts_with(|c: char| c.is_ascii_digit()))
-    })
+    let named = kind_in_label(&fault.label).filter(|_| fault.generated)?;
+    let mut names = AIMED_KINDS.iter().map(|kind| kind.name);
+    names.find(|name| *name == named)
+}
+
+impl Fault {
+    /// Restores the fields of an aimed fault's action that have no scenario key, from its label.
+    /// Every reader of stored faults must call this, after it has set `generated`.
+    pub fn restore_aim(&mut self) {
+        let kind = aimed_kind(self);
+        match &mut self.action {
+            Action::RollingRestart { waits, .. } => *waits = kind == Some("server-restarts"),
+            Action::Preempt { is_optional, .. } => *is_optional = kind.is_some(),
+            _ => {}
+        }
+    }
 }
 
 impl Aim {
     /// Returns the label of the first fault.
     pub(crate) fn label(&self) -> String {
-        format!("{RANDOM_PREFIX}{}-{}", self.kind, self.number)
+        aim_label(&self.kind, self.number, 0)
     }
 
     /// Returns the copy that the fault is meant to disturb.
@@ -119,11 +131,10 @@ impl Aim {
             _ => self.lasts_us,
         };
         let mut faults = vec![fault(self.label(), self.trigger(), action, lasts_us)];
-        for (count, (delay_us, action, lasts_us)) in (1..).zip(self.followers()) {
+        for (part, (delay_us, action, lasts_us)) in (1..).zip(self.followers()) {
             let label = self.label();
-            let own_label = format!("{label}{}", "-then".repeat(count));
             faults.push(fault(
-                own_label,
+                aim_label(&self.kind, self.number, part),
                 Trigger::After { label, delay_us },
                 action,
                 lasts_us,
@@ -306,6 +317,7 @@ impl Aim {
                     site: site.map(Into::into),
                     thread: None,
                     skip,
+                    is_optional: true,
                 }
             }
             "overload" => Action::Overload {
@@ -315,6 +327,7 @@ impl Aim {
             },
             "server-restarts" => Action::RollingRestart {
                 gap_us: RESTART_GAP_US_MIN.max(self.lasts_us / self.servers.len().max(1) as u64),
+                waits: true,
             },
             "server-replace" => Action::Wipe { target: servers },
             "server-reconfig" => Action::Reconfig { target: servers },

@@ -178,7 +178,13 @@ fn crash_quorum(g: &mut Generator<'_>) {
 
 fn rolling_restart(g: &mut Generator<'_>) {
     let gap_us = g.duration_from_milliticks(1_000, 3_000);
-    g.inject(Action::RollingRestart { gap_us }, None);
+    g.inject(
+        Action::RollingRestart {
+            gap_us,
+            waits: false,
+        },
+        None,
+    );
 }
 
 fn pause(g: &mut Generator<'_>) {

@@ -1,12 +1,11 @@
 //! Recognizes the circumstances that are a cause in themselves.
 
 use super::events::{Events, Kind};
-use regex::Regex;
-use std::sync::LazyLock;
 use zabsim_model::holders::terms;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::facts::facts_of;
+use zabsim_types::internal::stack_traces::{exception_name, mentions_exception};
 use zabsim_types::text::{quoted, rounded_duration};
 use zabsim_types::{HistoryEvent, Time};
 
@@ -15,12 +14,6 @@ const RELEASE_US_MAX: u64 = 5_000_000;
 
 /// The time before an exit in which an exception may be its reason, in microseconds.
 const SHUTDOWN_US: u64 = 10_000_000;
-
-/// Matches a line that starts a stack trace, and captures the exception's name.
-static EXCEPTION: LazyLock<Regex> = LazyLock::new(|| {
-    let line = r"(?:^|: )(?:\w+(?:\.|::))*([A-Z]\w*(?:Exception|Error)|Exception)(?::|$)";
-    Regex::new(line).expect("the pattern is valid")
-});
 
 /// Recognizes an overlap of claims that lasts only until a paused holder notices its loss.
 pub(super) fn late_release(
@@ -71,7 +64,7 @@ pub(super) fn hidden_exception(
     (at, cause): (Time, &Cause),
 ) -> Option<Circumstances> {
     let (process, error) = (cause.context.get("process")?, cause.fields.get("error")?);
-    if error.contains("Exception") || error.contains("Error") {
+    if mentions_exception(error) {
         return None;
     }
     let host = events.hosts.iter().position(|it| it.name == *process)?;
@@ -81,7 +74,7 @@ pub(super) fn hidden_exception(
         .filter(|((own, _), it)| *own == Some(host) && it.kind == Kind::Line);
     let exceptions = lines.filter_map(|(_, line)| {
         let (printed, _) = line.periods.iter().rfind(|it| it.0 <= at)?;
-        let name = EXCEPTION.captures(&line.subject)?.get(1)?.as_str();
+        let name = exception_name(&line.subject)?;
         (at.since(*printed) <= SHUTDOWN_US).then_some((*printed, name))
     });
     let (_, name) = exceptions.max()?;

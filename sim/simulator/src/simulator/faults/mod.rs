@@ -78,6 +78,8 @@ enum NextStep {
     Operator(crate::environment::program::Program),
     /// The next change of the flapping links.
     Flap,
+    /// The turn of the server with this index in a rolling restart.
+    Restart(usize),
 }
 
 /// An action that undoes one effect of an injection.
@@ -425,7 +427,7 @@ impl Simulator {
             Action::Preempt { target, site, .. } => {
                 return self.preempt(context, target, site.as_deref());
             }
-            Action::RollingRestart { gap_us } => {
+            Action::RollingRestart { gap_us, .. } => {
                 self.restart_next(context.injection, 0);
                 Some(format!("restarts all servers, {} ms apart", gap_us / 1_000))
             }
@@ -543,32 +545,28 @@ impl Simulator {
     }
 
     /// Performs the next step of a multi-step fault.
-    pub(super) fn continue_injection(&mut self, injection: u32, step: u32) {
-        let injection = injection as usize;
-        match self.faults.next_steps.remove(&injection) {
-            Some(NextStep::Upgrade(it)) => self.continue_upgrade(injection, it),
-            Some(NextStep::Disruption(it)) => self.continue_disruption(injection, it),
-            Some(NextStep::Replacement(it)) => self.replace_ensemble(injection, it),
-            Some(NextStep::Operator(program)) => {
+    pub(super) fn continue_injection(&mut self, injection: usize) {
+        let next = self.faults.next_steps.remove(&injection);
+        match next.expect("an event continues only a fault with a next step") {
+            NextStep::Upgrade(upgrade) => self.continue_upgrade(injection, upgrade),
+            NextStep::Disruption(disruption) => self.continue_disruption(injection, disruption),
+            NextStep::Replacement(replacement) => self.replace_ensemble(injection, replacement),
+            NextStep::Operator(program) => {
                 let client = self.new_client();
                 self.faults.add_client();
                 self.start_program(client, program);
             }
             _ if self.faults.injections[injection].is_undone => {}
-            Some(NextStep::Flap) => self.flap_once(injection),
-            // The event of a rolling restart has its own `step`.
-            None => self.restart_next(injection, step),
+            NextStep::Flap => self.flap_once(injection),
+            NextStep::Restart(server) => self.restart_next(injection, server),
         }
     }
 
     /// Schedules the `next` step of an injection after `delay_us`.
     fn continue_after(&mut self, injection: usize, next: NextStep, delay_us: u64) {
         self.faults.next_steps.insert(injection, next);
-        let (injection, step) = (injection as u32, 0);
-        (self.queue).push(
-            self.now.plus(delay_us),
-            Event::ContinueFault { injection, step },
-        );
+        let (injection, at) = (injection as u32, self.now.plus(delay_us));
+        self.queue.push(at, Event::ContinueFault { injection });
     }
 
     // Ending faults.

@@ -58,12 +58,8 @@ impl Simulator {
             ..Disruption::default()
         };
         // The fault may have fired in the middle of a server's step.
-        self.check_disruption_after(context.injection, disruption, 0);
+        self.continue_after(context.injection, NextStep::Disruption(disruption), 0);
         Some(description)
-    }
-
-    fn check_disruption_after(&mut self, injection: usize, disruption: Disruption, delay_us: u64) {
-        self.continue_after(injection, NextStep::Disruption(disruption), delay_us);
     }
 
     /// Returns the settings of the server's pod, or `None` if it is not in one.
@@ -153,7 +149,7 @@ impl Simulator {
             self.stop_next_servers(&mut state, fault, is_eviction);
         }
         if !state.remaining.is_empty() || !state.absent.is_empty() {
-            self.check_disruption_after(injection, state, CHECK_US);
+            self.continue_after(injection, NextStep::Disruption(state), CHECK_US);
         } else if state.has_updated && self.servers.iter().any(|it| it.stays_broken) {
             self.servers.adopt_existing_pods(&self.plan);
         }

@@ -1,11 +1,9 @@
 //! Server process faults: crashes, restarts, pauses and slow pipeline stages. Each handler returns
 //! a description of its effect, or `None` if it had no target.
 
-use super::{FaultContext, Period, Undo};
-use crate::environment::event_queue::Event;
+use super::{FaultContext, NextStep, Period, Undo};
 use crate::environment::host_event::{HostOrder, NetworkOrder};
 use crate::environment::server_process::{PendingCrash, STAGES};
-use crate::faults::aimed::aimed_kind;
 use crate::simulator::Simulator;
 use crate::spec::{Action, Target, Unsynced, streams};
 
@@ -129,29 +127,20 @@ impl Simulator {
         }
     }
 
-    /// Restarts the server at index `step` as part of a rolling restart, and schedules the next
+    /// Restarts the server with this index as part of a rolling restart, and schedules the next
     /// step.
-    pub(super) fn restart_next(&mut self, injection: usize, step: u32) {
-        let Action::RollingRestart { gap_us } =
+    pub(super) fn restart_next(&mut self, injection: usize, mut server: usize) {
+        let Action::RollingRestart { gap_us, waits } =
             self.plan.faults[self.faults.injections[injection].fault].action
         else {
             unreachable!("the fault is not a rolling restart");
         };
-        // Other restarts have their own pace, but an operator's must not take the quorum away.
-        let kind = aimed_kind(&self.plan.faults[self.faults.injections[injection].fault]);
-        let is_recovering = |server: usize| !self.servers[server].serves();
-        let waits = kind == Some("server-restarts")
-            && step > 0
-            && (0..self.servers.len()).any(is_recovering);
-        if !waits {
-            self.restart_gracefully(step as usize);
+        if !waits || server == 0 || self.servers.iter().all(|server| server.serves()) {
+            self.restart_gracefully(server);
+            server += 1;
         }
-        let (injection, step) = (injection as u32, step + u32::from(!waits));
-        if (step as usize) < self.servers.len() {
-            self.queue.push(
-                self.now.plus(gap_us),
-                Event::ContinueFault { injection, step },
-            );
+        if server < self.servers.len() {
+            self.continue_after(injection, NextStep::Restart(server), gap_us);
         }
     }
 

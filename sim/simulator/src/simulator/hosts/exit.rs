@@ -5,6 +5,7 @@ use super::text_volume::FLOOD_MESSAGE;
 use crate::environment::end_reason::{Hang, encode_spin};
 use crate::environment::external::ProgramEnd;
 use zabsim_programs::{End, Event, MEMORY_LIMIT};
+use zabsim_types::internal::stack_traces::native_functions;
 
 /// A failure within this many nanoseconds of a refused allocation is attributed to it. Many
 /// runtimes probe for memory at startup and continue without it, so a later failure is the
@@ -101,10 +102,7 @@ pub(super) fn program_end(
 /// Formats the function names of a stack trace on one line, without source locations. Returns an
 /// empty string if no name is known.
 fn format_stack(stack: &str) -> String {
-    let lines = stack.lines().map(str::trim);
-    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with("at "));
-    let names = lines.map(|line| line.split_once(": ").map_or(line, |(_, name)| name));
-    let names: Vec<&str> = names.filter(|name| *name != "<unknown>").collect();
+    let names = Vec::from_iter(native_functions(stack));
     match names.is_empty() {
         true => String::new(),
         false => format!(", in {}", names.join(" < ")),

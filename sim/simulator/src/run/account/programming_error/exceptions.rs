@@ -4,6 +4,9 @@ use super::{Line, Pattern, RECENT_US, is_disconnected};
 use crate::spec::programs::regex;
 use std::sync::LazyLock;
 use zabsim_types::Time;
+use zabsim_types::internal::stack_traces::{
+    MINOR_LEVELS, caused_by, frame_text, is_main_exception, is_traceback, without_margin,
+};
 
 /// The line that the pytest and JUnit adapters print before an exception that ends their host.
 const ADAPTER_HEADING: &str = "zabsim: uncaught exception";
@@ -31,7 +34,8 @@ static BACKGROUND: Pattern =
     LazyLock::new(|| regex(r"^(Exception ignored |Exception in thread |future: <)"));
 
 /// The heading of an exception that the program expects.
-static MINOR_LEVEL: Pattern = LazyLock::new(|| regex(r"\b(TRACE|DEBUG|INFO|WARN|WARNING)\b"));
+static MINOR_LEVEL: Pattern =
+    LazyLock::new(|| regex(&format!(r"\b({})\b", MINOR_LEVELS.join("|"))));
 
 /// A stack trace with its causes, as positions of lines.
 #[derive(Clone, Copy)]
@@ -46,21 +50,23 @@ struct StackTrace {
 /// Returns the line that names the programming error, for a program that ended at `end`.
 pub(super) fn find(lines: &[Line], end: Time) -> Option<&str> {
     let traces = stack_traces(lines);
-    let first = |it: &StackTrace| &*lines[it.start].1;
-    let heading = |it: &StackTrace| lines[..it.start].last().map_or("", |it| &it.1);
-    let uncaught = traces.iter().rfind(|it| {
-        first(it).starts_with("Exception in thread \"main\"")
-            || heading(it) == ADAPTER_HEADING
-            || next_message(lines, it).is_some_and(|it| it.starts_with("Node.js v"))
+    let text = |index: usize| lines[index].1.as_str();
+    let heading = |trace: &StackTrace| trace.start.checked_sub(1).map_or("", text);
+    let uncaught = traces.iter().rfind(|trace| {
+        is_main_exception(text(trace.start))
+            || heading(trace) == ADAPTER_HEADING
+            || next_message(lines, trace).is_some_and(|line| line.starts_with("Node.js v"))
     });
     // A program that catches an exception in order to exit does so immediately.
     let last = traces
         .iter()
-        .rfind(|it| !BACKGROUND.is_match(heading(it)) && !BACKGROUND.is_match(first(it)))
-        .filter(|it| lines[it.name].0.plus(RECENT_US) >= end)
-        .filter(|it| match it.is_top_level {
-            true => !is_disconnected(&lines[it.name + 1..]),
-            false => next_message(lines, it).is_none() && !MINOR_LEVEL.is_match(heading(it)),
+        .rfind(|trace| {
+            !BACKGROUND.is_match(heading(trace)) && !BACKGROUND.is_match(text(trace.start))
+        })
+        .filter(|trace| lines[trace.name].0.plus(RECENT_US) >= end)
+        .filter(|trace| match trace.is_top_level {
+            true => !is_disconnected(&lines[trace.name + 1..]),
+            false => next_message(lines, trace).is_none() && !MINOR_LEVEL.is_match(heading(trace)),
         });
     let name = unframed(&lines[uncaught.or(last)?.name]);
     (PROGRAMMING_ERROR.is_match(name) && !IO_ERROR.is_match(name)).then_some(name)
@@ -71,14 +77,18 @@ fn stack_traces(lines: &[Line]) -> Vec<StackTrace> {
     let mut traces = Vec::<StackTrace>::new();
     // The Python traceback whose exception has yet to follow.
     let mut open = None;
-    for (index, line) in lines.iter().enumerate().filter(|it| !is_indented(it.1)) {
+    for (index, line) in lines
+        .iter()
+        .enumerate()
+        .filter(|(_, line)| !is_indented(line))
+    {
         let (text, next) = (unframed(line), lines.get(index + 1).map_or("", unframed));
         let mut trace = StackTrace {
             start: index,
             name: index,
             is_top_level: false,
         };
-        if text == "Traceback (most recent call last):" {
+        if is_traceback(text) {
             if index > 0 && lines[index - 1].1.contains(" above exception") {
                 trace.start = traces.pop().map_or(index, |cause| cause.start);
             }
@@ -90,12 +100,9 @@ fn stack_traces(lines: &[Line]) -> Vec<StackTrace> {
                 name: index,
                 ..open
             });
-        } else if let Some(wrapper) = traces
-            .last_mut()
-            .filter(|_| text.starts_with("Caused by: "))
-        {
+        } else if let Some(wrapper) = traces.last_mut().filter(|_| caused_by(text).is_some()) {
             wrapper.name = index;
-        } else if next.starts_with([' ', '\t']) && next.trim_start().starts_with("at ") {
+        } else if next.starts_with([' ', '\t']) && frame_text(next).is_some() {
             traces.push(trace);
         }
     }
@@ -105,13 +112,12 @@ fn stack_traces(lines: &[Line]) -> Vec<StackTrace> {
 /// Returns the first line after a stack trace. Node.js may end one with properties in braces.
 fn next_message<'a>(lines: &'a [Line], trace: &StackTrace) -> Option<&'a str> {
     let mut later = lines[trace.name + 1..].iter();
-    Some(&later.find(|it| !is_indented(it) && it.1 != "}")?.1)
+    Some(&later.find(|line| !is_indented(line) && line.1 != "}")?.1)
 }
 
 /// Returns a line without the margin of a Python exception group.
 fn unframed((_, line): &Line) -> &str {
-    let inner = line.strip_prefix("  ").map(str::trim_start);
-    inner.and_then(|it| it.strip_prefix("| ")).unwrap_or(line)
+    without_margin(line)
 }
 
 fn is_indented(line: &Line) -> bool {

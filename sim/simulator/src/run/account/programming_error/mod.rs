@@ -10,6 +10,7 @@ use crate::spec::programs::regex;
 use regex::Regex;
 use std::sync::LazyLock;
 use zabsim_types::Time;
+use zabsim_types::internal::stack_traces::is_rust_panic;
 
 /// A shell or container runtime reports a signal as an exit code that is higher by this number.
 pub(super) const SIGNAL_BASE: i32 = 128;
@@ -108,7 +109,11 @@ impl ProgrammingError<'_> {
 /// Returns the name of the fatal signal that an exit `status` stands for, if any.
 pub(super) fn fatal_signal(status: i32) -> Option<&'static str> {
     let mut signals = FATAL_SIGNALS.into_iter();
-    Some(signals.find(|it| SIGNAL_BASE + it.0 == status)?.1)
+    Some(
+        signals
+            .find(|(number, _)| SIGNAL_BASE + number == status)?
+            .1,
+    )
 }
 
 /// Examines a program that printed `lines`, and ended at `end` with a nonzero `status`.
@@ -116,7 +121,7 @@ pub(super) fn find(status: i32, end: Time, lines: &[Line]) -> Option<Programming
     if STOPPED.contains(&status) {
         return None;
     }
-    let within = |age_us| &lines[lines.partition_point(|it| it.0.plus(age_us) < end)..];
+    let within = |age_us| &lines[lines.partition_point(|(at, _)| at.plus(age_us) < end)..];
     let (last, recent) = (within(SHUTDOWN_US), within(RECENT_US));
     let is_aborted = status == SIGNAL_BASE + SIGABRT;
     let printed = first_match(last, &GO_ERROR)
@@ -130,10 +135,8 @@ pub(super) fn find(status: i32, end: Time, lines: &[Line]) -> Option<Programming
 }
 
 fn first_match<'a>(lines: &'a [Line], pattern: &Regex) -> Option<&'a str> {
-    lines
-        .iter()
-        .map(|it| &*it.1)
-        .find(|it| pattern.is_match(it))
+    let mut texts = lines.iter().map(|(_, text)| text.as_str());
+    texts.find(|text| pattern.is_match(text))
 }
 
 fn is_disconnected(lines: &[Line]) -> bool {
@@ -142,8 +145,7 @@ fn is_disconnected(lines: &[Line]) -> bool {
 
 /// Examines the first panic, because other threads often panic as a result.
 fn rust_panic(lines: &[Line]) -> Option<&str> {
-    let is_heading = |it: &Line| it.1.starts_with("thread '") && it.1.contains(" panicked at ");
-    let heading = lines.iter().position(is_heading)?;
+    let heading = lines.iter().position(|(_, line)| is_rust_panic(line))?;
     let message = &*lines.get(heading + 1)?.1;
     // A channel returns `None` once the task of a connection has ended.
     let is_none = message.starts_with("called `Option::unwrap()` on a `None` value")

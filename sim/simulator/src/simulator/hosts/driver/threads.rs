@@ -2,8 +2,8 @@
 
 use super::present;
 use crate::environment::host_event::HostEvent;
-use crate::faults::aimed::aimed_kind;
 use crate::simulator::Simulator;
+use crate::spec::Action;
 use zabsim_machine::internal::HostId;
 use zabsim_programs::Event;
 use zabsim_types::diagnosis;
@@ -17,7 +17,7 @@ impl Simulator {
         let hosts = present(&mut self.hosts);
         for (host, fault) in hosts.end_preemptions(&mut self.queue, self.now, &self.plan) {
             let fault = &self.plan.faults[fault];
-            if aimed_kind(fault).is_some() {
+            if matches!(fault.action, Action::Preempt { is_optional, .. } if is_optional) {
                 continue;
             }
             let summary = format!(

@@ -12,16 +12,11 @@ use std::path::{Path, PathBuf};
 use std::{env, io};
 use zabsim_machine::internal::Stream;
 use zabsim_programs::Launch;
+use zabsim_types::internal::seed_cycles;
 
 /// The user ID under which a program runs by default. It is not root, because some programs refuse
 /// to run as root.
 const DEFAULT_USER: u32 = 1_000;
-
-/// A block of this many consecutive seeds shares its values of `PYTHONHASHSEED`.
-const SEEDS_PER_BLOCK: u64 = 1_024;
-
-/// The number of those values for each host. It is prime to the other cycles of seeds.
-const HASH_SEEDS_PER_BLOCK: u64 = 5;
 
 /// Creates a host below `root`, with `names` as for [`new_host`]. `number` is the zero-based index
 /// of this copy among the copies of all programs.
@@ -90,7 +85,7 @@ impl Hosts {
             let machine = self.machine(host);
             machine.options.pauses_python = true;
             if let Some(seed) = seed {
-                let shared = seed - seed % SEEDS_PER_BLOCK + seed % HASH_SEEDS_PER_BLOCK;
+                let shared = seed_cycles::hash_seed(seed);
                 let mut stream = Stream::new(shared, streams::PROGRAM, number);
                 // The first number is the host's own seed.
                 stream.next_u64();

@@ -6,6 +6,7 @@ use std::io::Write;
 use zabsim_properties::internal::sanitizers;
 use zabsim_properties::{Failure, Instance, Observed};
 use zabsim_types::Time;
+use zabsim_types::internal::stack_traces::{caused_by, frame_text, is_jvm_exception};
 
 /// Maximum number of output bytes kept per server.
 const LOG_BYTES_MAX: usize = 16 << 20;
@@ -27,14 +28,6 @@ pub(crate) struct ServerOutput {
 /// An exception counts as the cause of a message for at most this many microseconds.
 const CAUSE_AGE_US_MAX: u64 = 100_000;
 
-/// Whether a line starts a stack trace: an exception name with an optional message.
-fn is_exception(line: &str) -> bool {
-    let name = line.split(": ").next().unwrap_or_default();
-    name.contains('.')
-        && !name.contains(' ')
-        && (name.ends_with("Exception") || name.ends_with("Error"))
-}
-
 impl ServerOutput {
     /// Adds a line to the log, and updates the last message or its cause.
     pub(crate) fn append(&mut self, now: Time, line: &[u8]) {
@@ -54,11 +47,11 @@ impl ServerOutput {
             self.report.push((now, plain.into_owned()));
         }
         let line = line.trim();
-        if let Some(cause) = line.strip_prefix("Caused by: ") {
+        if let Some(cause) = caused_by(line) {
             self.cause = Some((now, cause.to_string()));
-        } else if is_exception(line) && !self.line.is_empty() {
+        } else if is_jvm_exception(line) && !self.line.is_empty() {
             self.cause = Some((now, line.to_string()));
-        } else if !line.is_empty() && !line.starts_with("at ") && !line.starts_with("... ") {
+        } else if !line.is_empty() && frame_text(line).is_none() && !line.starts_with("... ") {
             self.line = line.to_string();
             self.cause
                 .take_if(|(at, _)| at.plus(CAUSE_AGE_US_MAX) < now);
