@@ -166,6 +166,12 @@ fn is_valid(id: &Id) -> bool {
     }
 }
 
+/// Whether the model implements this scheme of ACLs or of `addAuth`. These are the schemes of
+/// `is_valid`, and `auth`, which stands for the caller's identities.
+pub fn is_known_scheme(scheme: &str) -> bool {
+    matches!(scheme, "auth" | "world" | "digest" | "ip" | SASL | X509)
+}
+
 /// Replaces each password hash with `x`, as getACL does for a client without the ADMIN permission.
 pub(super) fn masked(acl: &Acl) -> Acl {
     let entries = acl.entries().iter();

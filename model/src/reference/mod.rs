@@ -7,7 +7,7 @@
 //! Source: ZooKeeper 3.9 `PrepRequestProcessor` (order of the checks), `DataTree` (effects, `Stat`,
 //! watches, quotas), the authentication providers, and recordings of a real server (`conformance`).
 
-mod acl;
+pub(crate) mod acl;
 mod change;
 mod config;
 mod digest;

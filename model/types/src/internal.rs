@@ -4,7 +4,7 @@ pub use crate::cause::normalization::normalized;
 pub use crate::engine::numbers::grouped;
 pub use crate::engine::{
     access, api_log, committed_log, facts, fault_coverage, insights, released, seed_cycles,
-    stack_traces, symptom, write_error,
+    sequential_names, stack_traces, symptom, write_error,
 };
 pub use crate::fault_labels::{
     RANDOM_PREFIX, aim_label, first_part, implies_generated, kind_in_label,

@@ -9,15 +9,13 @@ use super::subjects::Subject;
 use super::tree::{exists, latest_node};
 use std::collections::BTreeMap;
 use zabsim_types::OpKind;
+use zabsim_types::internal::sequential_names::is_sequential;
 
 /// The maximum number of watches that are listed for a program.
 const WATCHES_MAX: usize = 2;
 
 /// The time in which a program may still be about to set a watch again, in microseconds.
 const RENEWAL_US: u64 = 1_000_000;
-
-/// The number of digits that ZooKeeper appends to the name of a sequential znode.
-const SEQUENCE_DIGITS: usize = 10;
 
 /// Adds the watches of `subjects`, if the violation is that something did not happen.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
@@ -45,10 +43,6 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
             ));
         }
     }
-}
-
-fn is_sequential(path: &str) -> bool {
-    path.bytes().rev().take_while(u8::is_ascii_digit).count() >= SEQUENCE_DIGITS
 }
 
 /// Adds the sequential znode that the subject has watched last, if it still exists.

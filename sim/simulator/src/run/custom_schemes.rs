@@ -1,12 +1,10 @@
 //! Detects that real servers have an authentication plugin, whose rules the reference model lacks.
 
 use std::collections::BTreeMap;
+use zabsim_model::internal::is_known_scheme;
 use zabsim_types::{HistoryEvent, HistoryKind, Op, Reply};
 
-/// The schemes of ACLs and of `addAuth` that the reference model implements.
-const KNOWN: [&str; 6] = ["auth", "digest", "ip", "sasl", "world", "x509"];
-
-/// Returns the first other scheme that a server has accepted.
+/// Returns the first scheme that a server has accepted although the model does not know it.
 pub(super) fn accepted(history: &[HistoryEvent]) -> Option<&str> {
     let mut requested = BTreeMap::new();
     history.iter().find_map(|event| match &event.kind {
@@ -22,11 +20,11 @@ pub(super) fn accepted(history: &[HistoryEvent]) -> Option<&str> {
 }
 
 fn custom_scheme(request: &Op) -> Option<&str> {
-    let is_custom = |scheme: &&str| !KNOWN.contains(scheme);
+    let is_custom = |scheme: &&str| !is_known_scheme(scheme);
     match request {
         Op::AddAuth { scheme, .. } => Some(&**scheme).filter(is_custom),
         Op::Create { acl, .. } | Op::SetAcl { acl, .. } => {
-            let mut schemes = acl.entries().iter().map(|it| &*it.id.scheme);
+            let mut schemes = acl.entries().iter().map(|entry| &*entry.id.scheme);
             schemes.find(is_custom)
         }
         Op::Multi { ops } => ops.iter().find_map(custom_scheme),

@@ -12,12 +12,10 @@ use std::time::Duration;
 use zabsim_client::{Client, ClientError, Reconfig};
 use zabsim_types::ErrorCode;
 use zabsim_types::authentication::VERIFIED_DIGEST;
+use zabsim_types::internal::sequential_names::SEQUENCE_DIGITS;
 
 /// The time before an operator repeats a failed request, or looks whether the faults have ended.
 const RETRY: Duration = Duration::from_millis(200);
-
-/// The number of digits that end the name of a sequential node.
-const SEQUENCE_DIGITS: usize = 10;
 
 /// The number of nodes after which a deletion ends, because the application may keep adding some.
 const DELETIONS_MAX: usize = 10_000;
