@@ -49,7 +49,7 @@ fn result(summary: &Summary, insights: &Insights) -> String {
     let runs = counted(summary.runs, "run");
     let failures = match summary.failures.len() as u64 {
         1 => counted(1, "failure"),
-        count => format!("{} distinct failures", grouped(count)),
+        count => counted(count, "distinct failure"),
     };
     let is_short = insights.coverage.has_programs()
         && summary

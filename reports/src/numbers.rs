@@ -2,12 +2,8 @@
 
 pub(crate) use zabsim_types::internal::grouped;
 
-/// Formats a count and pluralizes the first word of `what`, as in `3 changes of role`.
-pub(crate) fn counted(number: u64, what: &str) -> String {
-    let (noun, rest) = match what.find(' ') {
-        Some(at) => what.split_at(at),
-        None => (what, ""),
-    };
+/// Formats a count with a singular or plural noun, as in `2 distinct failures`.
+pub(crate) fn counted(number: u64, noun: &str) -> String {
     let s = if number == 1 { "" } else { "s" };
-    format!("{} {noun}{s}{rest}", grouped(number))
+    format!("{} {noun}{s}", grouped(number))
 }

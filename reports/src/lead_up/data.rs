@@ -3,13 +3,12 @@
 
 use super::facts::{Facts, Rank};
 use super::host_events::describe;
-use super::item::{item_calls, last_change, mentions_item};
+use super::item::{item_calls, mentions_item};
 use super::nodes::add_call;
-use super::run::Run;
+use super::run::{Run, is_failure};
 use super::subjects::Subject;
 use std::collections::BTreeSet;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
-use zabsim_types::timeline::TimelineEvent;
 
 /// The maximum numbers of listed requests, lines and power losses.
 const CALLS_MAX: usize = 6;
@@ -46,14 +45,13 @@ fn add_power_losses(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) 
             && entry.at.as_ms() < run.violation.at_ms
             && subjects.iter().any(|it| it.name == entry.who)
     });
-    let (failures, others): (Vec<_>, Vec<_>) =
-        entries.partition(|it| matches!(it.event(), TimelineEvent::ProgramFailed { .. }));
+    let (failures, others): (Vec<_>, Vec<_>) = entries.partition(|entry| is_failure(entry));
     let failures = BTreeSet::from_iter(failures.iter().map(|it| (it.at, &it.who)));
     let losses = others
         .iter()
         .filter(|it| failures.contains(&(it.at, &it.who)));
     // If the item was followed, the crash after its last change is already listed.
-    let rank = last_change(run).map_or(Rank::Key, |_| Rank::Background);
+    let rank = run.last_change.map_or(Rank::Key, |_| Rank::Background);
     for loss in losses.take(POWER_LOSSES_MAX) {
         facts.event(rank, loss.at, describe(loss));
     }

@@ -1,45 +1,49 @@
 //! Selects the faults that reached the programs that a violation concerns.
 
-use super::item::last_change;
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use crate::hosts::focus::AFTERMATH_US;
 use std::collections::BTreeSet;
 use zabsim_types::Time;
+use zabsim_types::internal::first_part;
 use zabsim_types::recording::{FaultSpan, Lane, Liveness};
 
 /// The time after a server's fault in which a lost connection is attributed to it, in microseconds.
 const FAILOVER_US: u64 = 1_000_000;
 
-/// Returns the faults before the violation that reached any of `subjects`. Omits those that began
-/// long after a lost item's last change, or ended long before its submission.
+/// The kind of a fault that ends another one.
+const END: &str = "end";
+
+/// Returns the faults before the violation that reached any of `subjects`, with their other parts
+/// and the faults that ended them. Omits those that began long after a lost item's last change, or
+/// ended long before its submission.
 pub(super) fn relevant(run: &Run<'_>, subjects: &[Subject<'_>]) -> Vec<FaultSpan> {
-    let end = last_change(run).map_or(run.at, |it| it.plus(AFTERMATH_US).min(run.at));
-    let earlier = run.recording.faults.iter().filter(|it| it.since <= end);
+    let end = run
+        .last_change
+        .map_or(run.at, |at| at.plus(AFTERMATH_US).min(run.at));
+    let earlier = run
+        .recording
+        .faults
+        .iter()
+        .filter(|fault| fault.since <= end);
     let spans = earlier.map(|fault| FaultSpan {
         until: end_of_effect(run, fault),
         ..fault.clone()
     });
-    let is_in_time = |it: &FaultSpan| run.cause.submission() <= Some(it.until.plus(AFTERMATH_US));
+    let is_in_time =
+        |fault: &FaultSpan| run.cause.submission() <= Some(fault.until.plus(AFTERMATH_US));
     let mut spans = Vec::from_iter(spans.filter(is_in_time));
-    let has_reached = |fault: &&FaultSpan| subjects.iter().any(|it| reached(run, fault, it));
-    let wanted = spans
-        .iter()
-        .filter(has_reached)
-        .map(|it| whole(it).to_owned());
-    let wanted = BTreeSet::from_iter(wanted);
-    spans.retain(|it| wanted.contains(whole(it)));
+    let has_reached = |fault: &&FaultSpan| {
+        fault.kind != END && subjects.iter().any(|subject| reached(run, fault, subject))
+    };
+    let wanted = Vec::from_iter(spans.iter().filter(has_reached).cloned());
+    let labels = BTreeSet::from_iter(wanted.iter().map(|fault| first_part(&fault.label)));
+    let ends = BTreeSet::from_iter(wanted.iter().map(|fault| fault.until));
+    spans.retain(|fault| {
+        labels.contains(first_part(&fault.label))
+            || fault.kind == END && ends.contains(&fault.since)
+    });
     spans
-}
-
-/// Returns the label of the fault that `part` belongs to: the first part of an aimed fault, or the
-/// fault that it ends.
-fn whole(part: &FaultSpan) -> &str {
-    let ended = part
-        .what
-        .strip_prefix("ends ")
-        .and_then(|it| it.split(',').next());
-    ended.unwrap_or(&part.label).trim_end_matches("-then")
 }
 
 /// Returns when a fault ended. A crash lasts until its servers have restarted.

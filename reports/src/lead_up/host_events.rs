@@ -5,8 +5,8 @@
 //! usually the time of the violation.
 
 use super::facts::{Facts, Rank};
-use super::item::last_change;
-use super::run::{Run, distance, program_lane};
+use super::nodes::add_call;
+use super::run::{Run, distance, is_failure, program_lane};
 use super::subjects::Subject;
 use crate::fault_names::named;
 use crate::hosts::focus::AFTERMATH_US;
@@ -210,7 +210,7 @@ fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     let failures = entries_of(run, subject).filter(|entry| {
         (entry.at >= subject.since || run.is_about_data())
             && entry.at.as_ms() < run.violation.at_ms
-            && matches!(entry.event(), TimelineEvent::ProgramFailed { .. })
+            && is_failure(entry)
     });
     let Some(failure) = failures.min_by_key(|entry| entry.at.0.abs_diff(subject.pivot.0)) else {
         return;
@@ -222,14 +222,10 @@ fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     } else {
         Rank::Related
     };
-    let is_unfollowed = run.is_about_data() && last_change(run).is_none();
+    let is_unfollowed = run.is_about_data() && run.last_change.is_none();
     let mut calls = run.calls_of(subject.host).filter(|_| is_unfollowed);
     if let Some(call) = calls.rfind(|it| it.since <= failure.at && it.request.is_update()) {
-        facts.event(
-            rank,
-            call.since,
-            format!("{}: {}", subject.name, call.describe()),
-        );
+        add_call(run, call, rank, facts);
     }
     for entry in entries_of(run, subject).filter(at_failure) {
         facts.event(rank, entry.at, describe(entry));

@@ -2,12 +2,7 @@
 
 use super::calls::{Call, Outcome};
 use super::run::Run;
-use zabsim_types::{OpKind, Time, text};
-
-/// Returns the time of the last request that changed the lost item, if there is one.
-pub(super) fn last_change(run: &Run<'_>) -> Option<Time> {
-    item_calls(run).next_back().map(|it| it.since)
-}
+use zabsim_types::{OpKind, text};
 
 /// Iterates over the updates that mention the lost item in their request or result.
 pub(super) fn item_calls<'a>(run: &'a Run<'_>) -> impl DoubleEndedIterator<Item = &'a Call<'a>> {

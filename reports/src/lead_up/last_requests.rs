@@ -4,7 +4,7 @@
 use super::calls::Call;
 use super::facts::{Facts, Rank};
 use super::host_events::add_fault;
-use super::nodes::add_call;
+use super::nodes::{add_call, last_request};
 use super::run::Run;
 use super::subjects::Subject;
 use crate::text::PROGRAM;
@@ -48,11 +48,7 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
         .next_back()
         .filter(|_| subject.pivot < run.at)
     {
-        let (name, since) = (subject.name, call.since);
-        facts.state(format!(
-            "{name}'s last request ({since}): {}",
-            call.describe()
-        ));
+        facts.state(last_request(run, call));
     }
 }
 

@@ -8,7 +8,6 @@
 use super::calls::{Call, Outcome};
 use super::facts::{Facts, Rank};
 use super::host_events::{add_fault, add_fault_during, add_session_end};
-use super::item::last_change;
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use super::tree::{author, children, created, exists, latest_node, surplus_children};
@@ -50,7 +49,7 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     }
     for subject in subjects {
         add_nodes_of_claim(run, subject, facts);
-        if last_change(run).is_none() {
+        if run.last_change.is_none() {
             add_unacknowledged_write(run, subject, facts);
         }
         add_foreign_deletion(run, subject, facts);
@@ -226,21 +225,23 @@ fn add_waiters(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     }
     last_calls.truncate(WAITERS_MAX);
     for call in &last_calls {
-        let (name, since) = (run.name(call.client), call.since);
         let event = run.history.last_watch_event(call.client, run.at);
-        let watch = match event.filter(|at| *at > since) {
+        let watch = match event.filter(|at| *at > call.since) {
             Some(at) => format!("; last watch event at {at}"),
             None if sets_watch(call) => "; no watch event since".into(),
             None => String::new(),
         };
-        facts.state(format!(
-            "{name}'s last request ({since}): {}{watch}",
-            call.describe()
-        ));
+        facts.state(last_request(run, call) + &watch);
     }
     for call in last_calls {
         add_node_state(run, call, facts);
     }
+}
+
+/// Describes `call` as the last request of its program.
+pub(super) fn last_request(run: &Run<'_>, call: &Call<'_>) -> String {
+    let (name, since) = (run.name(call.client), call.since);
+    format!("{name}'s last request ({since}): {}", call.describe())
 }
 
 /// Whether the call is a read that requested a watch and got a response.

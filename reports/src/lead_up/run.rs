@@ -1,15 +1,17 @@
 //! The data of a failed run, indexed for the modules that select facts from it.
 
 use super::calls::{Call, ClientHistory};
+use super::item::item_calls;
 use crate::hosts::lanes::{self, Host, client_name};
 use crate::leader_terms::{Term, terms};
 use crate::violation::{cause, failed_check_command};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::committed_log::TxnKind;
-use zabsim_types::internal::run::{RunReport, Verdict, Violation};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Verdict, Violation};
 use zabsim_types::presentation::Presentation;
 use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
+use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ProcessId, ProgramId, SessionId, Time, Zxid};
 
 /// The codes of violations in which something failed to happen. Their checks wait for a deadline,
@@ -45,6 +47,8 @@ pub(super) struct Run<'a> {
     pub(super) horizon: Option<Zxid>,
     /// The terms of ZooKeeper's leaders in the whole run.
     pub(super) terms: Vec<Term>,
+    /// The time of the last request that changed the lost item, or `None` if there is none.
+    pub(super) last_change: Option<Time>,
     /// The index in `calls` of each transaction's request.
     writes: BTreeMap<Zxid, usize>,
 }
@@ -89,7 +93,7 @@ impl<'a> Run<'a> {
                 .take_if(|_| is_alive && session.noticed.is_none());
         }
         let cause = cause(report);
-        Run {
+        let mut run = Run {
             report,
             violation,
             recording,
@@ -101,8 +105,12 @@ impl<'a> Run<'a> {
             calls,
             horizon,
             terms: terms(recording),
+            last_change: None,
             writes,
-        }
+        };
+        let last_change = item_calls(&run).next_back().map(|call| call.since);
+        run.last_change = last_change;
+        run
     }
 
     /// Whether the violation is that something did not happen in time.
@@ -194,6 +202,11 @@ impl<'a> Run<'a> {
                 && call.path() != Some(zabsim_types::CONFIG_NODE)
         })
     }
+}
+
+/// Whether a timeline entry reports the failure of a program.
+pub(super) fn is_failure(entry: &TimelineEntry) -> bool {
+    matches!(entry.event(), TimelineEvent::ProgramFailed { .. })
 }
 
 /// The [`Lane`] that identifies the program with the index `host` in a recording.

@@ -2,16 +2,13 @@
 //! matter. The selection starts with the hosts in [`Focus`], which the HTML report highlights, and
 //! adds others, such as the hosts of a failed application property.
 
-use super::item::last_change;
-use super::run::{Run, distance, program_lane};
+use super::run::{Run, distance, is_failure, program_lane};
 use super::tree::creators_of_surplus;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
 use crate::hosts::lanes::Claim;
 use zabsim_types::Time;
 use zabsim_types::cause::without_copy_number;
-use zabsim_types::internal::run::TimelineEntry;
 use zabsim_types::recording::FaultSpan;
-use zabsim_types::timeline::TimelineEvent;
 
 /// The maximum number of programs whose events are listed.
 const SUBJECTS_MAX: usize = 4;
@@ -48,14 +45,13 @@ impl Subject<'_> {
 /// servers or built-in clients.
 pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
     let focus = Focus::of(run.report, run.recording, &run.hosts);
-    let last_change = last_change(run);
     let subject = |host: usize| {
         let claim = focus.leads.iter().find(|(holder, _)| *holder == host);
         let claim = claim.map(|(_, index)| &run.hosts[host].claims[*index]);
         let last_call = || Some(run.calls_of(host).next_back()?.since);
         let progress = claim
             .map(|claim| claim.until.min(run.at))
-            .or(last_change)
+            .or(run.last_change)
             .or_else(|| run.cause.last_progress())
             .or_else(last_call);
         // A program that reports a hang itself has stopped sending requests long before.
@@ -107,9 +103,7 @@ fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
         hosts.extend(all().filter(|host| is_checked(&programs[*host].name)));
     }
     if run.is_about_data() {
-        let is_failure =
-            |it: &&TimelineEntry| matches!(it.event(), TimelineEvent::ProgramFailed { .. });
-        let failures = run.report.timeline.iter().filter(is_failure);
+        let failures = run.report.timeline.iter().filter(|entry| is_failure(entry));
         let failed = failures.filter_map(|it| all().find(|host| programs[*host].name == it.who));
         // The first host reports the violation, and the others may only have received the data.
         hosts.splice(hosts.len().min(1)..hosts.len().min(1), failed);

@@ -346,3 +346,88 @@ fn a_crash_reaches_the_programs_that_are_disconnected_until_the_restart() {
         );
     }
 }
+
+#[test]
+fn a_fault_is_listed_with_its_other_parts_and_its_end() {
+    let mut run = Run::new();
+    let (own, other) = (program_lane(0), program_lane(1));
+    for (label, kind, lanes, since_ms, until_ms) in [
+        ("random-pause-1", "pause", vec![own], 1_000, 3_000),
+        ("random-pause-1-then", "stall", vec![other], 1_000, 2_000),
+        ("elsewhere", "pause", vec![other], 1_500, 4_000),
+        ("resume", "end", vec![], 3_000, 3_000),
+        ("resume-elsewhere", "end", vec![], 4_000, 4_000),
+    ] {
+        run.recording.faults.push(FaultSpan {
+            label: label.into(),
+            kind: kind.into(),
+            what: String::new(),
+            lanes,
+            since: Time::from_ms(since_ms),
+            until: Time::from_ms(until_ms),
+        });
+    }
+    run.fail(5_000, diagnosis("forbidden-line").about_host("app-1").cause);
+    let violation = run.report.violation.as_ref().expect("a violation");
+    let found = lead_up(
+        &run.report,
+        violation,
+        &run.recording,
+        ClientHistory::default(),
+    );
+    assert_eq!(
+        Vec::from_iter(found.faults.iter().map(|fault| &*fault.label)),
+        ["random-pause-1", "random-pause-1-then", "resume"]
+    );
+}
+
+#[test]
+fn an_expiry_is_listed_only_if_it_committed() {
+    let mut run = Run::new();
+    let expiry = TimelineEvent::LeaderExpiredSession {
+        session: SessionId(1),
+        owner: None,
+        superseded: false,
+    };
+    run.event(8_000, "s2", Topic::Session, expiry);
+    let cause = diagnosis("forbidden-line").about_host("app-1").cause;
+    assert_eq!(run.fail(9_000, cause.clone()), [""; 0]);
+    run.commit(TxnKind::CloseSession);
+    assert_eq!(
+        run.fail(9_000, cause),
+        ["8.000s  app-1's session 0x1 expires 1 s before the violation"]
+    );
+}
+
+/// Returns a run in which `app-1` has created the sequential znode `/lock/n-0000000001`.
+fn run_with_queue() -> Run {
+    let mut run = Run::new();
+    run.recording.znodes[0].path = "/lock/n-0000000001".into();
+    run.acquire(900);
+    run
+}
+
+const QUEUE_OWNER: &str =
+    "/lock/n-0000000001 is ephemeral and belongs to app-1, which created it at 0.900s";
+
+#[test]
+fn the_owner_of_a_predecessor_is_named_although_other_requests_follow() {
+    let mut run = run_with_queue();
+    let predecessor = Op::Exists {
+        path: "/lock/n-0000000001".into(),
+        watch: true,
+    };
+    let stat = Default::default();
+    run.answered(2_000, 2, predecessor, 1, Ok(Reply::Exists { stat }));
+    run.answered(3_000, 2, watch(), 1, Err(ErrorCode::NoNode));
+    let lines = run.fail(90_000, diagnosis("no-progress").about_host("app-2").cause);
+    assert!(lines.contains(&QUEUE_OWNER.into()), "{lines:#?}");
+}
+
+#[test]
+fn the_creation_of_a_surplus_child_is_listed() {
+    let cause = diagnosis("too-many-children").about_path("/lock").cause;
+    let lines = run_with_queue().fail(5_000, cause);
+    assert!(lines[0].starts_with("0.900s  app-1: create"), "{lines:#?}");
+    assert!(lines.contains(&QUEUE_OWNER.into()), "{lines:#?}");
+}
