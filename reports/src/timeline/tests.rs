@@ -394,8 +394,8 @@ fn an_unlabeled_fault_shows_its_action() {
             "      0.010s  fault  pauses c1",
             "      0.020s  fault  delays s1 – s2 by 5 ms (due at 0.015s, but had no target then)",
             "      0.030s  fault  sleep-1: pauses c2",
-            "      0.040s  fault  fault ended: pauses c1",
-            "      0.050s  fault  fault ended: delays s1 – s2 by 5 ms",
+            "      0.040s  fault  end of the fault that pauses c1",
+            "      0.050s  fault  end of the fault that delays s1 – s2 by 5 ms",
             "      0.060s  fault  fault ended: sleep-1",
             "      0.070s  fault  random-cut-3 never found a target: it waited since 0.065s",
         ]

@@ -181,7 +181,7 @@ impl TimelineEvent {
                 label,
                 action: Some(action),
             } if is_generated(label) => {
-                format!("fault ended: {action}")
+                format!("end of the fault that {action}")
             }
             _ => self.headline(false) + &self.details(),
         }

@@ -60,6 +60,10 @@ pub(crate) fn program_event(event: &ProgramEvent) -> String {
         ProgramEvent::Claims { what, .. } => format!("holds {}", text::quoted(what)),
         ProgramEvent::Releases(what) => format!("no longer holds {}", text::quoted(what)),
         ProgramEvent::Ends(end) => program_end(end),
+        // Shells and the JVM exit with this code when they shut down cleanly on SIGTERM.
+        ProgramEvent::Stops(ProgramEnd::Exited(143)) => {
+            "exited with code 143 (SIGTERM) and will restart".into()
+        }
         ProgramEvent::Stops(end) => format!("{} and will restart", program_end(end)),
     }
 }
@@ -382,4 +386,16 @@ fn describe_client_effect(effect: &zabsim_client::Effect) -> String {
 
 fn describe_bytes(bytes: &[u8]) -> String {
     format!("[{} bytes #{:08x}]", bytes.len(), xxh3_64(bytes) as u32)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exit_on_sigterm_before_a_restart_is_not_called_a_failure() {
+        let stop = |code| program_event(&ProgramEvent::Stops(ProgramEnd::Exited(code)));
+        assert_eq!(stop(143), "exited with code 143 (SIGTERM) and will restart");
+        assert_eq!(stop(1), "failed with exit code 1 and will restart");
+    }
 }
