@@ -14,8 +14,8 @@ const WORKLOADS_PER_CLIENT_MAX: usize = 100;
 /// task of that client.
 const TASKS_PER_CLIENT_MAX: usize = 2_000;
 
-/// The maximum number of faults that add delays or target programs. Overlapping slowdowns add up,
-/// so each one adds work to every message or disk operation.
+/// The maximum number of faults that add delays, or name programs in a `client_*` key. Overlapping
+/// slowdowns add up, so each one adds work to every message or disk operation.
 const SLOWDOWNS_MAX: usize = 10_000;
 
 /// Fails if the scenario exceeds any limit of this module.

@@ -3,7 +3,8 @@
 //! As in ZooKeeper, pings and handshakes wait behind the requests of other clients. Above
 //! `outstanding_max` queued frames, the server stops reading from each connection that has one, so a
 //! busy client cannot delay the others without bound. A request that was read is still executed after
-//! its client has disconnected, and the unread ones are lost.
+//! its client has disconnected, and the unread ones are lost. Unlike in ZooKeeper, the handshake of
+//! a reconnection waits too.
 //!
 //! Source: ZooKeeper 3.9 `ZooKeeperServer.shouldThrottle`, `ServerCnxn.incrOutstandingAndCheckThrottle`.
 
