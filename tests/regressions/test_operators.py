@@ -193,6 +193,19 @@ def test_a_random_rolling_restart_keeps_the_quorum(project):
         assert 0 < report["downtime"]["ensemble"]["longest_ms"] < 1500
 
 
+@pytest.mark.parametrize(
+    ("is_generated", "trace_hash"), [(True, "c8ad2763327d56a5"), (False, "86433a3cee6f7d1b")]
+)
+def test_a_listed_rolling_restart_waits_only_if_it_was_aimed(project, is_generated, trace_hash):
+    """The hashes are those of 0.1.2, whose files have the aim only in the label."""
+    restarts = {"at": "5s", "do": {"rolling_restart": "1ms"}, "label": "random-server-restarts-1"}
+    keys = {"workload": [{"kind": "mixed"}], "fault": [restarts | {"generated": is_generated}]}
+    project.scenario(servers=3, clients=1, duration="30s", **keys)
+    report = json.loads(project.zabsim("run", "app.toml", "--json"))
+    assert (report["downtime"]["ensemble"]["longest_ms"] < 1000) == is_generated
+    assert report["trace_hash"] == trace_hash
+
+
 def test_excluding_a_kind_excludes_those_with_its_effect(project):
     program = script(VISITOR + WRITER, kind="service")
     random = STANDARD | {"exclude_kinds": ["disconnect", "server-crash"]}
