@@ -26,7 +26,7 @@ mod templates;
 use crate::spec::limits::RANDOM_FAULT_TICKS_MAX;
 use crate::spec::programs::ProgramSpec;
 use crate::spec::streams;
-use crate::spec::{Action, Fault, Plan, RestartPolicy, Target, Trigger, Unsynced};
+use crate::spec::{Action, EventPattern, Fault, Plan, RestartPolicy, Target, Trigger, Unsynced};
 use templates::{KINDS, Template};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;
@@ -410,8 +410,44 @@ impl Generator<'_> {
 
     /// Adds a fault at the time `at_us`.
     fn inject_at(&mut self, at_us: u64, action: Action, lasts_us: Option<u64>) {
+        self.inject_on(at_us, Trigger::At(Time(at_us)), action, lasts_us);
+    }
+
+    /// Adds a fault with a trigger that cannot fire before the time `at_us`.
+    fn inject_on(&mut self, at_us: u64, trigger: Trigger, action: Action, lasts_us: Option<u64>) {
+        self.push(at_us, self.label.clone(), trigger, action, lasts_us);
+    }
+
+    /// Samples a start time in microseconds, and a trigger for one of the first `max` matching
+    /// events after that time.
+    fn sample_trigger(&mut self, event: EventPattern, max: u64) -> (u64, Trigger) {
+        let at_us = self.start_time();
+        (at_us, on_event(event, self.sample_nth(max), at_us, None))
+    }
+
+    /// Samples an occurrence from 1 to `max`.
+    fn sample_nth(&mut self, max: u64) -> u32 {
+        1 + self.stream.below(max) as u32
+    }
+
+    /// Returns a trigger for the `nth` matching event after this fault's first step. Events before
+    /// the time `at_us` do not count.
+    fn after_first_step(&self, at_us: u64, event: EventPattern, nth: u32) -> Trigger {
+        on_event(event, nth, at_us, Some(self.label.clone()))
+    }
+
+    /// Adds a step that fires `delay_us` after the first one, which is due at the time `at_us`.
+    fn add_delayed_step(
+        &mut self,
+        at_us: u64,
+        suffix: &str,
+        delay_us: u64,
+        action: Action,
+        lasts_us: Option<u64>,
+    ) {
         let label = self.label.clone();
-        self.push(at_us, label, Trigger::At(Time(at_us)), action, lasts_us);
+        let trigger = Trigger::After { label, delay_us };
+        self.add_step(at_us + delay_us, suffix, trigger, action, lasts_us);
     }
 
     /// Adds a further step to this fault. The step's label ends with `suffix`.
@@ -459,6 +495,59 @@ fn crash_action(target: Target, after_effects: u32, unsynced: Unsynced) -> Actio
         after_effects,
         unsynced,
     }
+}
+
+/// Returns a partition that separates `target` from all other servers.
+fn isolation(target: Target) -> Action {
+    let groups = vec![vec![target], vec![Target::Rest]];
+    Action::Partition { groups }
+}
+
+/// Returns a reset of connections. If `half_open` is set, only one end is notified.
+fn reset_action(between: Target, and: Target, half_open: bool) -> Action {
+    Action::Reset {
+        between,
+        and,
+        half_open,
+    }
+}
+
+/// Returns a move of `clients` to the server `to`, or to any other if that is `None`. An empty list
+/// moves all clients.
+fn move_action(clients: Vec<u32>, to: Option<Target>) -> Action {
+    Action::ClientMove { clients, to }
+}
+
+/// Returns a trigger for the `nth` matching event. Counting starts at the time `at_us`, but not
+/// before the fault labeled `after` has fired.
+fn on_event(event: EventPattern, nth: u32, at_us: u64, after: Option<String>) -> Trigger {
+    Trigger::On {
+        event,
+        nth,
+        not_before: Time(at_us),
+        after,
+    }
+}
+
+/// Returns a pattern that matches the named note (server event) on any server.
+fn note_pattern(note: &str) -> EventPattern {
+    let note = note.into();
+    EventPattern::Note { note, at: None }
+}
+
+/// Returns a pattern that matches the sending of the named message between any servers.
+fn send_pattern(message: &str) -> EventPattern {
+    EventPattern::Send {
+        message: message.into(),
+        from: None,
+        to: None,
+    }
+}
+
+/// Returns a pattern that matches the operation `op` on a file with this prefix, on any server.
+fn disk_pattern(op: &str, file: &str) -> EventPattern {
+    let (op, file) = (op.into(), Some(file.into()));
+    EventPattern::Disk { op, file, at: None }
 }
 
 /// Returns a list with one random client number, or `None` if the plan has no clients.

@@ -6,7 +6,7 @@ use super::Generator;
 use super::clients::beyond_session_timeout;
 use super::hosts::{inject_lasting, random_program};
 use super::templates::{Template, timed};
-use crate::spec::{Action, HostTarget, Target, Trigger};
+use crate::spec::{Action, HostTarget, Target};
 
 /// Faults of every platform that has DNS. They need a program or a real server.
 pub(super) const NETWORK: &[Template] = &[
@@ -92,11 +92,7 @@ fn drop_idle(g: &mut Generator<'_>) {
 fn reschedule_with_stale_dns(g: &mut Generator<'_>) {
     let (down_us, stale_us) = (g.short_duration(), beyond_session_timeout(g));
     let at_us = g.inject(dns(Target::All, "stale", (0, 0)), Some(down_us + stale_us));
-    let trigger = Trigger::After {
-        label: g.label.clone(),
-        delay_us: 1_000,
-    };
     let target = random_host(g, true);
     let action = Action::NewAddress { target };
-    g.add_step(at_us + 1_000, "move", trigger, action, Some(down_us));
+    g.add_delayed_step(at_us, "move", 1_000, action, Some(down_us));
 }

@@ -5,9 +5,11 @@
 //! For an event that is not a message, `Target::Sender` is the server where the event occurred. A
 //! *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
-use super::{Generator, crash_action};
+use super::{
+    Generator, crash_action, disk_pattern, isolation, note_pattern, on_event, reset_action,
+    send_pattern,
+};
 use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
-use zabsim_types::Time;
 
 /// The messages of the discovery and synchronization phases. `NEWLEADER` is listed twice so that it
 /// is picked twice as often.
@@ -55,33 +57,12 @@ const TRANSITION_NOTES: [(&str, u64); 8] = [
     ("committed", 80),
 ];
 
-/// Samples a start time in microseconds, and a trigger for one of the first `max` matching events
-/// after that time.
-fn sample_trigger(g: &mut Generator<'_>, event: EventPattern, max: u64) -> (u64, Trigger) {
-    let at = g.start_time();
-    let trigger = Trigger::On {
-        event,
-        nth: 1 + g.stream.below(max) as u32,
-        not_before: Time(at),
-        after: None,
-    };
-    (at, trigger)
-}
-
 /// Samples a message type. Also returns the maximum number of occurrences before the fault fires.
 fn sample_message(g: &mut Generator<'_>) -> (String, u64) {
     if g.stream.per_mille(700) {
         ((*g.stream.pick(&SYNC_MESSAGES)).into(), 4)
     } else {
         ((*g.stream.pick(&BROADCAST_MESSAGES)).into(), 200)
-    }
-}
-
-fn send_pattern(message: &str) -> EventPattern {
-    EventPattern::Send {
-        message: message.into(),
-        from: None,
-        to: None,
     }
 }
 
@@ -108,17 +89,11 @@ pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
         }
         2 => {
             let &(op, file, max) = g.stream.pick(&DISK_STEPS);
-            let (op, file) = (op.into(), Some(file.into()));
-            (
-                EventPattern::Disk { op, file, at: None },
-                max,
-                Target::Sender,
-            )
+            (disk_pattern(op, file), max, Target::Sender)
         }
         _ => {
             let &(note, max) = g.stream.pick(&TRANSITION_NOTES);
-            let note = note.into();
-            (EventPattern::Note { note, at: None }, max, Target::Sender)
+            (note_pattern(note), max, Target::Sender)
         }
     };
     let after_effects = g.stream.below(6) as u32;
@@ -131,10 +106,9 @@ pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
     ];
     let unsynced = *g.stream.pick(&any);
     let down = g.duration_from_milliticks(300, 5_000);
-    let (at, trigger) = sample_trigger(g, event, max);
-    let label = g.label.clone();
+    let (at, trigger) = g.sample_trigger(event, max);
     let crash = crash_action(target, after_effects, unsynced);
-    g.push(at, label, trigger, crash, Some(down));
+    g.inject_on(at, trigger, crash, Some(down));
 }
 
 /// The notes emitted during a reconfiguration. A repeated entry is picked more often.
@@ -153,8 +127,8 @@ pub(super) fn fault_in_reconfig(g: &mut Generator<'_>) {
     if g.plan.ensemble.joiners == 0 {
         return;
     }
-    let note = (*g.stream.pick(&RECONFIG_NOTES)).into();
-    let (at, trigger) = sample_trigger(g, EventPattern::Note { note, at: None }, 4);
+    let note = *g.stream.pick(&RECONFIG_NOTES);
+    let (at, trigger) = g.sample_trigger(note_pattern(note), 4);
     let target = match g.stream.per_mille(500) {
         true => Target::Sender,
         false => Target::Leader,
@@ -162,12 +136,9 @@ pub(super) fn fault_in_reconfig(g: &mut Generator<'_>) {
     let (after_effects, lasts) = (g.stream.below(4) as u32, g.any_duration());
     let action = match g.stream.below(3) {
         0 | 1 => crash_action(target, after_effects, Unsynced::Drawn),
-        _ => Action::Partition {
-            groups: vec![vec![target], vec![Target::Rest]],
-        },
+        _ => isolation(target),
     };
-    let label = g.label.clone();
-    g.push(at, label, trigger, action, Some(lasts));
+    g.inject_on(at, trigger, action, Some(lasts));
 }
 
 /// Breaks the link between leader and learner during synchronization, for example between TRUNC and
@@ -177,52 +148,29 @@ pub(super) fn cut_in_sync(g: &mut Generator<'_>) {
         return;
     }
     let message = *g.stream.pick(&SYNC_MESSAGES);
-    let (at, trigger) = sample_trigger(g, send_pattern(message), 4);
+    let (at, trigger) = g.sample_trigger(send_pattern(message), 4);
     let (sender, receiver) = (Target::Sender, Target::Receiver);
     let lasts = g.any_duration();
-    let (action, lasts) = match g.stream.below(5) {
-        0 => {
-            let half_open = g.stream.per_mille(300);
-            let (between, and) = (sender, receiver);
-            (
-                Action::Reset {
-                    between,
-                    and,
-                    half_open,
-                },
-                None,
-            )
-        }
-        1 => (
-            Action::OneWay {
-                from: sender,
-                to: receiver,
-            },
-            Some(lasts),
-        ),
-        2 => (
-            Action::OneWay {
-                from: receiver,
-                to: sender,
-            },
-            Some(lasts),
-        ),
-        3 => (
-            Action::Stall {
-                between: sender,
-                and: receiver,
-            },
-            Some(lasts),
-        ),
-        _ => (
-            Action::Partition {
-                groups: vec![vec![sender], vec![receiver]],
-            },
-            Some(lasts),
-        ),
+    let action = match g.stream.below(5) {
+        0 => reset_action(sender, receiver, g.stream.per_mille(300)),
+        1 => Action::OneWay {
+            from: sender,
+            to: receiver,
+        },
+        2 => Action::OneWay {
+            from: receiver,
+            to: sender,
+        },
+        3 => Action::Stall {
+            between: sender,
+            and: receiver,
+        },
+        _ => Action::Partition {
+            groups: vec![vec![sender], vec![receiver]],
+        },
     };
-    let label = g.label.clone();
-    g.push(at, label, trigger, action, lasts);
+    let lasts = action.lasts().then_some(lasts);
+    g.inject_on(at, trigger, action, lasts);
 }
 
 /// The coverage marks (named code paths) of the rare synchronization modes, each of which has its
@@ -242,29 +190,14 @@ pub(super) fn cut_in_rare_sync(g: &mut Generator<'_>) {
         return;
     }
     let at = g.start_time();
-    let note = (*g.stream.pick(&RARE_SYNCS)).into();
-    let chosen = Trigger::On {
-        event: EventPattern::Note { note, at: None },
-        nth: 1,
-        not_before: Time(at),
-        after: None,
-    };
-    let label = g.label.clone();
-    g.push(at, label.clone(), chosen, Action::Mark, None);
+    let chosen = note_pattern(g.stream.pick::<&str>(&RARE_SYNCS));
+    g.inject_on(at, on_event(chosen, 1, at, None), Action::Mark, None);
     let (message, max) = *g
         .stream
         .pick(&[("PROPOSAL", 6), ("NEWLEADER", 1), ("UPTODATE", 1)]);
-    let during_sync = Trigger::On {
-        event: send_pattern(message),
-        nth: 1 + g.stream.below(max) as u32,
-        not_before: Time(at),
-        after: Some(label),
-    };
-    let reset = Action::Reset {
-        between: Target::Sender,
-        and: Target::Receiver,
-        half_open: g.stream.per_mille(200),
-    };
+    let nth = g.sample_nth(max);
+    let during_sync = g.after_first_step(at, send_pattern(message), nth);
+    let reset = reset_action(Target::Sender, Target::Receiver, g.stream.per_mille(200));
     g.add_step(at, "cut", during_sync, reset, None);
     let delay_us = g.duration_from_milliticks(100, 5_000);
     let again = Trigger::After {
@@ -282,22 +215,20 @@ pub(super) fn pause_in_sync(g: &mut Generator<'_>) {
         return;
     }
     let message = *g.stream.pick(&SYNC_MESSAGES);
-    let (at, trigger) = sample_trigger(g, receive_pattern(message), 4);
+    let (at, trigger) = g.sample_trigger(receive_pattern(message), 4);
     let target = if g.stream.per_mille(700) {
         Target::Receiver
     } else {
         Target::Sender
     };
     let lasts = g.any_duration();
-    let label = g.label.clone();
-    g.push(at, label, trigger, Action::Pause { target }, Some(lasts));
+    g.inject_on(at, trigger, Action::Pause { target }, Some(lasts));
 }
 
 /// Fails, fills or slows a disk at one of the operations in `DISK_STEPS`.
 pub(super) fn disk_error_in_sync(g: &mut Generator<'_>) {
     let &(op, file, max) = g.stream.pick(&DISK_STEPS);
-    let (op, file) = (op.into(), Some(file.into()));
-    let (at, trigger) = sample_trigger(g, EventPattern::Disk { op, file, at: None }, max);
+    let (at, trigger) = g.sample_trigger(disk_pattern(op, file), max);
     let target = Target::Sender;
     let lasts = g.any_duration();
     let slow = g.duration_from_milliticks(20, 800);
@@ -313,6 +244,5 @@ pub(super) fn disk_error_in_sync(g: &mut Generator<'_>) {
             Some(lasts),
         ),
     };
-    let label = g.label.clone();
-    g.push(at, label, trigger, action, lasts);
+    g.inject_on(at, trigger, action, lasts);
 }

@@ -6,7 +6,7 @@
 
 use super::clients::beyond_session_timeout;
 use super::templates::{Template, timed};
-use super::{Generator, crash_action};
+use super::{Generator, crash_action, reset_action};
 use crate::spec::{Action, HostTarget, Target, Unsynced};
 
 /// Faults in the network between hosts. `host-isolate` separates a program from its peers but not
@@ -104,19 +104,9 @@ fn one_way(g: &mut Generator<'_>) {
 
 /// Resets the connections between a random program and the other programs.
 fn reset(g: &mut Generator<'_>) {
-    let (between, and, half_open) = (
-        random_program(g),
-        HostTarget::Programs.into(),
-        g.stream.per_mille(300),
-    );
-    g.inject(
-        Action::Reset {
-            between,
-            and,
-            half_open,
-        },
-        None,
-    );
+    let (between, half_open) = (random_program(g), g.stream.per_mille(300));
+    let reset = reset_action(between, HostTarget::Programs.into(), half_open);
+    g.inject(reset, None);
 }
 
 fn delay(g: &mut Generator<'_>) {

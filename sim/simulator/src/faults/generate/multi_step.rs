@@ -5,17 +5,11 @@
 //! A *millitick* is a thousandth of ZooKeeper's `tickTime`. The label suffixes of the steps, such
 //! as `later`, key random streams and must not change.
 
-use super::{Generator, crash_action, random_client};
-use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
-use zabsim_types::Time;
-
-/// Returns a trigger that fires `delay_us` after this fault's first step.
-fn after(g: &Generator<'_>, delay_us: u64) -> Trigger {
-    Trigger::After {
-        label: g.label.clone(),
-        delay_us,
-    }
-}
+use super::{
+    Generator, crash_action, isolation, move_action, note_pattern, on_event, random_client,
+    reset_action,
+};
+use crate::spec::{Action, EventPattern, Target, Unsynced};
 
 /// Returns a target for the followers from position `from` to position `to`, inclusive. Positions
 /// start at 1 and follow ID order.
@@ -23,17 +17,10 @@ fn followers(from: u8, to: u8) -> Target {
     Target::Several((from..=to).map(Target::Follower).collect())
 }
 
-/// Returns a trigger for the client's `nth` watch notification. Counting starts at the time `at`,
-/// but not before the fault labeled `after` has fired.
-fn on_notification(client: u32, nth: u32, at: u64, after: Option<String>) -> Trigger {
-    Trigger::On {
-        event: EventPattern::Notified {
-            client: Some(client),
-        },
-        nth,
-        not_before: Time(at),
-        after,
-    }
+/// Returns a pattern that matches the watch notifications of `client`.
+fn notified(client: u32) -> EventPattern {
+    let client = Some(client);
+    EventPattern::Notified { client }
 }
 
 /// Moves a client to another server just as it receives a watch notification. The client has not
@@ -45,17 +32,10 @@ pub(super) fn move_on_notification(g: &mut Generator<'_>) {
     let at = g.start_time();
     let mut nth = 0;
     for suffix in ["first", "second", "third", "fourth"] {
-        nth += 1 + g.stream.below(3) as u32;
+        nth += g.sample_nth(3);
         let to = g.stream.per_mille(300).then_some(Target::Random(1));
-        let clients = clients.clone();
-        let on_notification = on_notification(clients[0], nth, at, None);
-        g.add_step(
-            at,
-            suffix,
-            on_notification,
-            Action::ClientMove { clients, to },
-            None,
-        );
+        let trigger = on_event(notified(clients[0]), nth, at, None);
+        g.add_step(at, suffix, trigger, move_action(clients.clone(), to), None);
     }
 }
 
@@ -79,22 +59,12 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
     let clients = others.clone();
     let at = g.inject(Action::ClientCut { clients }, Some(lasts));
     if stays {
-        let (clients, to) = (vec![one], Some(Target::Leader));
-        let trigger = after(g, 0);
-        g.add_step(
-            at,
-            "stay",
-            trigger,
-            Action::ClientMove { clients, to },
-            None,
-        );
+        let stay = move_action(vec![one], Some(Target::Leader));
+        g.add_delayed_step(at, "stay", 0, stay, None);
     }
 
-    let cut = Action::Partition {
-        groups: vec![vec![Target::Leader], vec![Target::Rest]],
-    };
-    let (trigger, lasts) = (after(g, cut_after_us), g.beyond_sync_limit());
-    g.add_step(at + cut_after_us, "cut", trigger, cut, Some(lasts));
+    let (cut, lasts) = (isolation(Target::Leader), g.beyond_sync_limit());
+    g.add_delayed_step(at, "cut", cut_after_us, cut, Some(lasts));
 
     let delay_us = cut_after_us + g.duration_from_milliticks(20, 200);
     let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
@@ -109,34 +79,17 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
             (crash_action(target, 0, Unsynced::Drawn), Some(down))
         }
     };
-    let trigger = after(g, delay_us);
-    g.add_step(at + delay_us, "anew", trigger, force_election, lasts);
+    g.add_delayed_step(at, "anew", delay_us, force_election, lasts);
 
-    let established = Trigger::On {
-        event: EventPattern::Note {
-            note: "established".into(),
-            at: None,
-        },
-        nth: 1,
-        not_before: Time(at + delay_us),
-        after: Some(format!("{}-cut", g.label)),
-    };
-    let clients = others.clone();
-    let to = Some(Target::Sender);
-    let move_onward = Action::ClientMove { clients, to };
-    g.add_step(at + delay_us, "go-on", established, move_onward, None);
+    let at = at + delay_us;
+    let after_cut = Some(format!("{}-cut", g.label));
+    let established = on_event(note_pattern("established"), 1, at, after_cut);
+    let move_onward = move_action(others.clone(), Some(Target::Sender));
+    g.add_step(at, "go-on", established, move_onward, None);
     for client in others {
-        let on_notification =
-            on_notification(client, 1, at + delay_us, Some(format!("{}-go-on", g.label)));
-        let (clients, to) = (vec![client], None);
-        let back = Action::ClientMove { clients, to };
-        g.add_step(
-            at + delay_us,
-            &format!("back-{client}"),
-            on_notification,
-            back,
-            None,
-        );
+        let trigger = on_event(notified(client), 1, at, Some(format!("{}-go-on", g.label)));
+        let back = move_action(vec![client], None);
+        g.add_step(at, &format!("back-{client}"), trigger, back, None);
     }
 }
 
@@ -157,25 +110,16 @@ pub(super) fn truncate_acknowledged(g: &mut Generator<'_>) {
         extra_us: (min, min * 3 / 2),
     };
     g.inject_at(at, slow(Target::Leader, fsync_delay_us), Some(lasts));
-    let trigger = after(g, 0);
-    let others = followers(fast_followers + 1, voters - 1);
-    g.add_step(
-        at,
-        "later",
-        trigger,
-        slow(others, fsync_delay_us * 2),
-        Some(lasts),
+    let others = slow(
+        followers(fast_followers + 1, voters - 1),
+        fsync_delay_us * 2,
     );
+    g.add_delayed_step(at, "later", 0, others, Some(lasts));
     let mut delay_us = fsync_delay_us;
     for suffix in ["back", "back-again", "back-once-more"] {
         delay_us += g.duration_from_milliticks(300, 1_500);
-        let reset = Action::Reset {
-            between: Target::Leader,
-            and: followers(1, fast_followers),
-            half_open: false,
-        };
-        let trigger = after(g, delay_us);
-        g.add_step(at + delay_us, suffix, trigger, reset, None);
+        let reset = reset_action(Target::Leader, followers(1, fast_followers), false);
+        g.add_delayed_step(at, suffix, delay_us, reset, None);
     }
 }
 
@@ -188,45 +132,34 @@ pub(super) fn pause_election_winner(g: &mut Generator<'_>) {
     if voters < 3 {
         return;
     }
-    let reset = || Action::Reset {
-        between: Target::Leader,
-        and: Target::All,
-        half_open: false,
-    };
+    let reset = || reset_action(Target::Leader, Target::All, false);
     let crash = || crash_action(followers(1, voters - 2), 0, Unsynced::Drawn);
     let at = g.inject(reset(), None);
-    // Adds a step that fires `delay_us` after the first one.
-    let then = |g: &mut Generator<'_>, suffix: &str, delay_us: u64, action, lasts| {
-        let trigger = after(g, delay_us);
-        g.add_step(at + delay_us, suffix, trigger, action, lasts);
-    };
     let votes = Action::ElectionLoss {
         lost_per_mille: g.stream.below(100) as u32,
         repeated_per_mille: g.stream.range((500, 950)) as u32,
     };
     let lasts = g.duration_from_milliticks(8_000, 14_000);
-    then(g, "votes", 0, votes, Some(lasts));
+    g.add_delayed_step(at, "votes", 0, votes, Some(lasts));
 
     // With equal histories the highest ID wins, so pick the last follower. A vote is final after
     // 200 ms, so pause the winner before then.
     let winner = Target::Follower(voters - 1);
     let pause_after_us = g.stream.range((10_000, 190_000));
     let pause_us = 600_000 + g.duration_from_milliticks(3_000, 5_000);
-    let cut = Action::Partition {
-        groups: vec![vec![winner.clone()], vec![Target::Rest]],
-    };
-    then(g, "cut", pause_after_us, cut, Some(pause_us - 1_000));
+    let cut = isolation(winner.clone());
+    g.add_delayed_step(at, "cut", pause_after_us, cut, Some(pause_us - 1_000));
     let pause = Action::Pause { target: winner };
-    then(g, "stops", pause_after_us, pause, Some(pause_us));
+    g.add_delayed_step(at, "stops", pause_after_us, pause, Some(pause_us));
 
     let (delay_us, down) = (
         200_000 + g.duration_from_milliticks(500, 2_000),
         g.duration_from_milliticks(100, 500),
     );
-    then(g, "others-anew", delay_us, crash(), Some(down));
+    g.add_delayed_step(at, "others-anew", delay_us, crash(), Some(down));
 
     let delay_us = pause_after_us + pause_us + g.duration_from_milliticks(100, 1_000);
-    then(g, "lost", delay_us, reset(), None);
+    g.add_delayed_step(at, "lost", delay_us, reset(), None);
     let down = g.duration_from_milliticks(2_000, 5_000);
-    then(g, "others-gone", delay_us + 1_000, crash(), Some(down));
+    g.add_delayed_step(at, "others-gone", delay_us + 1_000, crash(), Some(down));
 }

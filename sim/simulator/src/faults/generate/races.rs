@@ -7,28 +7,11 @@
 //! clients moves all of them. The label suffixes of the steps, such as `amid`, key random streams
 //! and must not change.
 
-use super::{Generator, crash_action};
-use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
-use zabsim_types::Time;
-
-/// Returns a pattern that matches the named note (server event) on any server.
-fn note_pattern(note: &str) -> EventPattern {
-    EventPattern::Note {
-        note: note.into(),
-        at: None,
-    }
-}
-
-/// Returns a trigger for the `nth` matching event after this fault's first step. Events before the
-/// time `at` do not count.
-fn after_first_step(g: &Generator<'_>, at: u64, event: EventPattern, nth: u32) -> Trigger {
-    Trigger::On {
-        event,
-        nth,
-        not_before: Time(at),
-        after: Some(g.label.clone()),
-    }
-}
+use super::templates::isolate_slow_leader;
+use super::{
+    Generator, crash_action, move_action, note_pattern, on_event, reset_action, send_pattern,
+};
+use crate::spec::{Action, EventPattern, Target, Unsynced};
 
 /// Stalls a learner's forwarded requests on their way to the leader. The clients then move to
 /// another server and complete newer requests before the old ones arrive.
@@ -36,37 +19,17 @@ pub(super) fn move_during_request(g: &mut Generator<'_>) {
     if g.servers() < 2 || g.plan.clients == 0 {
         return;
     }
-    let at = g.start_time();
-    let event = EventPattern::Send {
-        message: "REQUEST".into(),
-        from: None,
-        to: None,
-    };
-    let trigger = Trigger::On {
-        event,
-        nth: 1 + g.stream.below(20) as u32,
-        not_before: Time(at),
-        after: None,
-    };
+    let (at, trigger) = g.sample_trigger(send_pattern("REQUEST"), 20);
     let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
     let lasts = g.duration_from_milliticks(500, limit * 3 / 4);
     let stall = Action::Stall {
         between: Target::Sender,
         and: Target::Receiver,
     };
-    let label = g.label.clone();
-    g.push(at, label.clone(), trigger, stall, Some(lasts));
+    g.inject_on(at, trigger, stall, Some(lasts));
     let delay_us = g.duration_from_milliticks(5, 300);
     let to = g.stream.per_mille(600).then_some(Target::Leader);
-    let trigger = Trigger::After { label, delay_us };
-    let clients = Vec::new();
-    g.add_step(
-        at + delay_us,
-        "move",
-        trigger,
-        Action::ClientMove { clients, to },
-        None,
-    );
+    g.add_delayed_step(at, "move", delay_us, move_action(Vec::new(), to), None);
 }
 
 /// Silences a client until its session is declared expired, and lets it return before the expiry
@@ -92,7 +55,7 @@ pub(super) fn reconnect_during_expiry(g: &mut Generator<'_>) {
         false => Action::ClientCut { clients },
     };
     let at = g.inject(silence, Some(silent));
-    let trigger = after_first_step(g, at, note_pattern("session-expiring"), 1);
+    let trigger = g.after_first_step(at, note_pattern("session-expiring"), 1);
     let (min, lasts) = (
         g.duration_from_milliticks(500, 2_000),
         g.duration_from_milliticks(2_000, 5_000),
@@ -116,35 +79,16 @@ pub(super) fn move_to_deposed_leader(g: &mut Generator<'_>) {
     if g.servers() < 3 || g.plan.clients == 0 {
         return;
     }
-    let drift = Action::ClockDrift {
-        target: Target::Leader,
-        ppm: -(g.stream.range((150_000, 450_000)) as i32),
-    };
-    let cut = g.beyond_sync_limit() * 2;
-    let at = g.inject(drift, Some(cut + g.tick_us()));
-    let delay_us = g.duration_from_milliticks(50, 500);
-    let trigger = Trigger::After {
-        label: g.label.clone(),
-        delay_us,
-    };
-    let groups = vec![vec![Target::Leader], vec![Target::Rest]];
-    let action = Action::Partition { groups };
-    g.add_step(at + delay_us, "cut", trigger, action, Some(cut));
+    let at = isolate_slow_leader(g, (150_000, 450_000), 200);
     let event = EventPattern::Send {
         message: "PING".into(),
         from: Some(Target::Deposed),
         to: None,
     };
-    let nth = 1 + g.stream.below(8) as u32;
-    let trigger = after_first_step(g, at, event, nth);
-    let (clients, to) = (Vec::new(), Some(Target::Sender));
-    g.add_step(
-        at,
-        "news",
-        trigger,
-        Action::ClientMove { clients, to },
-        None,
-    );
+    let nth = g.sample_nth(8);
+    let trigger = g.after_first_step(at, event, nth);
+    let action = move_action(Vec::new(), Some(Target::Sender));
+    g.add_step(at, "news", trigger, action, None);
 }
 
 /// Resets a learner's link after the learner has loaded the leader's snapshot but before the
@@ -153,26 +97,15 @@ pub(super) fn cut_after_snapshot(g: &mut Generator<'_>) {
     if g.servers() < 2 {
         return;
     }
-    let at = g.start_time();
     let event = EventPattern::Disk {
         op: "append".into(),
         file: Some("snapshot.".into()),
         at: Some(Target::Learner),
     };
-    let trigger = Trigger::On {
-        event,
-        nth: 1 + g.stream.below(3) as u32,
-        not_before: Time(at),
-        after: None,
-    };
-    let reset = Action::Reset {
-        between: Target::Sender,
-        and: Target::All,
-        half_open: false,
-    };
-    let label = g.label.clone();
-    g.push(at, label, trigger, reset, None);
-    let trigger = after_first_step(g, at, note_pattern("learner-up-to-date"), 1);
+    let (at, trigger) = g.sample_trigger(event, 3);
+    let reset = reset_action(Target::Sender, Target::All, false);
+    g.inject_on(at, trigger, reset, None);
+    let trigger = g.after_first_step(at, note_pattern("learner-up-to-date"), 1);
     let crash = crash_action(Target::Receiver, 0, Unsynced::Drawn);
     let down = g.short_duration();
     g.add_step(at, "down", trigger, crash, Some(down));
@@ -187,22 +120,11 @@ pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
     if voters < 3 {
         return;
     }
-    let at = g.start_time();
-    let sent = |message: &str| EventPattern::Send {
-        message: message.into(),
-        from: None,
-        to: None,
-    };
-    let trigger = Trigger::On {
-        event: sent("PROPOSAL"),
-        nth: 1 + g.stream.below(20) as u32,
-        not_before: Time(at),
-        after: None,
-    };
+    let (at, trigger) = g.sample_trigger(send_pattern("PROPOSAL"), 20);
     let followers = Target::Several((1..voters).map(Target::Follower).collect());
-    let (label, down) = (g.label.clone(), g.duration_from_milliticks(300, 4_000));
+    let down = g.duration_from_milliticks(300, 4_000);
     let crash = crash_action(followers, 0, Unsynced::Lost);
-    g.push(at, label, trigger, crash, Some(down));
+    g.inject_on(at, trigger, crash, Some(down));
     let (message, target) = match g.stream.below(4) {
         0 => ("DIFF", Target::Sender),
         1 => ("NEWLEADER", Target::Sender),
@@ -212,7 +134,7 @@ pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
             ("ACKNEWLEADER", Target::Several(both))
         }
     };
-    let trigger = after_first_step(g, at, sent(message), 1);
+    let trigger = g.after_first_step(at, send_pattern(message), 1);
     let after_effects = g.stream.below(2) as u32;
     let crash = crash_action(target, after_effects, Unsynced::Drawn);
     let down = g.duration_from_milliticks(3_000, 9_000);
@@ -227,24 +149,14 @@ pub(super) fn partly_announced_epoch(g: &mut Generator<'_>) {
         return;
     }
     let at = g.start_time();
-    let event = EventPattern::Send {
-        message: "LEADERINFO".into(),
-        from: None,
-        to: None,
-    };
-    let trigger = Trigger::On {
-        event: event.clone(),
-        nth: 1,
-        not_before: Time(at),
-        after: None,
-    };
+    let event = send_pattern("LEADERINFO");
+    let trigger = on_event(event.clone(), 1, at, None);
     let after_effects = 1 + g.stream.below(2) as u32;
-    let label = g.label.clone();
     let crash = crash_action(Target::Sender, after_effects, Unsynced::Drawn);
     let down = g.duration_from_milliticks(2_000, 8_000);
-    g.push(at, label, trigger, crash, Some(down));
-    let nth = 1 + g.stream.below(3) as u32;
-    let trigger = after_first_step(g, at, event, nth);
+    g.inject_on(at, trigger, crash, Some(down));
+    let nth = g.sample_nth(3);
+    let trigger = g.after_first_step(at, event, nth);
     let (min, lasts) = (
         g.duration_from_milliticks(100, 500),
         g.duration_from_milliticks(1_000, 3_000),

@@ -2,7 +2,10 @@
 //! some kinds. A *burst* is a period in which faults overlap, and an enabled kind may fire once in
 //! each burst. A *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
-use super::{Generator, clients, crash_action, events, multi_step, races, random_client};
+use super::{
+    Generator, clients, crash_action, disk_pattern, events, isolation, move_action, multi_step,
+    note_pattern, races, random_client, reset_action,
+};
 use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::{ServerId, Time};
 
@@ -145,14 +148,9 @@ fn crash_in_recovery(g: &mut Generator<'_>) {
     let nth = if matches!(&event, EventPattern::Disk { op, .. } if op == "list") {
         1
     } else {
-        1 + g.stream.below(4) as u32
+        g.sample_nth(4)
     };
-    let trigger = Trigger::On {
-        event,
-        nth,
-        not_before: Time(at),
-        after: Some(g.label.clone()),
-    };
+    let trigger = g.after_first_step(at, event, nth);
     let again = g.short_duration();
     let crash = crash_action(Target::Sender, 0, Unsynced::Drawn);
     g.add_step(at, "again", trigger, crash, Some(again));
@@ -178,13 +176,8 @@ fn crash_quorum(g: &mut Generator<'_>) {
 
 fn rolling_restart(g: &mut Generator<'_>) {
     let gap_us = g.duration_from_milliticks(1_000, 3_000);
-    g.inject(
-        Action::RollingRestart {
-            gap_us,
-            waits: false,
-        },
-        None,
-    );
+    let waits = false;
+    g.inject(Action::RollingRestart { gap_us, waits }, None);
 }
 
 fn pause(g: &mut Generator<'_>) {
@@ -276,12 +269,7 @@ fn reset(g: &mut Generator<'_>, half_open: bool) {
     let Some((between, and)) = link_ends(g) else {
         return;
     };
-    let action = Action::Reset {
-        between,
-        and,
-        half_open,
-    };
-    g.inject(action, None);
+    g.inject(reset_action(between, and, half_open), None);
 }
 
 fn delay(g: &mut Generator<'_>) {
@@ -402,8 +390,7 @@ fn bit_rot(g: &mut Generator<'_>) {
         target: server.clone(),
         file,
     };
-    let label = g.label.clone();
-    g.push(at + delay_us, label, after(delay_us), rot, None);
+    g.inject_on(at + delay_us, after(delay_us), rot, None);
 
     let delay_us = down + g.duration_from_milliticks(3_000, 6_000);
     let (wipe, down) = (Action::Wipe { target: server }, g.short_duration());
@@ -426,10 +413,8 @@ fn bad_read(g: &mut Generator<'_>) {
         label: first,
         delay_us,
     };
-    let label = g.label.clone();
-    g.push(
+    g.inject_on(
         at + delay_us,
-        label,
         after,
         Action::BadRead { target: server },
         None,
@@ -496,22 +481,11 @@ fn fuzzy_snapshot(g: &mut Generator<'_>) {
     };
     let at = g.inject(slow, Some(lasts));
     let event = match g.stream.per_mille(700) {
-        true => EventPattern::Note {
-            note: "snapshot-taken".into(),
-            at: None,
-        },
-        false => EventPattern::Disk {
-            op: "rename".into(),
-            file: Some("snapshot.".into()),
-            at: None,
-        },
+        true => note_pattern("snapshot-taken"),
+        false => disk_pattern("rename", "snapshot."),
     };
-    let trigger = Trigger::On {
-        event,
-        nth: 1 + g.stream.below(4) as u32,
-        not_before: Time(at),
-        after: Some(g.label.clone()),
-    };
+    let nth = g.sample_nth(4);
+    let trigger = g.after_first_step(at, event, nth);
     let after_effects = g.stream.below(6) as u32;
     let unsynced = *g
         .stream
@@ -532,10 +506,6 @@ fn late_joiner(g: &mut Generator<'_>) {
     let at = g.inject(crash, Some(down));
     let before = g.duration_from_milliticks(0, 1_000);
     let delay_us = down.saturating_sub(before);
-    let trigger = Trigger::After {
-        label: g.label.clone(),
-        delay_us,
-    };
     let min = g.duration_from_milliticks(2, 50);
     let slow = Action::SlowStage {
         target: Target::Leader,
@@ -543,7 +513,7 @@ fn late_joiner(g: &mut Generator<'_>) {
         extra_us: (min, min + g.duration_from_milliticks(2, 150)),
     };
     let lasts = g.duration_from_milliticks(1_000, 4_000);
-    g.add_step(at + delay_us, "lag", trigger, slow, Some(lasts));
+    g.add_delayed_step(at, "lag", delay_us, slow, Some(lasts));
 }
 
 /// Stalls the link between a server and the leader for less than syncLimit. Meanwhile, clients
@@ -562,10 +532,6 @@ fn move_around_stall(g: &mut Generator<'_>) {
     };
     let at = g.inject(stall, Some(lasts));
     let delay_us = g.stream.range((1_000, lasts * 2 / 3 + 1_000));
-    let trigger = Trigger::After {
-        label: g.label.clone(),
-        delay_us,
-    };
     let to = match g.stream.below(3) {
         0 => Some(server),
         1 => Some(Target::Leader),
@@ -575,37 +541,26 @@ fn move_around_stall(g: &mut Generator<'_>) {
         true => Vec::new(),
         false => random_client(g).unwrap_or_default(),
     };
-    g.add_step(
-        at + delay_us,
-        "move",
-        trigger,
-        Action::ClientMove { clients, to },
-        None,
-    );
+    g.add_delayed_step(at, "move", delay_us, move_action(clients, to), None);
 }
 
 /// Isolates a leader whose clock is slow, so that it still leads after the others elect a new one.
 fn slow_leader(g: &mut Generator<'_>) {
-    if g.servers() < 3 {
-        return;
+    if g.servers() >= 3 {
+        isolate_slow_leader(g, (100_000, 200_000), 150);
     }
+}
+
+/// Slows the leader's clock by a rate from the range `ppm`, and isolates it for `percent` of a time
+/// that exceeds `syncLimit`. Returns the time of the first step, in microseconds.
+pub(super) fn isolate_slow_leader(g: &mut Generator<'_>, ppm: (u64, u64), percent: u64) -> u64 {
     let drift = Action::ClockDrift {
         target: Target::Leader,
-        ppm: -(g.stream.range((100_000, 200_000)) as i32),
+        ppm: -(g.stream.range(ppm) as i32),
     };
-    let cut = g.beyond_sync_limit() * 3 / 2;
+    let cut = g.beyond_sync_limit() * percent / 100;
     let at = g.inject(drift, Some(cut + g.tick_us()));
     let delay_us = g.duration_from_milliticks(50, 500);
-    let trigger = Trigger::After {
-        label: g.label.clone(),
-        delay_us,
-    };
-    let groups = vec![vec![Target::Leader], vec![Target::Rest]];
-    g.add_step(
-        at + delay_us,
-        "cut",
-        trigger,
-        Action::Partition { groups },
-        Some(cut),
-    );
+    g.add_delayed_step(at, "cut", delay_us, isolation(Target::Leader), Some(cut));
+    at
 }
