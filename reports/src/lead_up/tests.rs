@@ -395,7 +395,7 @@ fn an_expiry_is_listed_only_if_it_committed() {
     run.commit(TxnKind::CloseSession);
     assert_eq!(
         run.fail(9_000, cause),
-        ["8.000s  app-1's session 0x1 expires 1 s before the violation"]
+        ["8.000s  app-1's session 0x1 expires 1.0 s before the violation"]
     );
 }
 
