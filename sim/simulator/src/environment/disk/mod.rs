@@ -63,8 +63,8 @@ pub(crate) struct Disk {
     slowed_until: Time,
     /// Sequence number of the latest append to any file.
     appends: u64,
-    /// The error that the process has encountered, if any, and how long it lasts.
-    failed: Option<(DiskError, ErrorLife)>,
+    /// The error that the process has encountered, if any, and when it ends.
+    failed: Option<(DiskError, ErrorEnd)>,
     /// The active slow-disk faults.
     slowdowns: Vec<Slowdown>,
     /// The error that is armed for the next fsync, if any.
@@ -155,7 +155,7 @@ impl Disk {
     ) -> Option<Time> {
         // Operations that the process submits before it receives a one-time error depend on the
         // failed one, so they must fail too.
-        if self.queue.is_empty() && matches!(self.failed, Some((_, ErrorLife::UntilIdle))) {
+        if self.queue.is_empty() && matches!(self.failed, Some((_, ErrorEnd::WhenIdle))) {
             self.failed = None;
         }
         let hit_full_disk = self.is_full() && matches!(op, DiskOp::Append { .. });
@@ -287,18 +287,18 @@ impl Disk {
 
     /// Puts the disk into the failed state and returns the error for `op`.
     fn fail(&mut self, op: &DiskOp, error: DiskError, fault: DiskFault) -> Input {
-        let life = match fault {
-            DiskFault::Once => ErrorLife::UntilReceived,
-            DiskFault::Persistent => ErrorLife::UntilCrash,
+        let end = match fault {
+            DiskFault::Once => ErrorEnd::AfterReceipt,
+            DiskFault::Persistent => ErrorEnd::AtCrash,
         };
-        self.failed = Some((error, life));
+        self.failed = Some((error, end));
         failure_input(op, error)
     }
 
     /// Records that the process has received the error that [`Disk::complete`] returned.
     pub(crate) fn receive_error(&mut self) {
-        if let Some((_, life @ ErrorLife::UntilReceived)) = &mut self.failed {
-            *life = ErrorLife::UntilIdle;
+        if let Some((_, end @ ErrorEnd::AfterReceipt)) = &mut self.failed {
+            *end = ErrorEnd::WhenIdle;
         }
     }
 
@@ -412,7 +412,7 @@ impl Disk {
         let applied = self.applied_before_crash(unsynced);
         for queued in self.queue.drain(..).take(applied).collect::<Vec<_>>() {
             match queued.hit_full_disk {
-                true => self.failed = Some((DiskError::Full, ErrorLife::UntilCrash)),
+                true => self.failed = Some((DiskError::Full, ErrorEnd::AtCrash)),
                 false => self.apply(queued.op),
             }
         }
@@ -617,14 +617,14 @@ fn file_of(op: &DiskOp) -> Option<FileName> {
     }
 }
 
-/// How long a disk's error makes further operations fail.
+/// When a disk's error stops failing further operations.
 #[derive(Clone, Copy, Debug)]
-enum ErrorLife {
-    UntilCrash,
+enum ErrorEnd {
+    AtCrash,
     /// A one-time error that the process has not received. A paused process receives it late.
-    UntilReceived,
+    AfterReceipt,
     /// A one-time error that the process has received. It ends once no operation is queued.
-    UntilIdle,
+    WhenIdle,
 }
 
 /// Returns the input that tells the server that `op` failed.
