@@ -4,7 +4,7 @@ pub use crate::cause::normalization::normalized;
 pub use crate::engine::numbers::grouped;
 pub use crate::engine::{
     access, api_log, committed_log, facts, fault_coverage, insights, released, seed_cycles,
-    sequential_names, stack_traces, symptom, write_error,
+    sequential_names, symptom, write_error,
 };
 pub use crate::fault_labels::{
     RANDOM_PREFIX, aim_label, first_part, implies_generated, kind_in_label,
@@ -14,4 +14,9 @@ pub use crate::report::{circumstances, downtime};
 /// The engine's report of a run.
 pub mod run {
     pub use crate::report::*;
+}
+
+/// Recognizes the exceptions, panics and stack traces that programs print.
+pub mod stack_traces {
+    pub use crate::stack_traces::*;
 }

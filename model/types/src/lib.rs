@@ -32,6 +32,7 @@ pub mod recording;
 mod report;
 mod report_cause;
 pub mod routing;
+mod stack_traces;
 mod stat;
 pub mod text;
 mod text_shape;

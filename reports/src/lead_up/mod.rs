@@ -45,7 +45,9 @@ pub(crate) fn lead_up(
     recording: &Recording,
     history: ClientHistory<'_>,
 ) -> LeadUp {
-    let run = Run::new(report, violation, recording, history);
+    let mut run = Run::new(report, violation, recording, history);
+    let last_change = item::item_calls(&run).next_back().map(|call| call.since);
+    run.last_change = last_change;
     let subjects = subjects::subjects(&run);
     let mut facts = Facts::until(run.at);
     data::add(&run, &subjects, &mut facts);

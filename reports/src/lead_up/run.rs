@@ -1,7 +1,6 @@
 //! The data of a failed run, indexed for the modules that select facts from it.
 
 use super::calls::{Call, ClientHistory};
-use super::item::item_calls;
 use crate::hosts::lanes::{self, Host, client_name};
 use crate::leader_terms::{Term, terms};
 use crate::violation::{cause, failed_check_command};
@@ -48,6 +47,7 @@ pub(super) struct Run<'a> {
     /// The terms of ZooKeeper's leaders in the whole run.
     pub(super) terms: Vec<Term>,
     /// The time of the last request that changed the lost item, or `None` if there is none.
+    /// [`super::lead_up`] sets it, because the search needs the rest of the index.
     pub(super) last_change: Option<Time>,
     /// The index in `calls` of each transaction's request.
     writes: BTreeMap<Zxid, usize>,
@@ -93,7 +93,7 @@ impl<'a> Run<'a> {
                 .take_if(|_| is_alive && session.noticed.is_none());
         }
         let cause = cause(report);
-        let mut run = Run {
+        Run {
             report,
             violation,
             recording,
@@ -107,10 +107,7 @@ impl<'a> Run<'a> {
             terms: terms(recording),
             last_change: None,
             writes,
-        };
-        let last_change = item_calls(&run).next_back().map(|call| call.since);
-        run.last_change = last_change;
-        run
+        }
     }
 
     /// Whether the violation is that something did not happen in time.

@@ -11,6 +11,5 @@ pub(crate) mod numbers;
 pub mod released;
 pub mod seed_cycles;
 pub mod sequential_names;
-pub mod stack_traces;
 pub mod symptom;
 pub mod write_error;

@@ -3,7 +3,7 @@
 
 use crate::Time;
 use crate::cause::normalization::without_colors;
-use crate::engine::stack_traces::{
+use crate::stack_traces::{
     Frame, MINOR_LEVELS, caused_by, has_error_word, is_main_exception, is_rust_panic,
     leading_exception, without_margin,
 };
