@@ -18,8 +18,8 @@ use crate::visible;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::fault_coverage::SEEDS_PER_FAULT_CYCLE;
 use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Insights};
+use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
 use zabsim_types::visible::shown;
 
 /// Appends a formatted line to a string.
@@ -49,7 +49,7 @@ fn result(summary: &Summary, insights: &Insights) -> String {
     let runs = counted(summary.runs, "run");
     let failures = match summary.failures.len() as u64 {
         1 => counted(1, "failure"),
-        count => format!("{} distinct failures", grouped(count)),
+        count => counted(count, "distinct failure"),
     };
     let is_short = insights.coverage.has_programs()
         && summary

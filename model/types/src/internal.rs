@@ -3,9 +3,12 @@
 pub use crate::cause::normalization::normalized;
 pub use crate::engine::numbers::grouped;
 pub use crate::engine::{
-    access, api_log, committed_log, facts, fault_coverage, insights, released, symptom, write_error,
+    access, api_log, committed_log, facts, fault_coverage, insights, released, seed_cycles,
+    sequential_names, symptom, write_error,
 };
-pub use crate::fault_labels::{RANDOM_PREFIX, implies_generated};
+pub use crate::fault_labels::{
+    RANDOM_PREFIX, aim_label, first_part, implies_generated, kind_in_label,
+};
 pub use crate::report::{circumstances, downtime};
 
 /// The engine's report of a run.
@@ -16,4 +19,9 @@ pub mod run {
 /// Program exits, file systems and the effects of faults on a simulated machine.
 pub mod machine {
     pub use crate::machine::*;
+}
+
+/// Recognizes the exceptions, panics and stack traces that programs print.
+pub mod stack_traces {
+    pub use crate::stack_traces::*;
 }

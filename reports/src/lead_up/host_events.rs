@@ -5,8 +5,8 @@
 //! usually the time of the violation.
 
 use super::facts::{Facts, Rank};
-use super::item::last_change;
-use super::run::{Run, distance, program_lane};
+use super::nodes::add_call;
+use super::run::{Run, distance, is_failure, program_lane};
 use super::subjects::Subject;
 use crate::fault_names::named;
 use crate::hosts::focus::AFTERMATH_US;
@@ -16,15 +16,13 @@ use std::ops::RangeInclusive;
 use zabsim_types::Time;
 use zabsim_types::internal::committed_log::TxnKind;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
+use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::recording::Lane;
 use zabsim_types::text::{quoted, rounded_duration};
 use zabsim_types::timeline::TimelineEvent;
 
 /// The maximum number of znodes named for an expired session.
 const NODES_MAX: usize = 2;
-
-/// Output that contains one of these words, in any letter case, counts as an error message.
-const ERROR_WORDS: [&str; 5] = ["error", "exception", "panic", "fatal", "assert"];
 
 /// Adds the events of `subjects`.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
@@ -212,7 +210,7 @@ fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     let failures = entries_of(run, subject).filter(|entry| {
         (entry.at >= subject.since || run.is_about_data())
             && entry.at.as_ms() < run.violation.at_ms
-            && matches!(entry.event(), TimelineEvent::ProgramFailed { .. })
+            && is_failure(entry)
     });
     let Some(failure) = failures.min_by_key(|entry| entry.at.0.abs_diff(subject.pivot.0)) else {
         return;
@@ -224,14 +222,10 @@ fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     } else {
         Rank::Related
     };
-    let is_unfollowed = run.is_about_data() && last_change(run).is_none();
+    let is_unfollowed = run.is_about_data() && run.last_change.is_none();
     let mut calls = run.calls_of(subject.host).filter(|_| is_unfollowed);
     if let Some(call) = calls.rfind(|it| it.since <= failure.at && it.request.is_update()) {
-        facts.event(
-            rank,
-            call.since,
-            format!("{}: {}", subject.name, call.describe()),
-        );
+        add_call(run, call, rank, facts);
     }
     for entry in entries_of(run, subject).filter(at_failure) {
         facts.event(rank, entry.at, describe(entry));
@@ -304,13 +298,6 @@ fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     {
         facts.event(Rank::Related, entry.at, describe(entry));
     }
-}
-
-/// Whether a line of a program's output looks like an error message, and not like a stack frame.
-pub fn names_error(line: &str) -> bool {
-    let is_frame = line.contains("\tat ") || line.contains("    at ");
-    let line = line.to_lowercase();
-    !is_frame && ERROR_WORDS.iter().any(|word| line.contains(word))
 }
 
 /// The subject's timeline entries up to the violation.

@@ -7,9 +7,10 @@ use crate::violation::{cause, failed_check_command};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::committed_log::TxnKind;
-use zabsim_types::internal::run::{RunReport, Verdict, Violation};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Verdict, Violation};
 use zabsim_types::presentation::Presentation;
 use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
+use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ProcessId, ProgramId, SessionId, Time, Zxid};
 
 /// The codes of violations in which something failed to happen. Their checks wait for a deadline,
@@ -45,6 +46,9 @@ pub(super) struct Run<'a> {
     pub(super) horizon: Option<Zxid>,
     /// The terms of ZooKeeper's leaders in the whole run.
     pub(super) terms: Vec<Term>,
+    /// The time of the last request that changed the lost item, or `None` if there is none.
+    /// [`super::lead_up`] sets it, because the search needs the rest of the index.
+    pub(super) last_change: Option<Time>,
     /// The index in `calls` of each transaction's request.
     writes: BTreeMap<Zxid, usize>,
 }
@@ -101,6 +105,7 @@ impl<'a> Run<'a> {
             calls,
             horizon,
             terms: terms(recording),
+            last_change: None,
             writes,
         }
     }
@@ -194,6 +199,11 @@ impl<'a> Run<'a> {
                 && call.path() != Some(zabsim_types::CONFIG_NODE)
         })
     }
+}
+
+/// Whether a timeline entry reports the failure of a program.
+pub(super) fn is_failure(entry: &TimelineEntry) -> bool {
+    matches!(entry.event(), TimelineEvent::ProgramFailed { .. })
 }
 
 /// The [`Lane`] that identifies the program with the index `host` in a recording.

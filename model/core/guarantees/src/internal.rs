@@ -8,6 +8,7 @@ pub use crate::checks::replay::permissions::{could_return, write_with_permission
 pub use crate::checks::service::linearizable_writes::describe_call;
 pub use crate::checks::{all_overlaps, diagnose_run, first_overlap};
 pub use crate::committed_log::{life_of, sequence_of};
+pub use crate::reference::acl::is_known_scheme;
 pub use crate::reference::model::Mark;
 pub use crate::reference::service::{makes_ephemeral, service_with_access};
 pub use crate::reference::start::Start;
