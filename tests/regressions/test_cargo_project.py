@@ -202,7 +202,7 @@ def test_a_rerun_without_the_test_is_an_error(mocked, command):
     ("name", "--list", "invalid name"),
     ("package", "zabsim", "has no package"),
     ("target", "*", "has no package"),
-    ("command", "true", "unexpected key"),
+    ("command", "true", "unknown key"),
     ("schema", 2, "upgrade zabsim"),
 ])
 def test_a_record_can_only_name_a_test_of_the_workspace(mocked, key, value, problem):

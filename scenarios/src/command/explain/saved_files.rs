@@ -24,10 +24,10 @@ pub(super) fn needed_faults(dir: &Path) -> Option<String> {
     let faults = Scenario::parse_saved(MINIMAL, &text).ok()?.plan.faults;
     let lines = faults.iter().map(|fault| {
         let mut trigger = String::new();
-        syntax::trigger(&fault.trigger, "notification", &mut trigger);
+        syntax::trigger::write(&fault.trigger, "notification", &mut trigger);
         let lasts = fault.lasts_us.map(|us| format!(", for {}", duration(us)));
         let (action, trigger) = (
-            syntax::action(&fault.action),
+            syntax::action::write(&fault.action),
             trigger.trim().replace('\n', ", "),
         );
         format!("  {action}, {trigger}{}\n", lasts.unwrap_or_default())

@@ -3,19 +3,16 @@
 //! Only a test's own process can execute that code. A failure is therefore stored as a [`Record`],
 //! and the `zabsim` command sends a [`Request`] to the test that the record names.
 
-mod accept;
 mod case;
 mod guide;
-mod reading;
 mod record;
 mod request;
 mod runs;
 mod script;
 mod shrinking;
-mod toml;
 mod verifying;
 
-pub use accept::parse_accepted;
+pub use crate::syntax::accept::parse_accepted;
 pub use case::{Case, Code, Execution};
 pub use record::{MINIMAL_FILE, REGRESSIONS, Record, SCRIPT_FILE, TestCall};
 pub use request::{Description, REQUEST_FILE, REQUEST_VARIABLE, RESPONSE_FILE, Request, Task};

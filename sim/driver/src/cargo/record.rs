@@ -2,11 +2,10 @@
 //!
 //! A record can come from anywhere. It holds names, and never a path or a command.
 
-use super::reading::{Read, Table, count, list, text};
 use super::script::Script;
-use super::toml;
 use crate::shrink::FailingRun;
-use serde_json::{Value, json};
+use crate::syntax::reader::{FormatError, Table, Value, read_script};
+use serde_json::json;
 use std::fmt;
 use zabsim_simulator::internal::verification::Situation;
 use zabsim_types::cause::Cause;
@@ -98,39 +97,47 @@ impl Record {
     }
 
     /// Parses the text that `Display` writes.
-    pub fn parse(source: &str) -> Result<Record, String> {
-        let document = toml::parse(source)?;
-        let mut it = Table::of(&document)?.require("test", Table::of)?;
-        if it.require("schema", count)? != SCHEMA {
-            return Err("another version of zabsim wrote it\nhint: upgrade zabsim".into());
+    pub fn parse(text: &str) -> Result<Record, String> {
+        read_script(text, Record::read)
+    }
+
+    fn read(top: Table<'_>) -> Result<Record, FormatError> {
+        let table = top.require("test")?.table("[test]")?;
+        if count(&table.require("schema")?)? != SCHEMA {
+            return Err(table.error("another version of zabsim wrote it\nhint: upgrade zabsim"));
         }
+        let situation = table.require("situation")?;
         let record = Record {
             test: TestCall {
-                package: it.require("package", name)?,
-                target: it.require("target", name)?,
-                name: it.require("name", name)?,
-                profile: it.require("profile", name)?,
-                features: it.get("features", |it| list(it, name))?,
-                call: it.require("call", count)?,
-                location: it.require("location", count)?,
-                failed_calls: it.require("failed_calls", |it| list(it, count))?,
-                input: it.get("input", text)?,
+                package: name(&table.require("package")?)?,
+                target: name(&table.require("target")?)?,
+                name: name(&table.require("name")?)?,
+                profile: name(&table.require("profile")?)?,
+                features: (table.has("features")).then_some(table.list("features", name)?),
+                call: count(&table.require("call")?)?,
+                location: count(&table.require("location")?)?,
+                failed_calls: table.list("failed_calls", count)?,
+                input: table.optional("input", Value::string)?,
             },
-            script: Script::read(&document)?,
-            aimed: it.get("aimed", text)?,
-            cause: it.require("cause", text)?,
-            situation: serde_json::from_str(&it.require("situation", text)?)
-                .map_err(|it| format!("`situation`: {it}"))?,
+            aimed: table.optional("aimed", Value::string)?,
+            cause: table.require("cause")?.string()?,
+            situation: serde_json::from_str(situation.str()?)
+                .map_err(|error| situation.error(format!("invalid `situation`: {error}")))?,
+            script: Script::read(top)?,
         };
-        it.finish().map(|()| record)
+        table.finish().map(|()| record)
     }
 }
 
+fn count(value: &Value<'_>) -> Result<u32, FormatError> {
+    value.int(0, u32::MAX.into())
+}
+
 /// Reads a name that no command can mistake for an option.
-fn name(value: &Value) -> Read<String> {
-    let name = text(value)?;
+fn name(value: &Value<'_>) -> Result<String, FormatError> {
+    let name = value.string()?;
     match name.starts_with('-') || name.contains(char::is_control) {
-        true => Err(format!("invalid name {value}")),
+        true => Err(value.error(format!("invalid name {}", quoted(&name)))),
         false => Ok(name),
     }
 }

@@ -8,10 +8,12 @@ use super::record::Record;
 use super::script::Script;
 use super::shrinking::{Limits, Shrunk, shrink};
 use super::verifying::{Effort, verify};
-use super::{reading, toml};
+use crate::pool;
 use crate::subject::Subject;
+use crate::syntax::field;
+use crate::syntax::reader::read_script;
 use crate::verify::verification_json;
-use crate::{pool, syntax};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::fs;
 use zabsim_simulator::internal::spec::Plan;
@@ -212,8 +214,8 @@ impl Description {
         script.faults.clone_from(&plan.faults);
         let (mut defaults, mut settings) = (Plan::for_test(plan.ensemble.voters), String::new());
         for setting in SETTINGS {
-            let value = syntax::field(&(setting.of)(&mut plan));
-            if value != syntax::field(&(setting.of)(&mut defaults)) {
+            let value = field::write(&(setting.of)(&mut plan));
+            if value != field::write(&(setting.of)(&mut defaults)) {
                 settings.extend(value.map(|it| format!("{} = {it}\n", setting.key)));
             }
         }
@@ -258,15 +260,14 @@ impl Description {
 
     /// Returns the plan. The command reads the programs itself, so that tests compile no code for it.
     pub fn plan(&self) -> Result<Plan, String> {
-        let mut plan = Plan::for_test(reading::count(&self.0["voters"])? as u8);
-        plan.ensemble.observers = reading::count(&self.0["observers"])? as u8;
-        let settings = toml::parse(&reading::text(&self.0["settings"])?)?;
-        for setting in SETTINGS {
-            if let Some(value) = settings.get(setting.key) {
-                reading::field((setting.of)(&mut plan), value)?;
-            }
-        }
-        let script = Script::parse(&reading::text(&self.0["script"])?)?;
+        let count = |key| u8::deserialize(&self.0[key]).map_err(|error| format!("{key}: {error}"));
+        let text = |key| self.0[key].as_str().unwrap_or_default();
+        let mut plan = Plan::for_test(count("voters")?);
+        plan.ensemble.observers = count("observers")?;
+        read_script(text("settings"), |settings| {
+            field::read_settings(&settings, SETTINGS, &mut plan)
+        })?;
+        let script = Script::parse(text("script"))?;
         plan.safety_us = script.duration_us.unwrap_or(plan.safety_us);
         (plan.faults, plan.branching.points) = (script.faults, script.points);
         Ok(plan)

@@ -1,9 +1,7 @@
 //! A *script* lists the faults that replace a test's random ones, with the keys of a scenario file.
 
-use super::reading::{Read, Table, fault, flag, list, micros, seed};
-use super::toml;
-use crate::syntax;
-use serde_json::Value;
+use crate::syntax::reader::{FormatError, Table, Value, read_script};
+use crate::syntax::{action, fault, trigger};
 use std::fmt;
 use zabsim_simulator::internal::short_seed;
 use zabsim_simulator::internal::spec::{BranchPoint, Fault};
@@ -26,30 +24,28 @@ pub struct Script {
 impl Script {
     /// Parses a script. Also accepts the text of a record.
     pub fn parse(text: &str) -> Result<Script, String> {
-        Script::read(&toml::parse(text)?)
+        read_script(text, Script::read)
     }
 
-    pub(super) fn read(document: &Value) -> Read<Script> {
-        let mut top = Table::of(document)?;
-        top.take("test");
-        let mut script = Script {
-            seed: top.get("seed", seed)?,
-            duration_us: top.get("duration", micros)?,
-            faults: top.get("fault", |it| list(it, fault))?.unwrap_or_default(),
-            points: top.get("branch", |it| list(it, point))?.unwrap_or_default(),
-            allows_preemptions: top.get("preemptions", flag)? != Some(false),
-        };
-        if !script
-            .points
-            .is_sorted_by(|earlier, later| earlier.at_us < later.at_us)
-        {
-            return Err("`branch`: the times are out of order".into());
-        }
-        for (number, fault) in (1..).zip(&mut script.faults) {
+    pub(super) fn read(top: Table<'_>) -> Result<Script, FormatError> {
+        top.get("test");
+        let mut faults = Vec::new();
+        for (number, table) in (1..).zip(top.list("fault", |value| value.table("a fault"))?) {
+            let mut fault = fault::read(&table, String::new())?;
+            fault.generated |= !table.has("generated") && implies_generated(&fault.label);
             if fault.label.is_empty() {
                 fault.label = format!("script-{number}");
             }
+            table.finish()?;
+            faults.push(fault);
         }
+        let script = Script {
+            seed: top.optional("seed", Value::seed)?,
+            duration_us: top.optional("duration", Value::duration_us)?,
+            faults,
+            points: fault::read_branches(&top, usize::MAX)?,
+            allows_preemptions: top.optional("preemptions", Value::bool)? != Some(false),
+        };
         top.finish().map(|()| script)
     }
 
@@ -62,12 +58,6 @@ impl Script {
         let lines = text.trim_end().replace('\n', "\n        ");
         format!("    .script(r{hashes}\"\n        {lines}\n    \"{hashes})")
     }
-}
-
-fn point(value: &Value) -> Read<BranchPoint> {
-    let mut it = Table::of(value)?;
-    let point = BranchPoint::new(it.require("at", micros)?, it.require("parent_seed", seed)?);
-    it.finish().map(|()| point)
 }
 
 impl fmt::Display for Script {
@@ -84,8 +74,8 @@ impl fmt::Display for Script {
         writeln!(f, "fault = [")?;
         for fault in &self.faults {
             let mut keys = String::new();
-            syntax::trigger(&fault.trigger, "notification", &mut keys);
-            keys += &format!("do = {}\n", syntax::action(&fault.action));
+            trigger::write(&fault.trigger, "notification", &mut keys);
+            keys += &format!("do = {}\n", action::write(&fault.action));
             keys.extend(
                 fault
                     .lasts_us
@@ -108,5 +98,59 @@ impl fmt::Display for Script {
             writeln!(f, "[[branch]]\nat = \"{at}\"\nparent_seed = \"{seed}\"")?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zabsim_simulator::internal::spec::Action;
+
+    fn normalized(text: &str) -> String {
+        Script::parse(text).expect(text).to_string()
+    }
+
+    #[test]
+    fn one_item_can_stand_for_a_list() {
+        let short = "fault = { at = '1s', do = { partition = ['app', ['rest']] } }";
+        let long = "[[fault]]\nat = '1s'\ndo = { partition = [['app'], ['rest']] }";
+        assert_eq!(normalized(short), normalized(long));
+    }
+
+    #[test]
+    fn a_script_keeps_its_seeds_and_its_own_marks() {
+        let text = "seed = 18446744073709551615\n\
+                    fault = [{ when = { note = 'own-mark' }, do = { crash = 'leader' } }]\n\
+                    [[branch]]\nat = '2s'\nparent_seed = '0x2a'";
+        let script = Script::parse(text).expect("a valid script");
+        assert_eq!(script.seed, Some(u64::MAX));
+        assert_eq!(script.faults[0].label, "script-1");
+        assert_eq!(script.points, [BranchPoint::new(2_000_000, 42)]);
+        assert_eq!(Script::parse(&script.to_string()), Ok(script));
+    }
+
+    #[test]
+    fn any_means_a_program_if_the_fault_can_target_one() {
+        for row in zabsim_simulator::internal::spec::ProgramFault::ROWS {
+            let action = Action::Program {
+                programs: Vec::new(),
+                fault: (row.blank)(),
+            };
+            let written = action::write(&action);
+            let script = Script::parse(&format!("fault = [{{ at = '1s', do = {written} }}]"));
+            // A blank action can lack a required value.
+            if let Ok(script) = script {
+                assert_eq!(script.faults[0].action, action, "{written}");
+            } else {
+                assert!(action.clone().fields().len() > 1, "{written}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_rust_literal_encloses_any_label() {
+        let script = Script::parse("fault = [{ at = '1s', do = { crash = 's1' }, label = '#1' }]");
+        let call = script.expect("a valid script").to_rust();
+        assert!(call.starts_with("    .script(r##\"") && call.ends_with("\"##)"));
     }
 }

@@ -150,11 +150,11 @@ fn generated_faults_survive_a_script() {
 fn an_invalid_script_is_rejected() {
     for (script, problem) in [
         ("\nseed 1", "line 2: "),
-        ("sed = 1", "unexpected key `sed`"),
+        ("sed = 1", "unknown key `sed`"),
         ("seed = 1\nseed = 2", "duplicate key"),
         (&format!("fault = {}", "[".repeat(100_000)), "recursion"),
-        ("duration = '99999999999999999h'", "expected a duration"),
-        ("[[fault]]\nat = '1s'", "`do` is missing"),
+        ("duration = '99999999999999999h'", "at most a year"),
+        ("[[fault]]\nat = '1s'", "lacks the key `do`"),
         ("fault = [{ at = '1s', do = { crush = 's1' } }]", "crush"),
         ("fault = [{ at = '1s', do = { crash = 's4' } }]", "s4"),
         (

@@ -2,10 +2,11 @@
 //! *warm-up* is a fault-free period in which the system starts, and a *branch point* is a time at
 //! which a run changes its seed.
 
-use super::reader::{FormatError, Table};
-use super::{Expect, Scenario, duration_text, optional_list, read_seed};
+use super::reader::{FormatError, Table, Value};
+use super::{Expect, Scenario, duration_text};
+use zabsim_driver::internal::syntax::fault::read_branches;
 use zabsim_simulator::internal::seed_text;
-use zabsim_simulator::internal::spec::{BranchPoint, Branching, WarmUp};
+use zabsim_simulator::internal::spec::{Branching, WarmUp};
 
 /// The maximum number of branch points.
 const BRANCHES_MAX: usize = 100;
@@ -68,31 +69,12 @@ pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), Forma
     let mut branching = Branching::default();
     if let Some(value) = top.get("warm_up") {
         let (table, mut warm_up) = (value.table("[warm_up]")?, WarmUp::default());
-        warm_up.seed = table.get("seed").map(|v| read_seed(&v)).transpose()?;
-        warm_up.duration_us = (table.get("duration").map(|v| v.duration_us())).transpose()?;
+        warm_up.seed = table.optional("seed", Value::seed)?;
+        warm_up.duration_us = table.optional("duration", Value::duration_us)?;
         table.finish()?;
         branching.warm_up = Some(warm_up);
     }
-    for value in optional_list(top, "branch")? {
-        let table = value.table("[[branch]]")?;
-        let at = table.require("at")?;
-        let point = BranchPoint::new(
-            at.duration_us()?,
-            read_seed(&table.require("parent_seed")?)?,
-        );
-        if (branching.points.last()).is_some_and(|previous| previous.at_us >= point.at_us) {
-            return Err(at.error(
-                "this branch point is not later than the previous one\n\
-                 hint: list branch points in order of time",
-            ));
-        }
-        if branching.points.len() == BRANCHES_MAX {
-            let reason = format!("a scenario can have at most {BRANCHES_MAX} branch points");
-            return Err(table.error(reason));
-        }
-        table.finish()?;
-        branching.points.push(point);
-    }
+    branching.points = read_branches(top, BRANCHES_MAX)?;
     scenario.plan.branching = branching;
     Ok(())
 }

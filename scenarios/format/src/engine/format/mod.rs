@@ -7,9 +7,7 @@
 //! [`Scenario::generate`] resolves the random parts for one seed into a concrete scenario, which
 //! can be written out too.
 
-mod accept;
 mod acl;
-mod action;
 #[cfg(test)]
 mod alias_tests;
 mod branching;
@@ -21,7 +19,6 @@ mod expect;
 mod extends;
 mod fault_origin;
 mod fault_selection;
-mod field;
 mod hints;
 mod host;
 mod java_properties;
@@ -36,17 +33,16 @@ mod outcome;
 mod pod;
 mod program;
 mod properties;
-mod reader;
 mod schema;
 mod server;
 mod source_locations;
 pub mod spelling;
-mod target;
+#[cfg(test)]
+mod test_support;
 mod texts;
 mod tree;
 mod tree_conflicts;
 pub mod tree_file;
-mod trigger;
 mod variables;
 mod write;
 mod zoo_cfg;
@@ -75,11 +71,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml::de::DeTable;
 use zab::InjectedBugs;
 use zabsim_bugs::internal::Bug;
-use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS, Setting};
+use zabsim_driver::internal::syntax::{accept, action, fault, field, reader, target, trigger};
+use zabsim_simulator::internal::ProgramSpec;
+use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS};
 use zabsim_simulator::internal::spec::{
     Ensemble, Fault, FaultSelection, Plan, ScriptedOp, aims_faults,
 };
-use zabsim_simulator::internal::{ProgramSpec, parse_seed};
 use zabsim_support::suggest::did_you_mean;
 use zabsim_types::internal::circumstances::Acceptance;
 pub use zabsim_types::text::duration as duration_text;
@@ -200,6 +197,10 @@ impl Scenario {
             });
         }
         let mut source = Source::new(file, text);
+        #[cfg(test)]
+        {
+            source.on_request = test_support::record_key;
+        }
         let own = source.parse(text)?;
         let bases = extends::load(&source, &own)?;
         source.bases = &bases;
@@ -385,7 +386,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         // ticks, as a real server would.
         plan.session_timeout_ms = plan.session_timeout_ms.max(2 * plan.ensemble.tick_ms);
     }
-    read_settings(top, SETTINGS, &mut plan)?;
+    field::read_settings(top, SETTINGS, &mut plan)?;
     plan.deployment.client_ports =
         server::read_ports(top, "client_ports", plan.ensemble.servers())?;
     plan.client_options = client_options::read(top)?;
@@ -447,7 +448,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         fault_selection,
         generate_all: whole,
         expect,
-        seed: top.get("seed").map(|v| read_seed(&v)).transpose()?,
+        seed: top.get("seed").map(|v| v.seed()).transpose()?,
         variables: variables::read(top)?,
         accepted: accept::read(top)?,
         strict: top.get("strict").map_or(Ok(false), |v| v.bool())?,
@@ -465,13 +466,6 @@ fn has_only_programs(top: &Table<'_>) -> bool {
 
 /// Reads a seed as an integer or a string. Large seeds need a string because TOML integers are
 /// signed.
-fn read_seed(value: &reader::Value<'_>) -> Result<u64, FormatError> {
-    match value.is_str() {
-        true => parse_seed(value.str()?).map_err(|reason| value.error(reason)),
-        false => value.int(0, i64::MAX),
-    }
-}
-
 fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensemble, FormatError> {
     let number =
         |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));
@@ -548,22 +542,8 @@ fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensem
     })
 }
 
-/// Reads each of `settings` that `table` contains into `plan`.
-fn read_settings(
-    table: &Table<'_>,
-    settings: &[Setting],
-    plan: &mut Plan,
-) -> Result<(), FormatError> {
-    for setting in settings {
-        if let Some(value) = table.get(setting.key) {
-            field::read((setting.of)(plan), &value)?;
-        }
-    }
-    Ok(())
-}
-
 fn read_environment(table: Table<'_>, plan: &mut Plan) -> Result<(), FormatError> {
-    read_settings(&table, ENVIRONMENT, plan)?;
+    field::read_settings(&table, ENVIRONMENT, plan)?;
     if let Some(link) = table.get("client_link")
         && plan.environment.client_link_us.0 < 1_000
     {
@@ -706,17 +686,10 @@ fn read_faults(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Fault>, Forma
     let mut labels = BTreeSet::new();
     for (index, value) in list.list()?.iter().enumerate() {
         let table = value.table("[[fault]]")?;
-        let label = table.get("label");
-        let named = label.map(|v| v.str()).transpose()?;
-        let fault = Fault {
-            label: named.map_or_else(|| format!("fault-{}", index + 1), String::from),
-            trigger: trigger::read(&table)?,
-            action: action::read(table.require("do")?.table("`do`")?)?,
-            lasts_us: table.get("for").map(|v| v.duration_us()).transpose()?,
-            generated: table.get("generated").map_or(Ok(false), |v| v.bool())?,
-        };
+        let fault = fault::read(&table, format!("fault-{}", index + 1))?;
         if labels.contains(&fault.label) {
             let reason = format!("two faults have the label \"{}\"", fault.label);
+            let label = table.get("label");
             return Err(label.map_or_else(|| table.error(&reason), |label| label.error(&reason)));
         }
         if let Some(label) = fault.trigger.predecessor()

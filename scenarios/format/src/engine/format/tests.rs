@@ -314,7 +314,7 @@ fn format_toml_parses_and_has_every_key() {
     for (_, lines) in spelling::FAULTS {
         fault(lines);
     }
-    let requested = reader::test_support::requested_keys();
+    let requested = test_support::requested_keys();
     assert!(requested.len() > 90, "{requested:?}");
     for (table, key) in requested {
         let written = |text: &str| {

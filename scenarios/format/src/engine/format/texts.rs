@@ -4,15 +4,12 @@ use super::quoted;
 use super::reader::{FormatError, Table, Value};
 
 pub(super) fn string(value: &Value<'_>) -> Result<String, FormatError> {
-    value.str().map(String::from)
+    value.string()
 }
 
 /// Reads a list of strings, which is empty if `key` is absent.
 pub(super) fn strings(table: &Table<'_>, key: &'static str) -> Result<Vec<String>, FormatError> {
-    super::optional_list(table, key)?
-        .iter()
-        .map(string)
-        .collect()
+    table.list(key, Value::string)
 }
 
 pub(super) fn write_list(words: &[String]) -> String {

@@ -143,7 +143,7 @@ impl Scenario {
         let no_outcomes = Vec::new();
         for (index, scripted) in plan.ops.iter().enumerate() {
             out.push_str(&format!("\n[[op]]\nclient = {}\n", scripted.client));
-            trigger::write(&scripted.at, names, out);
+            trigger::write(&scripted.at, names.pick("notification", "told"), out);
             out.push_str(&format!("do = {}\n", text::op(&scripted.op)));
             let allowed = self.expect.outcomes.get(index).unwrap_or(&no_outcomes);
             if !allowed.is_empty() {
@@ -156,7 +156,7 @@ impl Scenario {
         for fault in &plan.faults {
             out.push_str(&format!("\n[[fault]]\nlabel = {}\n", quoted(&fault.label)));
             super::fault_origin::write(fault, names, out);
-            trigger::write(&fault.trigger, names, out);
+            trigger::write(&fault.trigger, names.pick("notification", "told"), out);
             out.push_str(&format!("do = {}\n", action::write(&fault.action)));
             if let Some(duration_us) = fault.lasts_us {
                 out.push_str(&format!("for = \"{}\"\n", duration_text(duration_us)));

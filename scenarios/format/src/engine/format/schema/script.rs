@@ -26,7 +26,7 @@ fn with_trigger(mut others: Keys) -> Keys {
     let event = keys([
         ("send receive", one_of(MESSAGES.iter().copied())),
         ("disk", one_of(DISK_OPS.iter().copied())),
-        ("note", keyword(&trigger::notes())),
+        ("note", one_of(trigger::notes())),
         ("reply notification told nth", integer()),
         ("site file after", text()),
         ("from to server", target()),

@@ -1,21 +1,18 @@
 //! Reads and writes the action of a fault, `do = { … }`. Exactly one key names the action. That key
 //! selects a row of `Action::ROWS`, which defines the other keys.
 
-pub(super) use zabsim_driver::internal::syntax::action as write;
-
 use super::field;
 use super::reader::{FormatError, Table, Value};
-use zabsim_driver::internal::syntax::program_action;
-use zabsim_simulator::internal::spec::Action;
 use zabsim_simulator::internal::spec::action_table::Presence;
 use zabsim_simulator::internal::spec::fields::Field;
+use zabsim_simulator::internal::spec::{Action, ProgramFault};
 
 /// The keys that name an action.
 pub const ACTIONS: &[&str] = Action::KEYS;
 
 /// Reads the table of `do`. The value of the key that names the action has one of three forms:
 /// `true` if the action has no fields, the action's first field, or a table of all its fields.
-pub(super) fn read(table: Table<'_>) -> Result<Action, FormatError> {
+pub fn read(table: Table<'_>) -> Result<Action, FormatError> {
     let given: Vec<_> = ACTIONS
         .iter()
         .copied()
@@ -49,7 +46,12 @@ fn default_action(name: &str, value: &Value<'_>) -> Result<Action, FormatError> 
         return Ok(action);
     };
     let is_for_programs_only = matches!(action, Action::Program { .. });
-    if field::programs(value)?.is_some() || is_for_programs_only && value.is_str() {
+    // In a script, "any" and an empty list mean any program. In a scenario, they mean any client.
+    let is_any_program = match value.is_in_script() {
+        true => value.list()?.iter().all(Value::is_str),
+        false => is_for_programs_only && value.is_str(),
+    };
+    if is_any_program || field::programs(value)?.is_some() {
         return Ok(program_action);
     }
     match is_for_programs_only {
@@ -77,7 +79,7 @@ fn read_fields(action: &mut Action, table: &Table<'_>) -> Result<(), FormatError
 
 /// Converts a fault on `"any"` client to a fault on any program. Returns `None` if the action names
 /// specific clients or has no equivalent for programs.
-pub(super) fn retarget_to_any_program(action: &Action) -> Option<Action> {
+pub fn retarget_to_any_program(action: &Action) -> Option<Action> {
     let mut out = program_action(action.key())?;
     let mut action = action.clone();
     let mut fields = action.fields().into_iter();
@@ -89,4 +91,32 @@ pub(super) fn retarget_to_any_program(action: &Action) -> Option<Action> {
         to.field.assign(&from.field);
     }
     Some(out)
+}
+
+/// Returns the action for `key` that targets programs, with an empty list of programs. Returns
+/// `None` if that fault cannot target programs.
+fn program_action(key: &str) -> Option<Action> {
+    let row = ProgramFault::ROWS.iter().find(|row| row.keys == [key])?;
+    Some(Action::Program {
+        programs: Vec::new(),
+        fault: (row.blank)(),
+    })
+}
+
+/// Formats an action as the inline table of `do`.
+pub fn write(action: &Action) -> String {
+    let (name, mut blank, mut action) = (action.key(), action.blank(), action.clone());
+    let (fields, mut keys) = (action.fields(), Vec::new());
+    for (keyed, default) in fields.iter().zip(blank.fields()) {
+        let text = field::write(&keyed.field);
+        if keyed.presence != Presence::Rare || text != field::write(&default.field) {
+            keys.extend(text.map(|text| format!("{} = {text}", keyed.key)));
+        }
+    }
+    let keys = keys.join(", ");
+    match fields.first() {
+        None => format!("{{ {name} = true }}"),
+        Some(first) if first.key == name => format!("{{ {keys} }}"),
+        Some(_) => format!("{{ {name} = {{ {keys} }} }}"),
+    }
 }

@@ -3,22 +3,20 @@
 //!
 //! A [`Table`] tracks which keys were requested, and [`Table::finish`] rejects all others.
 
-#[cfg(test)]
-pub(crate) mod test_support;
-
+use super::did_you_mean;
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+use zabsim_simulator::internal::parse_seed;
 use zabsim_simulator::internal::spec::Date;
-use zabsim_support::suggest::did_you_mean;
 use zabsim_types::text::duration as duration_text;
 pub use zabsim_types::text::parse_duration as parse_time_us;
 
 /// An error in a scenario file, with its location.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FormatError {
     /// The file's name as the user gave it.
     pub file: String,
@@ -37,23 +35,50 @@ impl fmt::Display for FormatError {
     }
 }
 
+impl std::error::Error for FormatError {}
+
+/// Parses a text that belongs to a Cargo test, and passes its top-level table to `read`. An error
+/// names its line.
+pub(crate) fn read_script<T>(
+    text: &str,
+    read: impl FnOnce(Table<'_>) -> Result<T, FormatError>,
+) -> Result<T, String> {
+    let source = Source {
+        is_script: true,
+        ..Source::new("", text)
+    };
+    let document = source.parse(text);
+    document
+        .and_then(|document| read(Table::new(&source, &document, 0..0, "the text")))
+        .map_err(|error| format!("line {}: {}", error.line, error.message))
+}
+
 /// A file that a scenario extends.
-pub(crate) struct Base {
-    pub(crate) file: String,
+pub struct Base {
+    /// The name to use in errors.
+    pub file: String,
     /// The TOML text, after `offset` spaces. Its byte ranges then differ from all other files'.
-    pub(crate) text: String,
-    pub(crate) offset: usize,
+    pub text: String,
+    /// The number of those spaces.
+    pub offset: usize,
     /// For a Compose project, the file and line from which each line of `text` was translated.
-    pub(crate) origins: Vec<(String, usize)>,
-    pub(crate) warnings: Vec<String>,
+    pub origins: Vec<(String, usize)>,
+    /// The warnings of the translation.
+    pub warnings: Vec<String>,
 }
 
 /// A file's text, for turning byte offsets into lines.
-pub(crate) struct Source<'a> {
-    pub(crate) file: &'a str,
-    pub(crate) text: &'a str,
+pub struct Source<'a> {
+    /// The name to use in errors.
+    pub file: &'a str,
+    /// The TOML text.
+    pub text: &'a str,
     /// The files that this one extends, in the order in which they apply.
-    pub(crate) bases: &'a [Base],
+    pub bases: &'a [Base],
+    /// Receives the name of each table and each key that is requested from it.
+    pub on_request: fn(&'static str, &'static str),
+    /// See [`Value::is_in_script`].
+    is_script: bool,
     /// The names of the scenario's programs and their copies, which faults may use as targets.
     /// Unset until the programs have been read.
     hosts: OnceCell<BTreeSet<String>>,
@@ -62,24 +87,27 @@ pub(crate) struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    pub(crate) fn new(file: &'a str, text: &'a str) -> Self {
+    /// Wraps the text of a scenario.
+    pub fn new(file: &'a str, text: &'a str) -> Self {
         Source {
             file,
             text,
             bases: &[],
+            on_request: |_, _| {},
+            is_script: false,
             hosts: OnceCell::new(),
             aliases: OnceCell::new(),
         }
     }
 
     /// Parses the text of this file, or of one of its bases.
-    pub(crate) fn parse(&self, text: &'a str) -> Result<DeTable<'a>, FormatError> {
+    pub fn parse(&self, text: &'a str) -> Result<DeTable<'a>, FormatError> {
         let parsed = DeTable::parse(text).map(Spanned::into_inner);
         parsed.map_err(|error| self.error(error.span().unwrap_or(0..0), not_toml(text, &error)))
     }
 
     /// Builds an error located at the line on which the byte range `at` starts.
-    pub(crate) fn error(&self, at: Range<usize>, message: impl Into<String>) -> FormatError {
+    pub fn error(&self, at: Range<usize>, message: impl Into<String>) -> FormatError {
         if let Some(base) = self
             .bases
             .iter()
@@ -137,7 +165,7 @@ pub fn not_toml(text: &str, error: &toml::de::Error) -> String {
 
 /// A TOML value with its source location.
 #[derive(Clone, Copy)]
-pub(crate) struct Value<'a> {
+pub struct Value<'a> {
     source: &'a Source<'a>,
     value: &'a Spanned<DeValue<'a>>,
     /// The value's key, for messages.
@@ -145,7 +173,7 @@ pub(crate) struct Value<'a> {
 }
 
 /// A TOML table with its source location and the keys requested so far.
-pub(crate) struct Table<'a> {
+pub struct Table<'a> {
     source: &'a Source<'a>,
     table: &'a DeTable<'a>,
     span: Range<usize>,
@@ -157,7 +185,7 @@ pub(crate) struct Table<'a> {
 
 impl<'a> Table<'a> {
     /// Declares the names of the file's programs and their copies, and those in `[names]`.
-    pub(crate) fn declare_hosts(&self, names: BTreeSet<String>) {
+    pub fn declare_hosts(&self, names: BTreeSet<String>) {
         self.source.hosts.get_or_init(|| names);
         let entries = self
             .get("names")
@@ -170,7 +198,7 @@ impl<'a> Table<'a> {
     }
 
     /// Wraps a parsed table. `what` names it in messages, as in `[[fault]]`.
-    pub(crate) fn new(
+    pub fn new(
         source: &'a Source<'a>,
         table: &'a DeTable<'a>,
         span: Range<usize>,
@@ -186,10 +214,9 @@ impl<'a> Table<'a> {
     }
 
     /// Returns the value of `key` if it is present, and marks the key as allowed.
-    pub(crate) fn get(&self, key: &'static str) -> Option<Value<'a>> {
+    pub fn get(&self, key: &'static str) -> Option<Value<'a>> {
         self.requested.borrow_mut().push(key);
-        #[cfg(test)]
-        test_support::record_key(self.what, key);
+        (self.source.on_request)(self.what, key);
         let (found, value) = self.table.iter().find(|(k, _)| k.get_ref() == key)?;
         Some(Value {
             source: self.source,
@@ -198,9 +225,28 @@ impl<'a> Table<'a> {
         })
     }
 
+    /// Reads the value of `key` if it is present.
+    pub fn optional<T>(
+        &self,
+        key: &'static str,
+        read: fn(&Value<'a>) -> Result<T, FormatError>,
+    ) -> Result<Option<T>, FormatError> {
+        self.get(key).as_ref().map(read).transpose()
+    }
+
+    /// Reads each item of the list `key`, which is empty if the key is absent.
+    pub fn list<T>(
+        &self,
+        key: &'static str,
+        read: fn(&Value<'a>) -> Result<T, FormatError>,
+    ) -> Result<Vec<T>, FormatError> {
+        let items = self.optional(key, Value::list)?;
+        items.iter().flatten().map(read).collect()
+    }
+
     /// Returns the value of `key` or of `former`, its name in an earlier release. Fails if both are
     /// present.
-    pub(crate) fn get_with_alias(
+    pub fn get_with_alias(
         &self,
         key: &'static str,
         former: &'static str,
@@ -217,18 +263,18 @@ impl<'a> Table<'a> {
     }
 
     /// Like `get`, but fails if the key is missing.
-    pub(crate) fn require(&self, key: &'static str) -> Result<Value<'a>, FormatError> {
+    pub fn require(&self, key: &'static str) -> Result<Value<'a>, FormatError> {
         self.get(key)
             .ok_or_else(|| self.error(format!("{} lacks the key `{key}`", self.what)))
     }
 
     /// Fails if the table has a key that was never requested.
-    pub(crate) fn finish(self) -> Result<(), FormatError> {
+    pub fn finish(self) -> Result<(), FormatError> {
         self.finish_except(|_| false)
     }
 
     /// Like `finish`, but also allows the keys for which `is_allowed` holds.
-    pub(crate) fn finish_except(self, is_allowed: fn(&str) -> bool) -> Result<(), FormatError> {
+    pub fn finish_except(self, is_allowed: fn(&str) -> bool) -> Result<(), FormatError> {
         let requested = self.requested.borrow();
         match self
             .table
@@ -252,14 +298,15 @@ impl<'a> Table<'a> {
         }
     }
 
-    pub(crate) fn error(&self, message: impl Into<String>) -> FormatError {
+    /// Builds an error located at the table.
+    pub fn error(&self, message: impl Into<String>) -> FormatError {
         self.source.error(self.span.clone(), message)
     }
 
     /// Builds the error for a table that must have exactly one of the keys in `allowed`. The
     /// message lists the keys in `given`, or all of the table's keys if `given` is empty.
     /// `subject` names the table, and `what` is the kind of key, such as `action`.
-    pub(crate) fn exactly_one_error(
+    pub fn exactly_one_error(
         &self,
         subject: &str,
         given: &[&str],
@@ -289,19 +336,26 @@ impl<'a> Table<'a> {
     }
 
     /// Returns the table's name for messages, as in `[[fault]]`.
-    pub(crate) fn what(&self) -> &'static str {
+    pub fn what(&self) -> &'static str {
         self.what
     }
 
     /// Whether the table has `key`. Unlike `get`, this does not mark the key as allowed.
-    pub(crate) fn has(&self, key: &str) -> bool {
+    pub fn has(&self, key: &str) -> bool {
         self.table.iter().any(|(k, _)| k.get_ref() == key)
     }
 }
 
 impl<'a> Value<'a> {
-    pub(crate) fn error(&self, message: impl Into<String>) -> FormatError {
+    /// Builds an error located at the value.
+    pub fn error(&self, message: impl Into<String>) -> FormatError {
         self.source.error(self.value.span(), message)
+    }
+
+    /// Whether the value belongs to a Cargo test instead of a scenario. There, one item can stand
+    /// for a list, and only the simulator knows the names of programs and marks.
+    pub(super) fn is_in_script(&self) -> bool {
+        self.source.is_script
     }
 
     /// Builds the error for a value of the wrong type. `what` describes the expected type.
@@ -313,15 +367,33 @@ impl<'a> Value<'a> {
         ))
     }
 
-    pub(crate) fn str(&self) -> Result<&'a str, FormatError> {
+    /// Reads a string.
+    pub fn str(&self) -> Result<&'a str, FormatError> {
         self.value
             .get_ref()
             .as_str()
             .ok_or_else(|| self.type_error("a string"))
     }
 
+    /// Like [`Self::str`], but returns a copy.
+    pub fn string(&self) -> Result<String, FormatError> {
+        self.str().map(String::from)
+    }
+
+    /// Reads a seed, as a number or a string.
+    pub fn seed(&self) -> Result<u64, FormatError> {
+        match self.value.get_ref() {
+            DeValue::String(text) => parse_seed(text).map_err(|reason| self.error(reason)),
+            DeValue::Integer(number) if self.is_in_script() => {
+                let seed = u64::from_str_radix(number.as_str(), number.radix());
+                seed.map_err(|_| self.error(format!("invalid seed {number}")))
+            }
+            _ => self.int(0, i64::MAX),
+        }
+    }
+
     /// Reads a TOML date or date-time, or a string in the same format.
-    pub(crate) fn date(&self) -> Result<Date, FormatError> {
+    pub fn date(&self) -> Result<Date, FormatError> {
         let date = match self.value.get_ref() {
             DeValue::Datetime(date) => date.to_string().parse(),
             DeValue::String(text) => text.parse(),
@@ -330,7 +402,8 @@ impl<'a> Value<'a> {
         date.map_err(|reason: String| self.error(reason))
     }
 
-    pub(crate) fn bool(&self) -> Result<bool, FormatError> {
+    /// Reads `true` or `false`.
+    pub fn bool(&self) -> Result<bool, FormatError> {
         self.value
             .get_ref()
             .as_bool()
@@ -338,7 +411,7 @@ impl<'a> Value<'a> {
     }
 
     /// Reads an integer in `min..=max`.
-    pub(crate) fn int<T: TryFrom<i64>>(&self, min: i64, max: i64) -> Result<T, FormatError> {
+    pub fn int<T: TryFrom<i64>>(&self, min: i64, max: i64) -> Result<T, FormatError> {
         let integer = self
             .value
             .get_ref()
@@ -358,7 +431,11 @@ impl<'a> Value<'a> {
         T::try_from(number).map_err(|_| out_of_range())
     }
 
-    pub(crate) fn list(&self) -> Result<Vec<Value<'a>>, FormatError> {
+    /// Returns the items of a list.
+    pub fn list(&self) -> Result<Vec<Value<'a>>, FormatError> {
+        if self.is_in_script() && !self.is_list() {
+            return Ok(vec![*self]);
+        }
         let array = self
             .value
             .get_ref()
@@ -375,7 +452,7 @@ impl<'a> Value<'a> {
     }
 
     /// Reads a table. `what` names the table in messages, as in `[[fault]]`.
-    pub(crate) fn table(&self, what: &'static str) -> Result<Table<'a>, FormatError> {
+    pub fn table(&self, what: &'static str) -> Result<Table<'a>, FormatError> {
         let table = self
             .value
             .get_ref()
@@ -385,7 +462,7 @@ impl<'a> Value<'a> {
     }
 
     /// Returns the entries of a table with user-defined keys.
-    pub(crate) fn entries(&self) -> Result<Vec<(&'a str, Value<'a>)>, FormatError> {
+    pub fn entries(&self) -> Result<Vec<(&'a str, Value<'a>)>, FormatError> {
         let table = self
             .value
             .get_ref()
@@ -404,7 +481,7 @@ impl<'a> Value<'a> {
     }
 
     /// Reads a single value or a non-empty list of values.
-    pub(crate) fn one_or_more<T>(
+    pub fn one_or_more<T>(
         &self,
         read: impl Fn(&Value<'a>) -> Result<T, FormatError>,
     ) -> Result<Vec<T>, FormatError> {
@@ -418,35 +495,39 @@ impl<'a> Value<'a> {
     }
 
     /// Iterates over the names from [`Table::declare_hosts`].
-    pub(crate) fn hosts(&self) -> impl Iterator<Item = &'a String> {
+    pub fn hosts(&self) -> impl Iterator<Item = &'a String> {
         self.source.hosts.get().into_iter().flatten()
     }
 
     /// Returns the target that `[names]` gives to `name`, ignoring case.
-    pub(crate) fn alias(&self, name: &str) -> Option<&'a str> {
+    pub fn alias(&self, name: &str) -> Option<&'a str> {
         let mut aliases = self.source.aliases.get()?.iter();
         Some(&aliases.find(|(it, _)| it.eq_ignore_ascii_case(name))?.1)
     }
 
-    pub(crate) fn is_bool(&self) -> bool {
+    /// Whether the value is `true` or `false`.
+    pub fn is_bool(&self) -> bool {
         self.value.get_ref().is_bool()
     }
 
-    pub(crate) fn is_table(&self) -> bool {
+    /// Whether the value is a table.
+    pub fn is_table(&self) -> bool {
         self.value.get_ref().is_table()
     }
 
-    pub(crate) fn is_list(&self) -> bool {
+    /// Whether the value is a list.
+    pub fn is_list(&self) -> bool {
         self.value.get_ref().is_array()
     }
 
-    pub(crate) fn is_str(&self) -> bool {
+    /// Whether the value is a string.
+    pub fn is_str(&self) -> bool {
         self.value.get_ref().is_str()
     }
 
     /// Reads a duration of up to a year, such as `250us`, `40ms`, `5s`, `2m` or `1h`, in
     /// microseconds.
-    pub(crate) fn duration_us(&self) -> Result<u64, FormatError> {
+    pub fn duration_us(&self) -> Result<u64, FormatError> {
         let (text, us) = self.time()?;
         match us {
             0..=YEAR_US => Ok(us),
@@ -474,10 +555,14 @@ impl<'a> Value<'a> {
     }
 
     /// Reads a duration in whole milliseconds from 1 ms to an hour, as server settings require.
-    pub(crate) fn duration_ms(&self) -> Result<u32, FormatError> {
+    pub fn duration_ms(&self) -> Result<u32, FormatError> {
         let (text, us) = self.time()?;
         let (ms, rest) = (us / 1_000, us % 1_000);
-        if rest > 0 || !(1..=HOUR_MS).contains(&ms) {
+        let is_valid = match self.is_in_script() {
+            true => u32::try_from(ms).is_ok(),
+            false => rest == 0 && (1..=HOUR_MS).contains(&ms),
+        };
+        if !is_valid {
             return Err(self.error(format!(
                 "`{}` is \"{text}\"; it must be whole milliseconds, from 1ms to 1h",
                 self.key
@@ -487,11 +572,12 @@ impl<'a> Value<'a> {
     }
 
     /// Reads a range such as `["1ms", "5ms"]`, or one duration for both ends, in microseconds.
-    pub(crate) fn range_us(&self) -> Result<(u64, u64), FormatError> {
+    pub fn range_us(&self) -> Result<(u64, u64), FormatError> {
         if self.is_str() {
             return self.duration_us().map(|d| (d, d));
         }
         match self.list()?.as_slice() {
+            [both] if self.is_in_script() => both.range_us(),
             [low, high] => {
                 let (low, high) = (low.duration_us()?, high.duration_us()?);
                 if low > high {
@@ -511,8 +597,13 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Reads one of `words`.
+    pub fn keyword(&self, words: &[&'static str]) -> Result<&'static str, FormatError> {
+        self.word(&Vec::from_iter(words.iter().map(|word| (*word, *word))))
+    }
+
     /// Reads one of the keywords in `words` and returns its value.
-    pub(crate) fn word<T: Copy>(&self, words: &[(&'static str, T)]) -> Result<T, FormatError> {
+    pub fn word<T: Copy>(&self, words: &[(&'static str, T)]) -> Result<T, FormatError> {
         let found = self.str()?;
         match words.iter().find(|(word, _)| *word == found) {
             Some((_, value)) => Ok(*value),

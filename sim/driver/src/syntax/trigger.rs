@@ -1,17 +1,16 @@
 //! Reads and writes triggers, which determine when a fault fires or an operation is issued:
 //! `at = "5s"`, `after = "label"` with `delay`, or `when = { send = "NEWLEADER", … }`.
 
-use super::key_names::KeyNames;
 use super::reader::{FormatError, Table, Value};
 use super::target;
-use zabsim_driver::internal::syntax;
-use zabsim_simulator::internal::spec::{EventPattern, Trigger};
+use zabsim_simulator::internal::spec::{EventPattern, Target, Trigger};
 use zabsim_simulator::internal::{DISK_OPS, MESSAGES, NOTES};
 use zabsim_types::Time;
+use zabsim_types::text::{duration as duration_text, quoted};
 
 /// The event keys of `when`, exactly one of which must be present. `told` is the former name of
 /// `notification`.
-pub(super) const EVENTS: &[&str] = &[
+pub const EVENTS: &[&str] = &[
     "send",
     "receive",
     "disk",
@@ -23,7 +22,7 @@ pub(super) const EVENTS: &[&str] = &[
 ];
 
 /// Reads the trigger from the table of a fault or an operation.
-pub(super) fn read(table: &Table<'_>) -> Result<Trigger, FormatError> {
+pub fn read(table: &Table<'_>) -> Result<Trigger, FormatError> {
     let (at, when, after) = (table.get("at"), table.get("when"), table.get("after"));
     match (at, when, after) {
         (Some(at), None, None) => Ok(Trigger::At(Time(at.duration_us()?))),
@@ -43,7 +42,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<Trigger, FormatError> {
 }
 
 /// Returns the trigger's `after` value, for locating an error.
-pub(super) fn after<'a>(table: &Table<'a>) -> Result<Value<'a>, FormatError> {
+pub fn after<'a>(table: &Table<'a>) -> Result<Value<'a>, FormatError> {
     match table.get("when") {
         Some(when) => when.table("`when`")?.require("after"),
         None => table.require("after"),
@@ -67,7 +66,7 @@ fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
     let filter = |key| table.get(key).map(|v| target::read(&v)).transpose();
     let event = match kind {
         "send" | "receive" => {
-            let message = value.word(&keywords(MESSAGES))?.to_string();
+            let message = value.keyword(MESSAGES)?.to_string();
             let (from, to) = (filter("from")?, filter("to")?);
             match kind {
                 "send" => EventPattern::Send { message, from, to },
@@ -75,7 +74,7 @@ fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
             }
         }
         "disk" => {
-            let op = value.word(&keywords(DISK_OPS))?.to_string();
+            let op = value.keyword(DISK_OPS)?.to_string();
             let file = table
                 .get("file")
                 .map(|v| v.str().map(String::from))
@@ -92,7 +91,11 @@ fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
             at: filter("server")?,
         },
         "note" => EventPattern::Note {
-            note: value.word(&notes())?.into(),
+            // A test's own code can reach further marks.
+            note: match value.is_in_script() {
+                true => value.str()?.into(),
+                false => value.keyword(&notes())?.into(),
+            },
             at: filter("server")?,
         },
         _ => {
@@ -121,20 +124,89 @@ fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
     })
 }
 
-/// Pairs each name with itself, as [`Value::word`] requires.
-fn keywords(names: &[&'static str]) -> Vec<(&'static str, &'static str)> {
-    names.iter().map(|name| (*name, *name)).collect()
-}
-
 /// The values that `when = { note = … }` accepts: the events that servers report, and the coverage
 /// marks.
-pub(super) fn notes() -> Vec<(&'static str, &'static str)> {
+pub fn notes() -> Vec<&'static str> {
     let marks = zabsim_simulator::internal::marks();
     let marks = marks.iter().map(|(name, _)| *name);
-    keywords(&NOTES.iter().copied().chain(marks).collect::<Vec<_>>())
+    NOTES.iter().copied().chain(marks).collect()
 }
 
-/// Appends the lines of a trigger in the form that `read` accepts.
-pub(super) fn write(trigger: &Trigger, names: KeyNames, out: &mut String) {
-    syntax::trigger(trigger, names.pick("notification", "told"), out);
+/// Appends the lines of a trigger. `notification_key` is `notification` or its former name.
+pub fn write(trigger: &Trigger, notification_key: &str, out: &mut String) {
+    match trigger {
+        Trigger::At(at) => out.push_str(&format!("at = \"{}\"\n", duration_text(at.0))),
+        Trigger::After { label, delay_us } => {
+            out.push_str(&format!(
+                "after = {}\ndelay = \"{}\"\n",
+                quoted(label),
+                duration_text(*delay_us)
+            ));
+        }
+        Trigger::On {
+            event,
+            nth,
+            not_before,
+            after,
+        } => {
+            let mut keys = pattern_keys(event, notification_key);
+            if *nth != 1 {
+                keys.push(format!("nth = {nth}"));
+            }
+            if not_before.0 != 0 {
+                keys.push(format!("not_before = \"{}\"", duration_text(not_before.0)));
+            }
+            if let Some(after) = after {
+                keys.push(format!("after = {}", quoted(after)));
+            }
+            out.push_str(&format!("when = {{ {} }}\n", keys.join(", ")));
+        }
+    }
+}
+
+/// Formats an event pattern as the `key = value` entries of `when`.
+fn pattern_keys(event: &EventPattern, notification_key: &str) -> Vec<String> {
+    let mut keys = Vec::new();
+    let filter = |key: &str, target: &Option<Target>, keys: &mut Vec<String>| {
+        if let Some(target) = target {
+            keys.push(format!("{key} = {}", target::write(target)));
+        }
+    };
+    match event {
+        EventPattern::Send { message, from, to } => {
+            keys.push(format!("send = {}", quoted(message)));
+            filter("from", from, &mut keys);
+            filter("to", to, &mut keys);
+        }
+        EventPattern::Receive { message, from, to } => {
+            keys.push(format!("receive = {}", quoted(message)));
+            filter("from", from, &mut keys);
+            filter("to", to, &mut keys);
+        }
+        EventPattern::Disk { op, file, at } => {
+            keys.push(format!("disk = {}", quoted(op)));
+            if let Some(file) = file {
+                keys.push(format!("file = {}", quoted(file)));
+            }
+            filter("server", at, &mut keys);
+        }
+        EventPattern::Note { note, at } => {
+            keys.push(format!("note = {}", quoted(note)));
+            filter("server", at, &mut keys);
+        }
+        EventPattern::Site {
+            site,
+            is_before,
+            at,
+        } => {
+            keys.push(format!("site = {}", quoted(site)));
+            keys.extend(is_before.then(|| "before = true".to_string()));
+            filter("server", at, &mut keys);
+        }
+        EventPattern::Reply { client } => keys.push(format!("reply = {}", client.unwrap_or(0))),
+        EventPattern::Notified { client } => {
+            keys.push(format!("{notification_key} = {}", client.unwrap_or(0)));
+        }
+    }
+    keys
 }

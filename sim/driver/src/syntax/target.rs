@@ -1,11 +1,10 @@
 //! Reads and writes fault targets, such as `leader`, `s3`, `random-2` or a list of them.
 
-pub(super) use syntax::target as write;
-
+use super::did_you_mean;
 use super::reader::{FormatError, Value};
-use zabsim_driver::internal::syntax;
 use zabsim_simulator::internal::spec::{HostTarget, Target};
-use zabsim_support::suggest::did_you_mean;
+use zabsim_types::ServerId;
+use zabsim_types::text::quoted;
 
 /// The target names with their descriptions, for errors and `zabsim list`.
 pub const TARGETS: &[(&str, &str)] = &[
@@ -54,7 +53,8 @@ pub const TARGETS: &[(&str, &str)] = &[
     ),
 ];
 
-pub(super) fn read(value: &Value<'_>) -> Result<Target, FormatError> {
+/// Reads a target or a list of them.
+pub fn read(value: &Value<'_>) -> Result<Target, FormatError> {
     if value.is_list() {
         let targets: Vec<_> = value.list()?.iter().map(read).collect::<Result<_, _>>()?;
         return match targets.len() {
@@ -63,13 +63,11 @@ pub(super) fn read(value: &Value<'_>) -> Result<Target, FormatError> {
         };
     }
     let text = value.str()?;
-    let program = |text: &str| {
-        value
-            .hosts()
-            .find(|name| *name == text)
-            .map(|name| HostTarget::Program(name.clone()).into())
+    let program = |name: &str| {
+        let is_known = value.is_in_script() || value.hosts().any(|host| host == name);
+        is_known.then(|| HostTarget::Program(name.into()).into())
     };
-    let find = |text| syntax::parse_target(text).or_else(|| program(text));
+    let find = |text| parse(text).or_else(|| program(text));
     find(text)
         .or_else(|| find(value.alias(text)?))
         .ok_or_else(|| {
@@ -89,4 +87,70 @@ pub(super) fn read(value: &Value<'_>) -> Result<Target, FormatError> {
                 allowed.join(", ")
             ))
         })
+}
+
+/// Parses a target, except for the bare name of a program. Returns `None` for other text.
+fn parse(text: &str) -> Option<Target> {
+    if let Some(hosts) = HostTarget::parse(text) {
+        return Some(hosts.into());
+    }
+    let numbered = |prefix: &str| {
+        text.strip_prefix(prefix)?
+            .parse::<u8>()
+            .ok()
+            .filter(|n| *n > 0)
+    };
+    Some(match text {
+        "leader" => Target::Leader,
+        "deposed" => Target::Deposed,
+        "follower" => Target::AnyFollower,
+        "learner" => Target::Learner,
+        "sender" => Target::Sender,
+        "receiver" => Target::Receiver,
+        "majority" => Target::Majority,
+        "minority" => Target::Minority,
+        "all" => Target::All,
+        "rest" => Target::Rest,
+        _ => {
+            if let Some(n) = numbered("s") {
+                Target::Server(ServerId(n))
+            } else if let Some(n) = numbered("follower-") {
+                Target::Follower(n)
+            } else if let Some(n) = numbered("observer-") {
+                Target::Observer(n)
+            } else {
+                Target::Random(numbered("random-")?)
+            }
+        }
+    })
+}
+
+/// Formats a target.
+pub fn write(target: &Target) -> String {
+    match target {
+        Target::Server(id) => format!("\"{id}\""),
+        Target::Leader => "\"leader\"".into(),
+        Target::Deposed => "\"deposed\"".into(),
+        Target::Follower(n) => format!("\"follower-{n}\""),
+        Target::AnyFollower => "\"follower\"".into(),
+        Target::Observer(n) => format!("\"observer-{n}\""),
+        Target::Learner => "\"learner\"".into(),
+        Target::Sender => "\"sender\"".into(),
+        Target::Receiver => "\"receiver\"".into(),
+        Target::Majority => "\"majority\"".into(),
+        Target::Minority => "\"minority\"".into(),
+        Target::All => "\"all\"".into(),
+        Target::Rest => "\"rest\"".into(),
+        Target::Random(n) => format!("\"random-{n}\""),
+        Target::Several(targets) => write_list(targets),
+        Target::Hosts(HostTarget::Program(name)) if parse(name).is_none() => quoted(name),
+        Target::Hosts(hosts) => quoted(&hosts.to_string()),
+    }
+}
+
+pub(super) fn write_list(targets: &[Target]) -> String {
+    format!(
+        "[{}]",
+        targets.iter().map(write).collect::<Vec<_>>().join(", ")
+    )
 }

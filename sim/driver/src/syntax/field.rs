@@ -1,14 +1,24 @@
 //! Converts the typed fields of faults and settings to and from TOML.
 
-pub(super) use zabsim_driver::internal::syntax::{UNSYNCED, field as write, range};
-
-use super::reader::{FormatError, Value};
+use super::reader::{FormatError, Table, Value};
 use super::target;
-use zabsim_simulator::internal::spec::Target;
 use zabsim_simulator::internal::spec::fields::Field;
+use zabsim_simulator::internal::spec::settings::Setting;
+use zabsim_simulator::internal::spec::{Plan, Target, Unsynced};
+use zabsim_types::text::{duration as duration_text, quoted};
+
+/// The keywords of a crash's `unsynced` key, which selects what happens to unsynced writes. If a
+/// value has several keywords, the first is written.
+pub const UNSYNCED: [(&str, Unsynced); 5] = [
+    ("random", Unsynced::Drawn),
+    ("drawn", Unsynced::Drawn),
+    ("lost", Unsynced::Lost),
+    ("kept", Unsynced::Kept),
+    ("torn", Unsynced::Torn),
+];
 
 /// Parses `value` according to the field's type and stores it.
-pub(super) fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatError> {
+pub fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatError> {
     match field {
         Field::Servers(to) | Field::OtherEnd(to) => *to = target::read(value)?,
         Field::MaybeServers(to) => *to = Some(target::read(value)?),
@@ -21,13 +31,24 @@ pub(super) fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatErro
         Field::Number(to, bounds) => to.set(value.int(*bounds.start(), *bounds.end())?),
         Field::Flag(to) => *to = value.bool()?,
         Field::Unsynced(to) => *to = value.word(&UNSYNCED)?,
-        Field::Word(to, words) => {
-            let words: Vec<(&str, &str)> = words.iter().map(|word| (*word, *word)).collect();
-            to.set(value.word(&words)?);
-        }
+        Field::Word(to, words) => to.set(value.keyword(words)?),
         Field::File(to) => *to = Some(value.str()?.into()),
         Field::Date(to) => *to = Some(value.date()?),
         Field::Text(to) => *to = Some(value.str()?.into()),
+    }
+    Ok(())
+}
+
+/// Applies those of the `settings` that `table` has.
+pub fn read_settings(
+    table: &Table<'_>,
+    settings: &[Setting],
+    plan: &mut Plan,
+) -> Result<(), FormatError> {
+    for setting in settings {
+        if let Some(value) = table.get(setting.key) {
+            read((setting.of)(plan), &value)?;
+        }
     }
     Ok(())
 }
@@ -86,4 +107,39 @@ pub(super) fn programs(value: &Value<'_>) -> Result<Option<Vec<String>>, FormatE
     }
     let names = names.iter().map(|name| name.str().map(String::from));
     names.collect::<Result<_, _>>().map(Some)
+}
+
+/// Formats the field's value, or returns `None` if the field is unset.
+pub fn write(field: &Field<'_>) -> Option<String> {
+    let list = |items: Vec<String>| format!("[{}]", items.join(", "));
+    let time = |us: u64| format!("\"{}\"", duration_text(us));
+    Some(match field {
+        Field::Servers(target) | Field::OtherEnd(target) => target::write(target),
+        Field::MaybeServers(target) => target::write(target.as_ref()?),
+        Field::Groups(groups) => list(
+            groups
+                .iter()
+                .map(|group| target::write_list(group))
+                .collect(),
+        ),
+        Field::Clients(clients, _) if clients.is_empty() => "\"any\"".into(),
+        Field::Clients(clients, _) => format!("{clients:?}"),
+        Field::Programs(names) if names.is_empty() => "\"any\"".into(),
+        Field::Programs(names) => list(names.iter().map(|name| quoted(name)).collect()),
+        Field::Micros(us) => time(**us),
+        Field::Millis(ms) => time(u64::from(**ms) * 1_000),
+        Field::Range(ends) => range(**ends),
+        Field::Number(number, _) => number.get().to_string(),
+        Field::Flag(flag) => flag.to_string(),
+        Field::Unsynced(unsynced) => quoted(UNSYNCED.iter().find(|(_, one)| one == *unsynced)?.0),
+        Field::Word(value, _) => quoted(value.word()),
+        Field::File(text) => quoted(text.as_deref()?),
+        Field::Date(date) => quoted(&date.as_ref()?.to_string()),
+        Field::Text(text) => quoted(text.as_deref()?),
+    })
+}
+
+/// Formats a range of microseconds as a pair of durations.
+pub fn range((low, high): (u64, u64)) -> String {
+    format!("[\"{}\", \"{}\"]", duration_text(low), duration_text(high))
 }

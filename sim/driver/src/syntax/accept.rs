@@ -1,10 +1,10 @@
 //! Reads and writes `[[accept]]`, the violations that do not fail a run.
 
-use super::reader::{FormatError, Table, Value};
+use super::reader::{FormatError, Table, Value, read_script};
 use zabsim_types::internal::circumstances::Acceptance;
 
 /// Reads the entries of the scenario `top`.
-pub(super) fn read(top: &Table<'_>) -> Result<Vec<Acceptance>, FormatError> {
+pub fn read(top: &Table<'_>) -> Result<Vec<Acceptance>, FormatError> {
     match top.get("accept") {
         Some(entries) if !top.has("program") => Err(entries.error(
             "[[accept]] applies only to programs\n\
@@ -15,17 +15,27 @@ pub(super) fn read(top: &Table<'_>) -> Result<Vec<Acceptance>, FormatError> {
     }
 }
 
+/// Parses the TOML of a Cargo test, which has only `[[accept]]` tables.
+pub fn parse_accepted(text: &str) -> Result<Vec<Acceptance>, String> {
+    read_script(text.trim_start_matches('\u{feff}'), |top| {
+        let entries = top.list("accept", read_entry)?;
+        top.finish().map(|()| entries)
+    })
+}
+
 fn read_entry(value: &Value<'_>) -> Result<Acceptance, FormatError> {
     let table = value.table("[[accept]]")?;
-    let fields = table.get("violation").map(|it| it.entries()).transpose()?;
+    let fields = table
+        .get("violation")
+        .map(|fields| fields.entries())
+        .transpose()?;
     let fields = fields.into_iter().flatten();
     let fields = fields.map(|(key, value)| Ok((key.to_string(), value.str()?.to_string())));
-    let when = table.get("when").map(|it| it.str()).transpose()?;
     let entry = Acceptance {
         property: table.require("property")?.str()?.into(),
         violation: fields.collect::<Result<_, FormatError>>()?,
-        when: when.map(String::from),
-        explained_by: super::texts::strings(&table, "explained_by")?,
+        when: table.optional("when", Value::string)?,
+        explained_by: table.list("explained_by", Value::string)?,
         reason: table.require("reason")?.str()?.into(),
     };
     table.finish()?;
@@ -33,6 +43,7 @@ fn read_entry(value: &Value<'_>) -> Result<Acceptance, FormatError> {
     Ok(entry)
 }
 
-pub(super) fn write(entries: &[Acceptance]) -> String {
-    String::from_iter(entries.iter().map(|it| format!("\n{}", it.to_toml())))
+/// Formats the entries as tables, each after an empty line.
+pub fn write(entries: &[Acceptance]) -> String {
+    String::from_iter(entries.iter().map(|entry| format!("\n{}", entry.to_toml())))
 }
