@@ -63,9 +63,22 @@ class Command(FrontEnd):
         """)
         chosen = {name: it.strip() for name, it in variables.items() if it}
         chosen = {"SEED": chosen["SEED"]} if "SEED" in chosen else chosen or {"SEEDS": "1..3"}
+        return [os.environ["ZABSIM"], *self.arguments(chosen), "test.toml"]
+
+    def arguments(self, chosen):
         name = ["campaign", "--no-shrink"] if "FOR" in chosen else ["run"]
-        options = [f"--{name.lower()}={it}" for name, it in chosen.items()]
-        return [os.environ["ZABSIM"], *name, "test.toml", *options]
+        return [*name, *(f"--{name.lower()}={it}" for name, it in chosen.items())]
+
+
+class Campaign(Command):
+    """A campaign has only ranges of seeds."""
+
+    skipped = (6, "a host skipped the test")
+
+    def arguments(self, chosen):
+        if seed := chosen.pop("SEED", None):
+            chosen["SEEDS"] = f"{seed}..{seed}"
+        return super().arguments({"FOR": "1h"} | chosen)
 
 
 class Cargo(FrontEnd):

@@ -1,4 +1,4 @@
-"""One table of cases, which the command, Cargo, pytest, JUnit and Go must all decide alike."""
+"""One table of cases, which the command, campaigns, Cargo, pytest, JUnit and Go decide alike."""
 
 import os
 import re
@@ -9,12 +9,12 @@ import time
 from pathlib import Path
 
 import pytest
-from front_ends import Cargo, Command, Go, JUnit, Pytest, tool
+from front_ends import Campaign, Cargo, Command, Go, JUnit, Pytest, tool
 from machine import descendants, wait_for
 
 ENDLESS = "1..1000000000"
 COMMIT = "000000000000002a" + "f" * 24
-FORTY_TWO = r"(?i)seed[ =]+42\b"
+FORTY_TWO = r"(?i)seed[ =]+(42|0x0*2a)\b"
 
 # The behavior, the ZABSIM_ variables, the outcome, and a pattern of the output. Each behavior
 # declares three seeds. The error of Untested has the number of runs.
@@ -37,13 +37,13 @@ CASES = {
     "all skipped": ("Skips", {}, "skipped", "no GPU"),
     "some skipped": ("MaySkip", {"SEEDS": "1..12"}, "passed", r"skipped \d+ of 12 seeds: .*no GPU"),
     "warning": ("Passes", {}, "passed", "in all 3 runs, no program connected"),
-    "untested property": ("Untested", {}, "failed", "in all 3 runs, no claim was held"),
+    "untested property": ("Untested", {}, "failed", r"in all 3 runs(,| of \S+) no claim was held"),
     "untested with one seed": ("Untested", {"SEED": "1"}, "passed", "no claim was held"),
 }
 
 
 @pytest.fixture(scope="module", params=[
-    Command, Cargo, Pytest, Go, pytest.param(JUnit, marks=pytest.mark.slow),
+    Command, Campaign, Cargo, Pytest, Go, pytest.param(JUnit, marks=pytest.mark.slow),
 ])
 def front_end(request, tmp_path_factory):
     directory = tmp_path_factory.mktemp("front-end") / "project"
@@ -61,6 +61,36 @@ def test_case(front_end, case):
     behavior, variables, expected, pattern = CASES[case]
     outcome, output = run(front_end, behavior, variables)
     assert outcome == expected and re.search(pattern, output), output
+
+
+@pytest.mark.parametrize("kind", [Command, Campaign])
+def test_the_reports_of_hosts_count_for_the_set(kind, tmp_path):
+    front_end = kind(shutil.copytree(Path(__file__).with_name("behaviors"), tmp_path / "project"))
+    commands = [front_end.command("Remarks", {})]
+    if kind is Campaign:
+        zabsim, first = commands[0][0], "campaigns/001"
+        commands += [[zabsim, "campaign", "--resume", "--out", first], [zabsim, "merge", first]]
+    for command in commands:
+        ended = subprocess.run(command, cwd=front_end.directory, capture_output=True, text=True)
+        output = ended.stdout + ended.stderr
+        assert ended.returncode == 1 and '"entered"' not in output, output
+        for part in ['claim "lock" was never entered', "raised KeyError", "a host's warning"]:
+            assert part in output, output
+
+
+def test_a_search_fails_if_no_host_reaches_the_test(tmp_path):
+    project = shutil.copytree(Path(__file__).with_name("behaviors"), tmp_path / "project")
+    zabsim = Command(project).command("MayStart", {})[0]
+    # The search begins only after a declared seed has passed, and half of the seeds do.
+    for seed in range(1, 20):
+        command = [zabsim, "test", "test.toml", "--events=1", f"--seeds={seed}", "--out=out",
+                   "--hosts-report-progress"]
+        with subprocess.Popen(command, cwd=project, env=os.environ | {"ZABSIM_FOR": "20s"},
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+            events = process.stdout.read()
+        if (project / "out/campaign").exists():
+            break
+    assert process.returncode == 1 and "never-started" in events and "Campaign " in events, events
 
 
 def test_several_failures(front_end):

@@ -66,6 +66,7 @@ pub(super) fn record(
     record.missed = checklist.missed(finished);
     record.downtime.clone_from(&report.downtime);
     record.new.warnings.clone_from(&result.warnings);
+    record.new.remarks.clone_from(&result.remarks);
     for (program, sites) in std::mem::take(&mut finished.captured.fault_coverage.0) {
         let key = program_key(&program, &report.scenario);
         record.new.coverage.0.insert(key, sites);

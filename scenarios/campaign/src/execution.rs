@@ -158,6 +158,8 @@ impl Campaign {
         record.new.programs = known
             .programs
             .unrecorded(&run.uses, &self.spec.scenarios, dir);
+        let identity = &self.header_index.identities[record.scenario];
+        (self.totals.unexercised).keep_new(identity, &mut record.new.remarks);
         // Write the scenario first, so that a killed campaign can reproduce each journaled failure.
         let describe = || self.header_index.describe(&record, dir);
         if let Some(derived) = record.derived

@@ -6,6 +6,7 @@
 use super::program_versions::ProgramVersions;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use zabsim_driver::internal::Remarks;
 use zabsim_simulator::internal::account::{ReportedWarnings, Warning};
 use zabsim_types::internal::fault_coverage::FaultCoverage;
 
@@ -25,6 +26,9 @@ pub(super) struct Findings {
     pub(super) coverage: FaultCoverage,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) warnings: Vec<Warning>,
+    /// The hosts' reports to the driver. They are new if no earlier run of the scenario had them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) remarks: Remarks,
     /// Warnings that are shown without the name of the run.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) notes: BTreeSet<String>,
@@ -41,12 +45,13 @@ impl Findings {
         self.warnings
             .sort_by(|one, other| one.message.cmp(&other.message));
         self.warnings.dedup();
+        self.remarks.merge(&other.remarks);
         self.notes.extend(other.notes);
         self.programs.merge(&other.programs);
     }
 }
 
-/// The sum of a campaign's findings, except for its states.
+/// The sum of a campaign's findings, except for its states and remarks.
 #[derive(Debug, Default)]
 pub(super) struct FindingTotals {
     pub(super) coverage: FaultCoverage,

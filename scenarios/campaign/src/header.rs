@@ -13,7 +13,7 @@ use zabsim_runner::internal::version::COMMIT;
 use zabsim_simulator::internal::ProgramSpec;
 
 /// The format version of new journals.
-pub(super) const JOURNAL_SCHEMA: u32 = 6;
+pub(super) const JOURNAL_SCHEMA: u32 = 7;
 
 /// The definition of a campaign, and the header of its journal.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -46,6 +46,9 @@ pub struct Header {
     /// Whether the campaign derives runs from earlier ones.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) is_guided: bool,
+    /// Whether a run fails unless a host reports that its test started.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) hosts_report_progress: bool,
     /// The findings that an earlier release stored outside the journal, without their runs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) inherited: Findings,
@@ -87,6 +90,7 @@ impl Header {
             probes: marks.map(|(name, _)| name.to_string()).collect(),
             subjects: subjects.unwrap_or(0),
             is_guided: false,
+            hosts_report_progress: false,
             inherited: Findings::default(),
         }
     }

@@ -114,6 +114,7 @@ impl Hunt {
         let observe = |run: &mut Executed| locked().record_run(self, &run.record);
         let config = WorkerConfig {
             has_checkpoints: true,
+            hosts_report_progress: false,
             scenarios: vec![self.subject.clone()],
             corpus: None,
             jobs: self.jobs,

@@ -191,7 +191,7 @@ impl Campaign {
     /// line.
     fn open(
         options: &CampaignOptions,
-        is_guided: bool,
+        mode: lifecycle::Mode<'_>,
         dir: &Directory,
     ) -> Result<(Campaign, Vec<String>), String> {
         let path = dir.journal();
@@ -204,14 +204,14 @@ impl Campaign {
             (true, true) => Campaign::resume(options, dir),
             // Even with `--resume` there may be no journal, if the earlier process was killed
             // before it created the journal.
-            (false, _) => Campaign::begin(options, is_guided, dir).map(|begun| (begun, Vec::new())),
+            (false, _) => Campaign::begin(options, mode, dir).map(|begun| (begun, Vec::new())),
         }
     }
 
     /// Starts a new campaign: takes a snapshot of the corpus and creates the journal.
     fn begin(
         options: &CampaignOptions,
-        is_guided: bool,
+        mode: lifecycle::Mode<'_>,
         dir: &Directory,
     ) -> Result<Campaign, String> {
         let path = &dir.journal();
@@ -252,7 +252,8 @@ impl Campaign {
             }
             None => None,
         };
-        spec.is_guided = is_guided;
+        spec.is_guided = mode.is_guided;
+        spec.hosts_report_progress = mode.hosts_report_progress;
         let journal = Journal::begin(path, &spec)?;
         let mut totals = Totals::at(&dir.path);
         corpus

@@ -23,11 +23,13 @@ pub fn run_campaign(
 /// `on_failure` receives each distinct failure when it is found.
 pub fn run_for_test(
     options: &CampaignOptions,
+    hosts_report_progress: bool,
     stop: &Stop,
     on_failure: &mut dyn FnMut(&NewFailure),
 ) -> Result<CampaignEnd, String> {
     let mode = Mode {
         stop: Some(stop),
+        hosts_report_progress,
         ..Mode::of(options, true)
     };
     run_with(options, mode, &mut std::io::sink(), on_failure).map(|(ended, _)| ended)
@@ -40,6 +42,8 @@ pub(super) struct Mode<'a> {
     pub(super) has_checkpoints: bool,
     /// Whether a new campaign is guided. A resumed one keeps its setting.
     pub(super) is_guided: bool,
+    /// The [`Header::hosts_report_progress`](super::Header) of a new campaign.
+    pub(super) hosts_report_progress: bool,
     /// The flag that stops the campaign. With `None`, the campaign installs signal handlers.
     pub(super) stop: Option<&'a Stop>,
 }
@@ -50,6 +54,7 @@ impl Mode<'_> {
         Mode {
             has_checkpoints,
             is_guided,
+            hosts_report_progress: false,
             stop: None,
         }
     }
@@ -74,7 +79,7 @@ pub(super) fn run_with(
         Some(path) => Directory::open(path)?,
         None => Directory::numbered(options.resume)?,
     };
-    let mut campaign = match Campaign::open(options, mode.is_guided, &dir) {
+    let mut campaign = match Campaign::open(options, mode, &dir) {
         Ok((campaign, damaged)) => {
             for line in damaged {
                 let _ = writeln!(log, "warning: {line}");
@@ -98,6 +103,7 @@ pub(super) fn run_with(
         memory_mib: options.memory_mib,
         test_failures: options.plants.clone(),
         has_checkpoints: mode.has_checkpoints,
+        hosts_report_progress: campaign.spec.hosts_report_progress,
     };
     let finished_remark = campaign.already_finished_remark(options);
     if options.resume && finished_remark.is_none() {

@@ -60,6 +60,7 @@ impl<'a> ShrinkRuns<'a> {
             memory_mib,
             test_failures: Vec::new(),
             has_checkpoints: true,
+            hosts_report_progress: false,
         };
         ShrinkRuns::new(&config, stop, Deadline::default())
     }

@@ -42,7 +42,7 @@ pub struct Totals {
     pub(super) failed: FailedRuns,
     pub(super) findings: FindingTotals,
     /// The parts of each scenario that no run has exercised.
-    unexercised: Unexercised,
+    pub(super) unexercised: Unexercised,
     /// How often each coverage mark was reached.
     marks: BTreeMap<Arc<str>, u64>,
     /// The pairs of distinct marks that some run reached together.
@@ -203,6 +203,7 @@ impl Totals {
         cut_short: Option<String>,
         campaign_dir: &Path,
     ) -> Results {
+        let untested = self.unexercised.conclude();
         Results {
             summary: Summary {
                 cut_short,
@@ -217,11 +218,11 @@ impl Totals {
             },
             warnings: Warnings {
                 untested: [
-                    self.unexercised.warnings(),
+                    untested.warnings,
                     unmatched_entries(&self.properties.accepted, &BTreeMap::new()),
                 ]
                 .concat(),
-                untested_scenarios: self.unexercised.untested(),
+                untested_scenarios: Vec::from_iter(untested.scenarios),
                 runs: self.findings.warnings.clone(),
             },
         }
@@ -340,7 +341,7 @@ impl Totals {
             last: seed_text(seen.highest_seed),
         });
         let mut failures = self.failed.summarize(campaign_dir);
-        failures.extend(self.unexercised.failures());
+        failures.extend(self.unexercised.conclude().failures);
         failures.sort_by(|a, b| (b.runs, &a.fingerprint).cmp(&(a.runs, &b.fingerprint)));
         let marks = self.marks.iter();
         let unreached = marks.clone().filter(|(_, count)| **count == 0);

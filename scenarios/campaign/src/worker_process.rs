@@ -69,6 +69,8 @@ pub(super) struct WorkerConfig {
     pub(super) test_failures: Vec<TestFailure>,
     /// Whether runs with real processes may continue from checkpoints.
     pub(super) has_checkpoints: bool,
+    /// Whether a run fails unless a host reports that its test started.
+    pub(super) hosts_report_progress: bool,
 }
 
 /// The failure of a run that hung or aborted its worker. Such a run has no report.
@@ -253,6 +255,9 @@ impl Worker {
         }
         if let Some(corpus) = &config.corpus {
             worker.send(&Request::Corpus(corpus.clone()));
+        }
+        if config.hosts_report_progress {
+            worker.send(&Request::ExpectProgress);
         }
         worker.handshake()?;
         Ok(worker)

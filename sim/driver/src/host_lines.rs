@@ -3,6 +3,7 @@
 //! The verdict of a run does not suffice: a host can skip the test, fail it and restart, or exit
 //! with code 0 before the test has finished. `docs/internals/adapters.md` lists the lines.
 
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_simulator::internal::{ExternalInput, ProgramEnd, ProgramEvent};
 use zabsim_types::Time;
@@ -37,9 +38,10 @@ pub struct HostOutput {
     pub lines: Vec<String>,
 }
 
-/// The reports that count only for a whole set of runs.
-#[derive(Clone, Default, Debug)]
-pub(crate) struct Remarks {
+/// The reports that count only for a whole set of runs. Campaign journals store them.
+#[derive(Clone, Default, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Remarks {
     pub(crate) warnings: BTreeSet<String>,
     /// Whether each claim that a host created was also entered.
     pub(crate) claims: BTreeMap<String, bool>,
@@ -47,8 +49,34 @@ pub(crate) struct Remarks {
     pub(crate) exceptions: BTreeMap<String, bool>,
 }
 
+impl Remarks {
+    /// Adds the remarks of other runs.
+    pub fn merge(&mut self, other: &Remarks) {
+        self.warnings.extend(other.warnings.iter().cloned());
+        for (all, more) in [
+            (&mut self.claims, &other.claims),
+            (&mut self.exceptions, &other.exceptions),
+        ] {
+            for (key, is_used) in more {
+                note_use(all, key, *is_used);
+            }
+        }
+    }
+
+    /// Removes the remarks that would add nothing to the `known` ones.
+    pub(crate) fn keep_new(&mut self, known: &Remarks) {
+        self.warnings.retain(|text| !known.warnings.contains(text));
+        for (uses, known) in [
+            (&mut self.claims, &known.claims),
+            (&mut self.exceptions, &known.exceptions),
+        ] {
+            uses.retain(|key, is_used| known.get(key) < Some(is_used));
+        }
+    }
+}
+
 /// Adds `key`, which stays used once it has been.
-pub(crate) fn note_use(uses: &mut BTreeMap<String, bool>, key: &str, is_used: bool) {
+fn note_use(uses: &mut BTreeMap<String, bool>, key: &str, is_used: bool) {
     *uses.entry(key.into()).or_default() |= is_used;
 }
 

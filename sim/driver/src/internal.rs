@@ -5,14 +5,13 @@ pub use crate::deadline::{Deadline, parse_time_limit};
 pub use crate::derive::{Derivable, Moves, logarithmic_us};
 pub use crate::error::Error;
 pub use crate::groups::{Example, Group, Groups};
-pub use crate::host_lines::{HostOutput, Skip};
+pub use crate::host_lines::{HostOutput, Remarks, Skip};
 pub use crate::pool::{Job, STACK_BYTES, Worker, cores, in_order, map};
 pub use crate::result::{Failure, Outcome, Reason, RunResult};
 pub use crate::seeds::{
     SEED_VARIABLE, Seeds, Selection, VERIFY_VARIABLE, Variables, parse_open_range,
 };
 pub use crate::set::{Event, Options, Purpose, Test, run_set};
-pub use crate::skips::Skips;
 pub use crate::subject::Subject;
 pub use crate::symptoms::{Symptom, Symptoms, fingerprint_of};
 pub use crate::tally::{SetOutcome, Summary, Tally};

@@ -24,7 +24,6 @@ mod result;
 mod seeds;
 mod set;
 mod shrink;
-mod skips;
 mod subject;
 mod symptoms;
 mod syntax;

@@ -24,7 +24,8 @@ pub struct RunResult {
     pub has_used_checkpoint: bool,
     /// The reason why the run could not take a checkpoint, if it tried in vain.
     pub checkpoint_refusal: Option<String>,
-    pub(crate) remarks: Remarks,
+    /// The reports of the hosts that count only for the set.
+    pub remarks: Remarks,
 }
 
 /// The meaning of a run for its test.

@@ -1,7 +1,7 @@
 //! The released form of a journal's header, which lists subjects as the marks `not-exercised-N`.
 
 use crate::findings::Findings;
-use crate::header::{Header, JOURNAL_SCHEMA};
+use crate::header::Header;
 use crate::seeds::{Items, Seeds, Shard};
 use crate::spec::{CampaignScenario, CorpusSnapshot, parse_scenario};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -14,6 +14,9 @@ pub(super) const SUBJECT_MARKS_MAX: usize = 60_000;
 
 /// The released schema of a campaign that is guided or has programs.
 const EXTENDED_SCHEMA: u32 = 4;
+
+/// The first schema whose lines the released types cannot describe without a conversion.
+const FIRST_CONVERTED_SCHEMA: u32 = 6;
 
 /// The definition of a campaign, and the header of its journal.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
@@ -77,7 +80,7 @@ impl CampaignSpec {
         header
             .probes
             .extend(subjects.map(|index| format!("{NOT_EXERCISED}-{index}")));
-        if header.schema == JOURNAL_SCHEMA {
+        if header.schema >= FIRST_CONVERTED_SCHEMA {
             let mut parsed = header.scenarios.iter().flat_map(parse_scenario);
             header.schema = match header.is_guided || parsed.any(|it| !it.programs.is_empty()) {
                 true => EXTENDED_SCHEMA,
@@ -124,6 +127,7 @@ impl CampaignSpec {
             probes: spec.probes,
             subjects: 0,
             is_guided: false,
+            hosts_report_progress: false,
             inherited: Findings::default(),
         }
     }

@@ -209,9 +209,9 @@ fn a_damaged_line_is_skipped_and_reported() {
 fn a_missing_header_or_unknown_schema_is_reported_with_its_line() {
     for (from, to, named) in [
         (
-            "\"schema\":6",
+            "\"schema\":7",
             "\"schema\":9",
-            ":1: written with schema 9; this build reads schemas 1 to 6",
+            ":1: written with schema 9; this build reads schemas 1 to 7",
         ),
         ("\"charter\"", "\"chapter\"", ":1: invalid journal line"),
     ] {

@@ -52,6 +52,7 @@ pub fn search_campaign(
     let mode = Mode {
         has_checkpoints: options.has_checkpoints,
         is_guided: true,
+        hosts_report_progress: false,
         stop: None,
     };
     let (mut ended, campaign) = run_with(&campaign_options, mode, log, &mut |_| {})?;

@@ -58,14 +58,14 @@ pub(super) fn run(
         shrink_for: Duration::ZERO,
         plants: Vec::new(),
     };
-    let ended = run_for_test(&options, stop, &mut |failure| {
+    let ended = run_for_test(&options, test.hosts_report_progress, stop, &mut |failure| {
         send(Message::found(&failure.summary, &failure.command));
     })?;
     let summary = &ended.results.summary;
     // The test's own seeds decide what was exercised.
     result.outcome = match summary.failures.iter().find(|it| it.check != NOT_EXERCISED) {
         Some(failure) => {
-            send(Message::Failure(describe(failure, out)));
+            send(Message::Failure(describe(failure, test, out)));
             Status::Failed
         }
         None => Status::Passed,
@@ -87,10 +87,11 @@ pub(super) fn run(
 }
 
 /// Describes a failure of the campaign in `out`. A run that hung or diverged has only a message.
-fn describe(failure: &Failure, out: &Path) -> FailedRun {
+fn describe(failure: &Failure, test: &ScenarioTest, out: &Path) -> FailedRun {
     let from_saved_run = failure.saved.as_ref().and_then(|name| {
         let saved = SavedRun::read(&out.join(name), Execution::FORBIDDEN).ok()?;
-        let result = RunResult::of(saved.seed, &saved.report, saved.inputs.as_ref(), false);
+        let (report, inputs) = (&saved.report, saved.inputs.as_ref());
+        let result = RunResult::of(saved.seed, report, inputs, test.hosts_report_progress);
         Some(FailedRun::new(
             result.failure()?,
             &saved.report,

@@ -2,8 +2,8 @@
 //!
 //! Every front end uses this module, so that a pass means the same in each. A front end lists the
 //! [`Goal`]s of a test, builds an [`Account`] for each run and merges them. A goal that every run
-//! missed is a [`Gap`], and [`Gap::is_error`] decides whether it fails the set. Campaigns store the
-//! missed goals in their journal instead of merging accounts, and apply the same rule.
+//! missed is a [`Gap`], and [`Gap::is_error`] decides whether it fails the set. Campaigns store only
+//! the missed goals in their journal.
 //!
 //! This module reads only recorded data, so a replay without the programs gives the same results.
 
@@ -85,6 +85,15 @@ impl Account {
             account.marks = marks.map(|it| (it.mark.clone(), it.count)).collect();
         }
         account
+    }
+
+    /// Returns the account of a run of which only the `gaps` were stored.
+    pub fn of_gaps(gaps: Vec<Gap>) -> Account {
+        Account {
+            runs: 1,
+            gaps,
+            ..Account::default()
+        }
     }
 
     /// Adds the aimed faults that the run tried.
