@@ -2,7 +2,7 @@
 //! scenario, which must pass once the bug is fixed.
 
 use super::Output;
-use super::cargo_test::{CargoFailure, read_record, text};
+use super::cargo_test::{CargoFailure, read_record};
 use super::saved_run::{Execution, SavedRun, reject_campaign};
 use super::scenario_setup::warn_of_credentials;
 use std::path::{Path, PathBuf};
@@ -172,7 +172,7 @@ fn adopt_test(
         failure.smallest.script.seed = Some(parse_seed(seed)?);
     }
     let (record, run) = failure.reproduce()?;
-    let (violation, own) = (text(&run["violation"]), failure.regressions());
+    let (violation, own) = (&run.violation.unwrap_or_default(), failure.regressions());
     let mut into = &arguments.into;
     if into == Path::new(REGRESSIONS) {
         into = &own;
@@ -182,7 +182,7 @@ fn adopt_test(
         .name
         .replace("::", "-")
         .replace(|it: char| !it.is_ascii_alphanumeric() && it != '-', "_");
-    let name = format!("{test}-{:.8}", text(&run["fingerprint"]));
+    let name = format!("{test}-{:.8}", run.fingerprint.unwrap_or_default());
     let target = regression_path(into, arguments.name.as_ref().unwrap_or(&name))?;
     if !target.exists() {
         let about = arguments.about.as_deref().unwrap_or(violation);

@@ -1,7 +1,7 @@
 //! `zabsim replay`: executes a saved run again and verifies that it reproduces exactly.
 
 use super::Output;
-use super::cargo_test::{CargoFailure, text};
+use super::cargo_test::CargoFailure;
 use super::saved_run::excerpt;
 use super::saved_run::{Evidence, Execution, Rerun, SavedRun, first_difference};
 use std::collections::BTreeSet;
@@ -100,13 +100,9 @@ fn replay_test(
 ) -> Result<u8, String> {
     let saved = &run.report;
     let (_, now) = failure.run(&failure.record, &saved.trace_hash)?;
-    let (hash, events, verdict) = (
-        text(&now["trace_hash"]),
-        &now["events"],
-        text(&now["verdict"]),
-    );
+    let (hash, events, verdict) = (&now.trace_hash, now.events, now.verdict.word());
     // A test's assertions are not in the trace, so its verdict can change on its own.
-    if hash == saved.trace_hash && verdict == saved.verdict.word() {
+    if *hash == saved.trace_hash && now.verdict == saved.verdict {
         output.print(&format!("same: {events} events, trace hash {hash}\n"));
         return Ok(0);
     }
@@ -115,7 +111,7 @@ fn replay_test(
          hint: the test or its input has changed; check a fix with `zabsim verify`\n",
         saved.trace_hash,
         saved.events,
-        text(&now["changes"])
+        now.changes.unwrap_or_default()
     ));
     Ok(Verdict::Diverged.exit_code())
 }

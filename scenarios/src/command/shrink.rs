@@ -1,7 +1,7 @@
 //! `zabsim shrink`: reduces a failing run to a minimal scenario. The output file always holds the
 //! best result so far, so an interruption loses nothing.
 
-use super::cargo_test::{self, CargoFailure, text};
+use super::cargo_test::{self, CargoFailure};
 use super::saved_run::{Execution, Rerun, SavedRun, campaign_circumstance, lacks_report};
 use super::scenario_setup::select_servers;
 use super::{Output, cores, options};
@@ -146,7 +146,7 @@ fn shrink_test(
         None if failure.file.ends_with(cargo::SCRIPT_FILE) => failure.file.with_file_name(MINIMAL),
         None => require_new(&failure.file, arguments).map(|()| failure.file.clone())?,
     };
-    let result = failure.ask(&cargo::Request {
+    let result: cargo::ShrinkResponse = failure.ask(&cargo::Request {
         file: cargo_test::absolute(&file)?,
         runs: arguments.budget,
         threads: arguments.jobs.map(usize::from),
@@ -157,7 +157,7 @@ fn shrink_test(
         1 => "1 fault".into(),
         count => format!("{count} faults"),
     };
-    let state = if result["minimal"] == true {
+    let state = if result.minimal {
         State::Minimal
     } else {
         State::Spent
@@ -169,12 +169,12 @@ fn shrink_test(
          Fingerprint {}\n\
          Saved      {}\n\
          Reproduce  paste this before `.simulate(`, `.check(` or `.run(`:\n{}\n",
-        text(&result["violation"]),
+        result.violation,
         size(&failure.record.script),
         size(&script),
         describe(state),
-        result["runs"],
-        text(&result["fingerprint"]),
+        result.runs,
+        result.fingerprint,
         file.display(),
         script.to_rust(),
     ));

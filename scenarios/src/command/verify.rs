@@ -3,15 +3,15 @@
 use super::cargo_test::{self, CargoFailure};
 use super::saved_run::{Execution, SavedRun};
 use super::{Output, cores};
-use serde_json::Value;
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use zabsim_campaign::internal::{read_insights, saved_run_dir};
 use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
+use zabsim_driver::internal::Verified;
 use zabsim_driver::internal::cargo::{Request, Task};
-use zabsim_driver::internal::verification_json;
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_runner::internal::divergence;
@@ -117,12 +117,12 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             failures.push((path, Failure::Scenario(failure.into())));
         }
     }
-    let (threads, mut verdicts) = (
+    let (threads, mut results) = (
         arguments.jobs.map_or_else(cores, NonZeroUsize::get),
         Vec::new(),
     );
     for (path, failure) in &failures {
-        let mut result = match failure {
+        let result = match failure {
             Failure::Scenario(failure) => {
                 verify_scenario(path, failure, arguments, threads, output)
             }
@@ -138,7 +138,7 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             Failure::Test(_) => "zabsim adopt",
         };
         let mut reproduce = format!("rerun with --out FILE, then: {command} FILE");
-        if let Some(failed) = result["text"]["file"].as_str()
+        if let Some(failed) = &result.text.file
             && let Some(file) = out.take()
         {
             match replace(file, failed) {
@@ -147,25 +147,22 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             }
         }
         match arguments.json {
-            true => output.print_json(&to_json(path, result.clone())),
+            true => output.print_json(&to_json(path, &result)),
             false => output.print(&render(path, &result, &reproduce)),
         };
-        verdicts.push(result["verdict"].take());
+        results.push(result);
     }
-    let worst = [Verdict::Fail, Verdict::Undecided]
-        .into_iter()
-        .find(|it| verdicts.contains(&it.word().into()));
-    Ok(worst.unwrap_or(Verdict::Pass).exit_code())
+    let worst = results.iter().max_by_key(|result| result.severity());
+    Ok(worst.map_or(0, |result| result.verdict.exit_code()))
 }
 
-/// Returns the result in the form in which a Cargo test reports it.
 fn verify_scenario(
     path: &Path,
     failure: &KnownFailure,
     arguments: &Arguments,
     threads: usize,
     output: &mut Output<'_>,
-) -> Value {
+) -> Verified {
     let mut logged_at = clock::now();
     let result = verify::verify(failure, arguments.runs.get(), threads, &mut |so_far| {
         if logged_at.elapsed() >= PROGRESS_INTERVAL {
@@ -174,9 +171,9 @@ fn verify_scenario(
         }
     });
     let failed = result.failures.first().map(|it| &it.details);
-    let mut json = verification_json(&result, failed.map(|it| &*it.reason));
-    json["text"]["file"] = failed.map(|it| it.scenario.to_toml()).into();
-    json
+    let violation = failed.map(|failed| failed.reason.to_string());
+    let file = failed.map(|failed| failed.scenario.to_toml());
+    Verified::of(&result, violation, file)
 }
 
 fn is_saved_run(path: &Path) -> bool {
@@ -331,24 +328,21 @@ fn saved_source(path: &Path, has_replacement: bool, output: &mut Output<'_>) -> 
     Some(saved)
 }
 
-fn to_json(path: &Path, mut result: Value) -> String {
-    result.as_object_mut().map(|it| it.remove("text"));
-    result["failure"] = path.to_string_lossy().into();
-    result.to_string()
+fn to_json(path: &Path, result: &Verified) -> String {
+    let mut json = json!(result);
+    json.as_object_mut().map(|fields| fields.remove("text"));
+    json["failure"] = path.to_string_lossy().into();
+    json.to_string()
 }
 
-fn render(path: &Path, result: &Value, reproduce: &str) -> String {
-    let mut text = format!(
-        "{}\n{}",
-        path.display(),
-        cargo_test::text(&result["text"]["summary"])
-    );
-    if let Some(violation) = result["violation"].as_str() {
+fn render(path: &Path, result: &Verified, reproduce: &str) -> String {
+    let mut text = format!("{}\n{}", path.display(), result.text.summary);
+    if let Some(violation) = &result.violation {
         text += &format!("Violation  {violation}\nReproduce  {reproduce}\n");
-        if result["text"]["stretched"] == true {
+        if result.text.stretched {
             text += "Note       this variation may have longer faults; --no-stretch keeps their length\n";
         }
-    } else if result["reached"] == 0 && result["verdict"] != Verdict::Pass.word() {
+    } else if result.reached == 0 && result.verdict != Verdict::Pass {
         text += "Next       if the fix removed that situation, test the new code with `zabsim campaign`\n";
     }
     text + "\n"

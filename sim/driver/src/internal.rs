@@ -15,7 +15,7 @@ pub use crate::set::{Event, Options, Purpose, Test, run_set};
 pub use crate::subject::Subject;
 pub use crate::symptoms::{Symptom, Symptoms, fingerprint_of};
 pub use crate::tally::{SetOutcome, Summary, Tally};
-pub use crate::verify::{other_seeds, run_other_faults, run_variations, verification_json};
+pub use crate::verify::{Verified, VerifiedText, other_seeds, run_other_faults, run_variations};
 
 pub mod cargo {
     pub use crate::cargo::*;

@@ -1,11 +1,12 @@
 //! Schedules the variations that verify a fix. The simulator's `verification` module has the method.
 
 use crate::pool::{Job, Worker, in_order};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow::{Break, Continue};
 use std::sync::{Mutex, PoisonError};
 use zabsim_simulator::internal::Checkpoints;
 use zabsim_simulator::internal::verification::{Outcome, Variation, Verification, Verifier};
+use zabsim_types::internal::run::Verdict;
 
 /// Runs variations until `wanted` have reached the situation or the failure recurs, and calls
 /// `on_progress` between batches. `prepare` returns the job that runs and evaluates one.
@@ -63,20 +64,66 @@ pub fn run_other_faults<'a, T: Send + 'a>(
     }
 }
 
-/// Returns the fields of `zabsim verify --json`, and those that only its text needs below `text`.
-/// `violation` describes the first failed variation.
-pub fn verification_json<T>(result: &Verification<T>, violation: Option<&str>) -> Value {
-    let (failed, failed_otherwise) = result.failure_counts();
-    let is_stretched = result.failures.first().is_some_and(|it| it.is_stretched);
-    json!({
-        "verdict": result.verdict().word(),
-        "runs": result.runs,
-        "reached": result.reached,
-        "aimed_again": result.is_aimed_again,
-        "other_runs": result.other_runs,
-        "failed": failed,
-        "failed_otherwise": failed_otherwise,
-        "violation": violation,
-        "text": { "summary": result.summary(), "stretched": is_stretched },
-    })
+/// The result of verifying one failure. `zabsim verify --json` prints all fields except `text`.
+#[derive(Serialize, Deserialize)]
+pub struct Verified {
+    /// `Pass` if the failure is fixed, and `Fail` if it recurs.
+    pub verdict: Verdict,
+    runs: u64,
+    /// The number of variations that reached the situation.
+    pub reached: u64,
+    aimed_again: bool,
+    other_runs: u64,
+    failed: usize,
+    failed_otherwise: usize,
+    /// The violation of the first variation that failed, if one did.
+    pub violation: Option<String>,
+    /// The parts that only the text report needs.
+    pub text: VerifiedText,
+}
+
+/// See [`Verified::text`].
+#[derive(Serialize, Deserialize)]
+pub struct VerifiedText {
+    /// The lines with the result and the counts.
+    pub summary: String,
+    /// Whether the first failed variation may have longer faults.
+    pub stretched: bool,
+    /// The scenario or record of that variation.
+    pub file: Option<String>,
+}
+
+impl Verified {
+    /// Describes `result`. `violation` and `file` belong to its first failed variation.
+    pub fn of<T>(
+        result: &Verification<T>,
+        violation: Option<String>,
+        file: Option<String>,
+    ) -> Verified {
+        let (failed, failed_otherwise) = result.failure_counts();
+        Verified {
+            verdict: result.verdict(),
+            runs: result.runs,
+            reached: result.reached,
+            aimed_again: result.is_aimed_again,
+            other_runs: result.other_runs,
+            failed,
+            failed_otherwise,
+            violation,
+            text: VerifiedText {
+                summary: result.summary(),
+                stretched: (result.failures.first()).is_some_and(|first| first.is_stretched),
+                file,
+            },
+        }
+    }
+
+    /// Ranks the verdict: a recurring failure is worse than an undecided one.
+    pub fn severity(&self) -> u8 {
+        match self.verdict {
+            Verdict::Pass => 0,
+            Verdict::Fail => 2,
+            _ => 1,
+        }
+    }
 }

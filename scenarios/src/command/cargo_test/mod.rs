@@ -6,10 +6,11 @@ mod package;
 
 use super::Output;
 use package::{Inputs, Package, Refusal};
-use serde_json::Value;
+use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::Verified;
 use zabsim_driver::internal::cargo::{
-    Description, MINIMAL_FILE, REGRESSIONS, Record, Request, SCRIPT_FILE, Task,
+    Description, MINIMAL_FILE, REGRESSIONS, Record, Request, RunResponse, SCRIPT_FILE, Task,
 };
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::{has_extension, read_bounded};
@@ -27,11 +28,6 @@ pub(super) struct CargoFailure {
     pub(super) smallest: Record,
     package: Package,
     inputs: Inputs,
-}
-
-/// Returns a string of a response, which is empty if it is missing.
-pub(super) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 pub(super) fn read_record(file: &Path) -> Result<Record, String> {
@@ -115,7 +111,7 @@ impl CargoFailure {
 
     /// Sends `request` for each input that may be the failing one, and returns at least one
     /// response. Each comes with the record that leads to its input.
-    fn ask_each(&self, request: &Request) -> Result<Vec<(Record, Value)>, String> {
+    fn ask_each<T: DeserializeOwned>(&self, request: &Request) -> Result<Vec<(Record, T)>, String> {
         let (mut responses, mut problem) = (Vec::new(), String::new());
         for record in self.inputs.candidates(&request.record) {
             let request = Request {
@@ -137,27 +133,30 @@ impl CargoFailure {
     }
 
     /// Sends a request whose record comes from [`Self::run`].
-    pub(super) fn ask(&self, request: &Request) -> Result<Value, String> {
+    pub(super) fn ask<T: DeserializeOwned>(&self, request: &Request) -> Result<T, String> {
         Ok(self.package.ask(request, self.inputs)?)
     }
 
     /// Runs `record` once. Prefers an input with this trace hash, and then one with the failure.
-    pub(super) fn run(&self, record: &Record, trace_hash: &str) -> Result<(Record, Value), String> {
+    pub(super) fn run(
+        &self,
+        record: &Record,
+        trace_hash: &str,
+    ) -> Result<(Record, RunResponse), String> {
         let hosts = Some(self.file.with_file_name(divergence::FILE)).filter(|it| it.is_file());
         let request = Request {
             file: hosts.map_or(Ok(String::new()), |it| absolute(&it))?,
             ..Request::new(Task::Run, record)
         };
-        let mut responses = self.ask_each(&request)?;
-        responses
-            .sort_by_key(|(_, it)| (it["trace_hash"] != trace_hash, it["violation"].is_null()));
+        let mut responses = self.ask_each::<RunResponse>(&request)?;
+        responses.sort_by_key(|(_, run)| (run.trace_hash != trace_hash, run.violation.is_none()));
         Ok(responses.swap_remove(0))
     }
 
     /// Like [`Self::run`] for the smallest record, which must still fail.
-    pub(super) fn reproduce(&self) -> Result<(Record, Value), String> {
+    pub(super) fn reproduce(&self) -> Result<(Record, RunResponse), String> {
         Some(self.run(&self.smallest, "")?)
-            .filter(|it| it.1["violation"].is_string())
+            .filter(|(_, run)| run.violation.is_some())
             .ok_or_else(|| {
                 format!(
                     "{}: the test does not reproduce this failure\n\
@@ -168,12 +167,9 @@ impl CargoFailure {
     }
 
     /// Sends a request to verify the fix, and returns the worst result of the inputs.
-    pub(super) fn verify(&self, request: &Request) -> Result<Value, String> {
+    pub(super) fn verify(&self, request: &Request) -> Result<Verified, String> {
         if self.inputs == Inputs::Generated {
-            let trace_hash = || {
-                self.run(&self.smallest, "")
-                    .map(|mut it| it.1["trace_hash"].take())
-            };
+            let trace_hash = || self.run(&self.smallest, "").map(|(_, run)| run.trace_hash);
             let first = trace_hash()?;
             if trace_hash()? != first || trace_hash()? != first {
                 return Err(format!(
@@ -182,8 +178,8 @@ impl CargoFailure {
                 ));
             }
         }
-        let mut responses = self.ask_each(request)?;
-        responses.sort_by_key(|(_, it)| (it["verdict"] != "fail", it["verdict"] == "pass"));
+        let mut responses = self.ask_each::<Verified>(request)?;
+        responses.sort_by_key(|(_, result)| std::cmp::Reverse(result.severity()));
         Ok(responses.swap_remove(0).1)
     }
 

@@ -3,6 +3,7 @@
 //! A record is untrusted. It can only select among the packages, targets and features that Cargo
 //! reports for the working directory.
 
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -166,7 +167,11 @@ impl Package {
     }
 
     /// Returns the test's response. Fails if there is none, whatever Cargo's exit code is.
-    pub(super) fn ask(&self, request: &Request, inputs: Inputs) -> Result<Value, Refusal> {
+    pub(super) fn ask<T: DeserializeOwned>(
+        &self,
+        request: &Request,
+        inputs: Inputs,
+    ) -> Result<T, Refusal> {
         let variable = if inputs == Inputs::Generated {
             NO_PERSISTENCE
         } else {
@@ -177,7 +182,11 @@ impl Package {
             .map_err(Refusal::Failed)?;
         match response["error"].as_str() {
             Some(problem) => Err(Refusal::Failed(problem.into())),
-            None if response.is_object() => Ok(response),
+            None if response.is_object() => serde_json::from_value(response).map_err(|error| {
+                Refusal::Failed(format!(
+                    "invalid response of the test: {error}\nhint: use the test's version of zabsim"
+                ))
+            }),
             None => Err(Refusal::NotReached(format!(
                 "the test {:?} did not run the simulation that failed\n{}{}\
                  hint: check that it compiles, and has the same name, inputs and version of zabsim",

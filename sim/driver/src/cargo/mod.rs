@@ -15,7 +15,10 @@ mod verifying;
 pub use crate::syntax::accept::parse_accepted;
 pub use case::{Case, Code, Execution};
 pub use record::{MINIMAL_FILE, REGRESSIONS, Record, SCRIPT_FILE, TestCall};
-pub use request::{Description, REQUEST_FILE, REQUEST_VARIABLE, RESPONSE_FILE, Request, Task};
+pub use request::{
+    Description, REQUEST_FILE, REQUEST_VARIABLE, RESPONSE_FILE, Request, RunResponse,
+    ShrinkResponse, Task,
+};
 pub use runs::{Run, Runs};
 pub use script::Script;
 pub use shrinking::{Limits, Shrunk, shrink};

@@ -12,8 +12,8 @@ use crate::pool;
 use crate::subject::Subject;
 use crate::syntax::field;
 use crate::syntax::reader::read_script;
-use crate::verify::verification_json;
-use serde::Deserialize;
+use crate::verify::Verified;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fs;
 use zabsim_simulator::internal::spec::Plan;
@@ -21,7 +21,7 @@ use zabsim_simulator::internal::spec::limits::Capture;
 use zabsim_simulator::internal::spec::settings::SETTINGS;
 use zabsim_simulator::internal::{divergence, machine, pin_commands, resolve_commands};
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::Violation;
+use zabsim_types::internal::run::{Verdict, Violation};
 use zabsim_types::text::by_name;
 
 /// The environment variable with the directory of a request.
@@ -63,6 +63,36 @@ pub struct Request {
     pub threads: Option<usize>,
     /// Whether variations may have longer faults.
     pub may_stretch: bool,
+}
+
+/// The response to [`Task::Run`].
+#[derive(Serialize, Deserialize)]
+pub struct RunResponse {
+    /// The trace hash of the run.
+    pub trace_hash: String,
+    /// The number of its events.
+    pub events: u64,
+    /// The lines that compare the hosts' activity with the request's file, if it has one.
+    pub changes: Option<String>,
+    /// The verdict of the run.
+    pub verdict: Verdict,
+    /// The ID of the failure's fingerprint. `None` unless the run has the recorded failure.
+    pub fingerprint: Option<String>,
+    /// The check and message of that failure.
+    pub violation: Option<String>,
+}
+
+/// The response to [`Task::Shrink`].
+#[derive(Serialize, Deserialize)]
+pub struct ShrinkResponse {
+    /// The check and message of the smallest script's failure.
+    pub violation: String,
+    /// The number of runs used.
+    pub runs: u64,
+    /// Whether the search ended within its budget.
+    pub minimal: bool,
+    /// The ID of the failure's fingerprint.
+    pub fingerprint: String,
 }
 
 impl Request {
@@ -116,7 +146,7 @@ impl Request {
             Task::Count => Ok(Value::Null),
             Task::Run => self.run(case, code),
             Task::Shrink => self.shrink(case, code, self.threads.unwrap_or(threads)),
-            Task::Verify => Ok(self.verify(case, code)),
+            Task::Verify => Ok(json!(self.verify(case, code))),
             Task::Describe => Description::of(case).map(|it| it.0),
         }
     }
@@ -136,11 +166,13 @@ impl Request {
         let failure = case
             .failure(&outcome)
             .filter(|it| self.record.describes(it));
-        Ok(json!({
-            "trace_hash": report.trace_hash, "events": report.events, "changes": changes,
-            "verdict": report.verdict.word(),
-            "fingerprint": failure.as_ref().map(|it| it.fingerprint.id()),
-            "violation": failure.map(|it| in_words(&it.violation)),
+        Ok(json!(RunResponse {
+            trace_hash: report.trace_hash.clone(),
+            events: report.events,
+            changes,
+            verdict: report.verdict,
+            fingerprint: failure.as_ref().map(|failure| failure.fingerprint.id()),
+            violation: failure.map(|failure| in_words(&failure.violation)),
         }))
     }
 
@@ -164,13 +196,15 @@ impl Request {
             written.is_ok()
         });
         written.map_err(|it| format!("cannot write {}: {it}", self.file))?;
-        Ok(json!({
-            "violation": in_words(&best.failure.violation), "runs": best.runs,
-            "minimal": best.is_minimal, "fingerprint": failure.fingerprint.id(),
+        Ok(json!(ShrinkResponse {
+            violation: in_words(&best.failure.violation),
+            runs: best.runs,
+            minimal: best.is_minimal,
+            fingerprint: failure.fingerprint.id(),
         }))
     }
 
-    fn verify(&self, case: &Case, code: Code<'_>) -> Value {
+    fn verify(&self, case: &Case, code: Code<'_>) -> Verified {
         let record = &self.record;
         let effort = Effort {
             runs: self.runs,
@@ -184,19 +218,13 @@ impl Request {
             code,
             effort,
         );
-        let failed = result.failures.first().map(|it| &it.details);
-        let violation = failed
-            .and_then(|it| it.1.report.violation.as_ref())
-            .map(in_words);
-        let mut response = verification_json(&result, violation.as_deref());
-        if let Some((case, outcome)) = failed {
+        let failed = result.failures.first().map(|first| &first.details);
+        let violation = failed.and_then(|(_, outcome)| outcome.report.violation.as_ref());
+        let file = failed.map(|(case, outcome)| {
             let script = case.listed(outcome).script();
-            response["text"]["file"] =
-                Record::new(&record.test, script, case.failure(outcome).as_ref())
-                    .to_string()
-                    .into();
-        }
-        response
+            Record::new(&record.test, script, case.failure(outcome).as_ref()).to_string()
+        });
+        Verified::of(&result, violation.map(in_words), file)
     }
 }
 
