@@ -113,17 +113,9 @@ fn run(
     });
     let variables = variables?;
     let declared = Seeds::parse(&arguments.seeds).map_err(|it| Problem::Usage(it.into()))?;
-    let mut selection = variables.select(|| declared.clone());
-    let is_guided = variables.is_guided() && time_limit.is_some();
-    if is_guided && let Some(range) = &variables.seeds {
-        // The first seeds of an open range take the place of the declared ones.
-        selection.seeds = range.clone().zip(declared.iter()).map(|it| it.0).collect();
-    }
     let defers_deadline = arguments.finish_seeds && variables.seeds.is_none();
-    if defers_deadline {
-        selection.deadline = Deadline::default();
-        selection.is_declared = variables.seed.is_none();
-    }
+    let is_guided = variables.is_guided() && time_limit.is_some();
+    let mut selection = variables.select_before_search(declared, defers_deadline);
     let test = load(arguments, &arguments.scenario)?;
     let coverage = arguments
         .coverage

@@ -132,6 +132,25 @@ impl Variables {
             deadline: Deadline::after(self.time_limit),
         }
     }
+
+    /// Like [`Self::select`], for a front end whose guided search is a separate campaign. With
+    /// `defers_deadline`, the time limit starts only after these seeds.
+    pub fn select_before_search(&self, declared: Seeds, defers_deadline: bool) -> Selection {
+        let mut selection = self.select(|| declared.clone());
+        if let Some(range) = self
+            .seeds
+            .clone()
+            .filter(|_| self.is_guided() && self.time_limit.is_some())
+        {
+            // The first seeds of an open range take the place of the declared ones.
+            selection.seeds = range.zip(declared.iter()).map(|(seed, _)| seed).collect();
+        }
+        if defers_deadline {
+            selection.deadline = Deadline::default();
+            selection.is_declared = self.seed.is_none();
+        }
+        selection
+    }
 }
 
 fn value<T>(

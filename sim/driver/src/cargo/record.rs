@@ -169,3 +169,52 @@ impl fmt::Display for Record {
         writeln!(f, "failed_calls = {:?}", test.failed_calls)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record() -> Record {
+        let test = TestCall {
+            package: "locks".into(),
+            target: "the_lock".into(),
+            name: "tests::restart".into(),
+            profile: "debug".into(),
+            features: Some(Vec::new()),
+            call: 3,
+            location: 1,
+            failed_calls: vec![0, 2],
+            input: Some("a \"quoted\"\ninput".into()),
+        };
+        Record::new(&test, Script::parse("seed = 7").expect("a script"), None)
+    }
+
+    #[test]
+    fn unknown_features_differ_from_none() {
+        for features in [None, Some(Vec::new()), Some(vec!["tls".to_string()])] {
+            let mut record = record();
+            record.test.features.clone_from(&features);
+            let parsed = Record::parse(&record.to_string()).expect("a record");
+            assert_eq!(parsed.test.features, features);
+            assert_eq!(parsed.to_string(), record.to_string());
+        }
+    }
+
+    #[test]
+    fn a_name_cannot_be_an_option_of_cargo() {
+        let mut record = record();
+        record.test.profile = "--config=x".into();
+        let error = Record::parse(&record.to_string()).err().expect("an error");
+        assert!(error.contains("invalid name \"--config=x\""), "{error}");
+    }
+
+    #[test]
+    fn a_request_survives_its_file_unless_the_version_differs() {
+        use crate::cargo::{Request, Task};
+        let mut json = Request::new(Task::Verify, &record()).to_json();
+        let parsed = Request::parse(&json.to_string()).expect("a request");
+        assert_eq!(parsed.to_json(), json);
+        json["version"] = 2.into();
+        assert!(Request::parse(&json.to_string()).is_none());
+    }
+}
