@@ -7,7 +7,7 @@ mod results;
 pub(super) use results::{exit_code, json, report_line};
 
 use super::scenario_setup::{inject_bugs, remarks, select_servers};
-use super::scenario_test::{Kept, ScenarioTest, save};
+use super::scenario_test::ScenarioTest;
 use super::{Output, options};
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
@@ -16,6 +16,7 @@ use zabsim_driver::internal::{Outcome, Purpose, Reason, Selection};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_reports::internal::{Detail, overwrite_error, render};
 use zabsim_runner::internal::run::shell_word;
+use zabsim_runner::internal::saving::{Kept, save};
 use zabsim_simulator::internal::account::Conclusion;
 use zabsim_simulator::internal::{declares_claims, parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::internal::run::Verdict;

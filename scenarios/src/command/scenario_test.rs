@@ -1,15 +1,14 @@
-//! A scenario as a test of the driver: executes its seeds, and saves a run.
+//! A scenario as a test of the driver: executes its seeds.
 
 use super::saved_run::excerpt;
-use std::path::{Path, PathBuf};
-use zabsim_driver::internal::{Error, Job, Options, Purpose, RunResult, Test};
+use zabsim_driver::internal::{Job, Options, Purpose, RunResult, Test};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::leak_confirmation::LeakConfirmation;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as};
-use zabsim_runner::internal::{divergence, host_files, saved_recording};
-use zabsim_simulator::internal::{RunContext, machine, on_one_cpu};
+use zabsim_runner::internal::saving;
+use zabsim_simulator::internal::{RunContext, on_one_cpu};
 use zabsim_types::Time;
 
 /// A scenario and the settings of its runs.
@@ -59,15 +58,11 @@ impl ScenarioTest {
     pub(super) fn run_cold(&self, seed: u64, purpose: Purpose) -> Finished {
         // The verbose timeline needs only the servers' roles and states from the recording, and none
         // of their individual steps. Keep one step, which is the minimum.
-        let mut capture = excerpt::trace_file().steps(1, Time::ZERO);
+        let capture = excerpt::trace_file().steps(1, Time::ZERO);
         if purpose == Purpose::Search {
             return self.run(seed, false, RunContext::default().capturing(capture));
         }
-        let record = saved_recording::is_needed(&self.scenario);
-        if record {
-            capture = saved_recording::bounded(capture);
-        }
-        divergence::record(capture.host_directories(), |context| {
+        saving::record(&self.scenario, capture, |record, context| {
             self.run(seed, record, context)
         })
     }
@@ -107,35 +102,4 @@ impl Test for ScenarioTest {
             (result, finished)
         })
     }
-}
-
-/// The optional parts of a saved run.
-#[derive(Default)]
-pub(super) struct Kept {
-    pub(super) host_files: Option<host_files::Summary>,
-    pub(super) stacks: Option<PathBuf>,
-    /// The reasons why parts are missing.
-    pub(super) warnings: Vec<String>,
-}
-
-/// Saves a run for [`Purpose::Report`] to `dir`, with the files and stacks of its hosts.
-pub(super) fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, String> {
-    // A saved run is checked again when it is opened, and would then get a verdict.
-    if let Some(problem) = machine::problem_of(&finished.report) {
-        return Err(Error::Machine(problem.into()).to_string());
-    }
-    saved_recording::add(finished);
-    finished.save(dir).map_err(|error| error.to_string())?;
-    let (hosts, mut kept) = (finished.captured.host_directories.take(), Kept::default());
-    let stacks = host_files::save(dir, &finished.report, hosts.clone()).and_then(|files| {
-        kept.host_files = files;
-        host_files::save_stacks(dir, &finished.report, hosts)
-    });
-    match stacks {
-        Ok(stacks) => kept.stacks = stacks,
-        Err(reason) => kept.warnings.push(reason),
-    }
-    kept.warnings
-        .extend(kept.host_files.as_ref().and_then(|it| it.warning.clone()));
-    Ok(kept)
 }

@@ -6,6 +6,7 @@ mod header;
 pub mod host_files;
 pub mod run;
 pub mod saved_recording;
+pub mod saving;
 pub mod shrink;
 pub mod stored;
 pub mod verify;

@@ -1,7 +1,7 @@
 //! Runs the selected seeds of a test, and translates the driver's events.
 
 use super::events::{FailedRun, Message, Problem, Status, TestResult, Text};
-use crate::command::scenario_test::{ScenarioTest, save};
+use crate::command::scenario_test::ScenarioTest;
 use std::ops::ControlFlow::Continue;
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::{
@@ -10,6 +10,7 @@ use zabsim_driver::internal::{
 };
 use zabsim_reports::internal::typed;
 use zabsim_runner::internal::run::{Finished, shell_word};
+use zabsim_runner::internal::saving::save;
 use zabsim_simulator::internal::short_seed;
 
 /// Runs the seeds up to the first failure, which is saved below `out`. Then repeats them with
