@@ -35,6 +35,7 @@ pub mod internal {
     pub use crate::manifests::read_secrets;
     pub use crate::reference::{EnvFiles, Source, Variable, WORDS, placeholder};
     pub use crate::scenario::{escape_braces, zookeeper_workload};
+    pub use crate::zookeeper::settings::parse_number;
 }
 
 /// Supplies file contents, variables and images. The translation itself asks the file system only

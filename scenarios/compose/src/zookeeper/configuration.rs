@@ -79,7 +79,8 @@ pub fn read(service: &Service, flavor: Flavor, project: &Project) -> Result<Node
     Ok(settings)
 }
 
-fn key(name: &str) -> String {
+/// Normalizes the name of a setting.
+pub fn key(name: &str) -> String {
     name.trim()
         .trim_start_matches("zookeeper.")
         .replace(['.', '_'], "")

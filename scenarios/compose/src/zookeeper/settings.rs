@@ -1,12 +1,21 @@
 //! Converts an ensemble's configuration to top-level keys of a scenario.
 
-use super::{CLIENT_PORT, QUORUM_PORT, Server, numbered};
+use super::{CLIENT_PORT, QUORUM_PORT, Server, configuration, numbered};
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
 
 /// A scenario's default `session_timeout`.
 const SESSION_TIMEOUT_MS: i64 = 6_000;
+
+/// The keys that ZooKeeper parses with `Integer.decode`, for which a leading zero means octal.
+const DECODED: [&str; 5] = [
+    "snapcount",
+    "globaloutstandinglimit",
+    "jutemaxbuffer",
+    "znodecontainercheckintervalms",
+    "znodecontainermaxneverusedintervalms",
+];
 
 enum Kind {
     /// A duration in milliseconds. A value below 1 selects the default.
@@ -98,11 +107,11 @@ pub fn apply(servers: &[Server], scenario: &mut Node) -> Result<()> {
             continue;
         };
         let value = match kind {
-            Kind::Millis if integer(value)? < 1 => continue,
-            Kind::Millis => value.new_text(format!("{}ms", integer(value)?)),
+            Kind::Millis if integer(source, value)? < 1 => continue,
+            Kind::Millis => value.new_text(format!("{}ms", integer(source, value)?)),
             // Java ignores a system property that is not a number, such as `jute.maxbuffer=4M`.
-            Kind::Count(..) if integer(value).is_err() => continue,
-            Kind::Count(min, max) => value.new_plain(integer(value)?.clamp(min, max)),
+            Kind::Count(..) if integer(source, value).is_err() => continue,
+            Kind::Count(min, max) => value.new_plain(integer(source, value)?.clamp(min, max)),
             Kind::Flag("yes") => value.new_plain(value.str()? == "yes"),
             Kind::Flag(word) => value.new_plain(value.str()?.eq_ignore_ascii_case(word)),
             Kind::Text => value.new_text(value.str()?),
@@ -110,7 +119,7 @@ pub fn apply(servers: &[Server], scenario: &mut Node) -> Result<()> {
         scenario.set(key, value);
     }
     let tick = settings.require("ticktime")?;
-    let shortest_ms = integer(tick)?.saturating_mul(2);
+    let shortest_ms = integer("ticktime", tick)?.saturating_mul(2);
     if shortest_ms > SESSION_TIMEOUT_MS {
         scenario.set("session_timeout", tick.new_text(format!("{shortest_ms}ms")));
     }
@@ -145,10 +154,18 @@ pub fn server_table(servers: &[Server], inputs: &Inputs) -> Node {
     table
 }
 
-fn integer(value: &Node) -> Result<i64> {
-    let text = value.str()?.trim();
-    let parsed = text
-        .strip_prefix("0x")
-        .map_or(text.parse(), |it| i64::from_str_radix(it, 16));
-    parsed.map_err(|_| value.expected("a whole number"))
+/// Parses the value of the numeric setting `key`, which may have any spelling of an image.
+pub fn parse_number(key: &str, text: &str) -> Option<i64> {
+    let hex = ["0x", "0X", "#"]
+        .iter()
+        .find_map(|prefix| text.strip_prefix(prefix));
+    let is_octal = text.starts_with('0') && DECODED.contains(&&*configuration::key(key));
+    match hex {
+        Some(digits) => i64::from_str_radix(digits, 16).ok(),
+        None => i64::from_str_radix(text, if is_octal { 8 } else { 10 }).ok(),
+    }
+}
+
+fn integer(key: &str, value: &Node) -> Result<i64> {
+    parse_number(key, value.str()?.trim()).ok_or_else(|| value.expected("a whole number"))
 }

@@ -97,6 +97,18 @@ services:
 }
 
 #[test]
+fn numbers_have_the_radix_that_zookeeper_gives_them() {
+    let compose = "
+services:
+  zk: {image: zookeeper, environment: [ZOO_CFG_EXTRA=snapCount=010 initLimit=010 syncLimit=0XA]}";
+    check(
+        compose,
+        &[],
+        "snap_count = 8\ninit_limit = 10\nsync_limit = 10",
+    );
+}
+
+#[test]
 fn servers_get_only_private_volumes() {
     let compose = "
 volumes: {log: }

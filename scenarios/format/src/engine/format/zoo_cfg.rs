@@ -10,6 +10,7 @@ use super::SERVERS_MAX;
 use super::java_properties::{self, Properties};
 use crate::engine::text_file::read_bounded;
 use std::path::Path;
+use zabsim_compose::internal::parse_number;
 use zabsim_simulator::internal::spec::Ensemble;
 use zabsim_simulator::internal::spec::settings::LIMIT_TICKS_MAX;
 use zabsim_types::ServerId;
@@ -51,15 +52,6 @@ const LENIENT_FLAGS: [&str; 3] = [
 /// The prefixes of the keys that ZooKeeper reads only as options of the JVM. It adds `zookeeper.`
 /// to the keys of a `zoo.cfg`, so there they have no effect.
 const JVM_ONLY: [&str; 4] = ["zookeeper.", "jute.", "znode.container.", "readonlymode."];
-
-/// The keys that ZooKeeper parses with `Integer.decode`, for which a leading zero means octal.
-const DECODED: [&str; 5] = [
-    "snapCount",
-    "globalOutstandingLimit",
-    "jute.maxbuffer",
-    "znode.container.checkIntervalMs",
-    "znode.container.maxNeverUsedIntervalMs",
-];
 
 /// The maximum number of keys that a warning names.
 const NAMED_MAX: usize = 30;
@@ -234,25 +226,16 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
     if !settings.contains_key("tickTime") && !settings.contains_key("dataDir") {
         return Err("neither tickTime nor dataDir is set\nhint: specify a zoo.cfg".to_owned());
     }
-    let number =
-        |key: &str, default: u32, min: u32, max: u32| {
-            let Some((line, value)) = settings.get(key) else {
-                return Ok(default);
-            };
-            let hex = ["0x", "0X", "#"]
-                .iter()
-                .find_map(|it| value.strip_prefix(it));
-            let found = match hex {
-                Some(digits) => u32::from_str_radix(digits, 16),
-                None if value.starts_with('0') && DECODED.contains(&key) => {
-                    u32::from_str_radix(value, 8)
-                }
-                None => value.parse(),
-            };
-            found.ok().filter(|found| (min..=max).contains(found)).ok_or_else(|| {
+    let number = |key: &str, default: u32, min: u32, max: u32| {
+        let Some((line, value)) = settings.get(key) else {
+            return Ok(default);
+        };
+        let found = parse_number(key, value).and_then(|found| u32::try_from(found).ok());
+        let found = found.filter(|found| (min..=max).contains(found));
+        found.ok_or_else(|| {
             format!("line {line}: invalid {key} {value:?}\nhint: use a number from {min} to {max}")
         })
-        };
+    };
     // No run is large or long enough to tell a value above `max` from `max`.
     let capped = |key: &str, default: u32, min: u32, max: u32| {
         number(key, default, min, i32::MAX as u32).map(|found| found.min(max))
