@@ -1,9 +1,9 @@
 //! Reads the descriptions of the systems for which zabsim has a workload.
 //!
 //! Each file in `systems` starts with a `[system]` table, which this module reads. The rest is a
-//! scenario fragment with two programs, a writer and then a reader. They get the image of the first
-//! server, and the variable `SERVERS` with each server's `HOST:PORT`. The writer's `ready` line
-//! must show that a write was acknowledged.
+//! scenario fragment with two programs, a writer and then a reader. In it, the line `# {settings}`
+//! stands for the image of the first server and the variables, among them `SERVERS` with each
+//! server's `HOST:PORT`. The line `# {ready}` stands for the keys that delay the faults.
 
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -27,6 +27,8 @@ const SEPARATOR: &str = "\n# ---\n";
 pub(super) struct System {
     /// The name in messages.
     pub(super) name: String,
+    /// The pattern for a line in which the writer reports that a write was acknowledged.
+    pub(super) acknowledgment: String,
     /// The pattern for the last part of the names of the server's images.
     pub(super) image: Option<String>,
     /// The pattern for a command that starts the server.
@@ -43,11 +45,32 @@ pub(super) struct System {
     /// the first server's settings.
     pub(super) variables: BTreeMap<String, String>,
     /// A shell script that runs once in the trial. For each loss that the system documents for its
-    /// configuration, it prints `after FAULT: REASON`, with `a power loss`, `a restart` or
-    /// `any fault`.
+    /// configuration, it prints `loss KIND REASON`, where `KIND` is a [`Loss`].
     pub(super) losses: Option<String>,
     #[serde(skip)]
     pub(super) fragment: &'static str,
+}
+
+/// The kind of fault after which a system documents a loss.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Loss {
+    Power,
+    Restart,
+    AnyFault,
+}
+
+impl Loss {
+    /// Parses a line of [`System::losses`]. Returns the kind and the reason.
+    pub(super) fn parse(line: &str) -> Option<(Loss, &str)> {
+        let (kind, reason) = line.strip_prefix("loss ")?.split_once(' ')?;
+        let kind = match kind {
+            "power-loss" => Loss::Power,
+            "restart" => Loss::Restart,
+            "any-fault" => Loss::AnyFault,
+            _ => return None,
+        };
+        Some((kind, reason))
+    }
 }
 
 impl System {

@@ -1,7 +1,7 @@
 //! Chooses the workloads for a deployment that declares no property, and writes their scenario
 //! text.
 
-use super::system::System;
+use super::system::{Loss, System};
 use regex::Regex;
 use std::collections::BTreeSet;
 use zabsim_format::internal::format::{Expect, Scenario, zookeeper_workload};
@@ -9,13 +9,6 @@ use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::spec::{Action, Plan, ProgramKind, Readiness};
 use zabsim_types::internal::circumstances::{ANY_FAULT, Acceptance};
 use zabsim_types::text::{quoted, short};
-
-/// The circumstances of a server that stand for each kind of fault in `System::losses`.
-const EXPLANATIONS: [(&str, &[&str]); 3] = [
-    ("a power loss", &["lost power"]),
-    ("a restart", &["lost power", "was killed", "restarted"]),
-    (ANY_FAULT, &[]),
-];
 
 /// The maximum length of a quoted error, in characters.
 const ERROR_CHARS_MAX: usize = 200;
@@ -162,24 +155,13 @@ impl Candidate {
                 };
             }
         }
-        let (waits, mut text) = (may_delay_faults(scenario), String::from("\n"));
-        for line in self.system.fragment.lines() {
-            if line.starts_with("ready = ") {
-                let after = Vec::from_iter(self.programs().into_iter().map(quoted)).join(", ");
-                text.extend(waits.then(|| format!("after = [{after}]\n{line}\n")));
-            } else {
-                text.extend([
-                    line,
-                    "\n",
-                    if line.starts_with("name = ") {
-                        &keys
-                    } else {
-                        ""
-                    },
-                ]);
-            }
-        }
-        text
+        let after = Vec::from_iter(self.programs().into_iter().map(quoted)).join(", ");
+        let ready = may_delay_faults(scenario).then(|| {
+            let pattern = &self.system.acknowledgment;
+            format!("after = [{after}]\nready = {{ line = '{pattern}' }}\n")
+        });
+        let fragment = (self.system.fragment).replace("# {ready}\n", &ready.unwrap_or_default());
+        format!("\n{}", fragment.replace("# {settings}\n", &keys))
     }
 
     /// Changes one of the fragment's programs for the trial.
@@ -196,36 +178,32 @@ impl Candidate {
         }
     }
 
-    /// Whether a line of the writer shows that a server has responded.
-    fn is_acknowledgment(&self) -> impl Fn(&String) -> bool {
-        let mut lines = self.system.fragment.lines();
-        let pattern =
-            lines.find_map(|it| it.strip_prefix("ready = { line = '")?.strip_suffix("' }"));
-        let pattern = Regex::new(pattern.expect("the writer has `ready`"));
-        let pattern = pattern.expect("the pattern is valid");
-        move |line| pattern.is_match(line)
-    }
-
     /// Returns an `[[accept]]` entry for each documented loss in the reader's trial output.
     fn documented_losses(&self, output: &[String]) -> String {
-        let entry = |line: &String| {
-            let (fault, _) = line.strip_prefix("after ")?.split_once(": ")?;
-            let (_, predicates) = EXPLANATIONS.iter().find(|it| it.0 == fault)?;
-            let of = |name| predicates.iter().map(move |it| format!("{name} {it}"));
+        let of_servers = |predicates: &[&str]| {
+            let of = |name| predicates.iter().map(move |text| format!("{name} {text}"));
+            Vec::from_iter(self.programs().into_iter().flat_map(of))
+        };
+        let entry = |(loss, reason): (Loss, &str)| {
+            let (fault, explained_by) = match loss {
+                Loss::Power => ("a power loss", of_servers(&["lost power"])),
+                Loss::Restart => (
+                    "a restart",
+                    of_servers(&["lost power", "was killed", "restarted"]),
+                ),
+                Loss::AnyFault => (ANY_FAULT, vec![ANY_FAULT.into()]),
+            };
             let entry = Acceptance {
                 property: format!("items:{}", self.writer()),
                 violation: [("code".into(), "never-processed".into())].into(),
                 when: None,
-                explained_by: match predicates.is_empty() {
-                    true => vec![ANY_FAULT.into()],
-                    false => self.programs().into_iter().flat_map(of).collect(),
-                },
-                reason: format!("documented loss {line}"),
+                explained_by,
+                reason: format!("documented loss after {fault}: {reason}"),
             };
-            Some(format!("\n{}", entry.to_toml()))
+            format!("\n{}", entry.to_toml())
         };
-        let lines = BTreeSet::from_iter(output);
-        lines.into_iter().filter_map(entry).collect()
+        let losses = BTreeSet::from_iter(output.iter().filter_map(|line| Loss::parse(line)));
+        losses.into_iter().map(entry).collect()
     }
 }
 
@@ -240,10 +218,8 @@ pub(super) fn select<'a>(
     let mut text = String::new();
     for candidate in candidates {
         let lines = output_of(&candidate.writer());
-        let responses = Vec::from_iter(lines.iter().filter({
-            let test = candidate.is_acknowledgment();
-            move |it| test(it)
-        }));
+        let pattern = Regex::new(&candidate.system.acknowledgment).expect("the pattern is valid");
+        let responses = Vec::from_iter(lines.iter().filter(|line| pattern.is_match(line)));
         let all = candidate.programs().join(", ");
         if candidate.is_http() {
             let has_responded = |it: &Server| {
@@ -321,7 +297,12 @@ mod tests {
                 [&candidate.writer(), &candidate.reader()]
             );
             assert_eq!(writer.host.after, [image]);
-            assert!(!candidate.is_acknowledgment()(&"error".into()));
+            let acknowledgment = Regex::new(&candidate.system.acknowledgment).unwrap();
+            assert!(!acknowledgment.is_match("error"));
+            let script = candidate.system.losses.as_deref().unwrap_or_default();
+            for (at, _) in script.match_indices("loss ") {
+                assert!(script[..at].ends_with('-') || Loss::parse(&script[at..]).is_some());
+            }
         }
     }
 }
