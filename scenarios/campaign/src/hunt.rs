@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use zabsim_support::clock;
+use zabsim_types::internal::run::Verdict;
 
 /// The number of seed ranges.
 pub const RANGES: u64 = 9;
@@ -35,7 +36,11 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The verdicts that count as a detection. `hung` does not, because a faster machine might have
 /// finished the run.
-const DETECTING_VERDICTS: [&str; 3] = ["fail", "stuck", "crashed"];
+const DETECTING_VERDICTS: [&str; 3] = [
+    Verdict::Fail.word(),
+    Verdict::Stuck.word(),
+    Verdict::Crashed.word(),
+];
 
 /// The configuration of a hunt for one bug.
 #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ use super::findings::{Findings, is_default};
 use super::header::Header;
 use super::header_index::HeaderIndex;
 use super::journal::{self, Entry, Journal};
-use super::record::{DERIVED, RunRecord};
+use super::record::{DERIVED, HUNG, RunRecord};
 use super::results::Results;
 use super::seeds::Intervals;
 use super::totals::Totals;
@@ -28,6 +28,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_runner::internal::host_files;
 use zabsim_simulator::internal::seed_text;
+use zabsim_types::internal::run::Verdict;
 
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
@@ -342,7 +343,14 @@ fn worse_result(one: RunRecord, other: RunRecord) -> RunRecord {
 
 /// Ranks a result by severity, where 0 is the most severe.
 fn severity(run: &RunRecord) -> usize {
-    let by_severity = ["diverged", "fail", "crashed", "stuck", "hung", "undecided"];
+    let by_severity = [
+        Verdict::Diverged.word(),
+        Verdict::Fail.word(),
+        Verdict::Crashed.word(),
+        Verdict::Stuck.word(),
+        HUNG,
+        Verdict::Undecided.word(),
+    ];
     let index = by_severity
         .iter()
         .position(|verdict| *verdict == run.verdict);

@@ -181,19 +181,13 @@ pub(super) fn exit_code(
 /// none. From most to least severe, the failures are a violated check, a crash, a divergence and a
 /// stuck run. Any other failure gives 6 (undecided).
 pub(super) fn exit_code_of_failures(verdicts: &[&str]) -> u8 {
-    let by_severity = [
-        ("fail", 1),
+    use Verdict::{Crashed, Diverged, Fail, Pass, Stuck, Undecided};
+    let mut by_severity = [Fail, Pass, Crashed, Diverged, Stuck].into_iter();
+    match by_severity.find(|verdict| verdicts.contains(&verdict.word())) {
         // A run that passed every check is a failure if it missed an expectation.
-        ("pass", 1),
-        ("crashed", 5),
-        ("diverged", 4),
-        ("stuck", 3),
-    ];
-    let code = by_severity.iter().find(|(word, _)| verdicts.contains(word));
-    match code {
-        Some((_, code)) => *code,
+        Some(verdict) => verdict.exit_code().max(1),
         None if verdicts.is_empty() => 0,
-        None => 6,
+        None => Undecided.exit_code(),
     }
 }
 
