@@ -90,10 +90,9 @@ impl Record {
 
     /// Whether `text` is meant as a record, and not as a scenario.
     pub fn is_record(text: &str) -> bool {
-        text.lines().any(|it| it == "[test]")
-            && !text
-                .lines()
-                .any(|it| it.starts_with("[[program]]") || it.starts_with("[server]"))
+        let has_own_keys =
+            |top: Table<'_>| Ok(top.has("test") && !top.has("program") && !top.has("server"));
+        read_script(text, has_own_keys) == Ok(true)
     }
 
     /// Parses the text that `Display` writes.
