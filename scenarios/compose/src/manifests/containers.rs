@@ -20,8 +20,7 @@ impl Translator<'_> {
     /// Returns the programs of a pod. The first one owns the host and runs the init containers.
     pub fn pod(&self, pod: &Pod) -> Result<Vec<Node>> {
         let mut containers = pod.containers();
-        let main = containers.iter().position(|it| it.text("name") == pod.main);
-        if let Some(index) = ensemble::server_container(pod).or(main) {
+        if let Some(index) = ensemble::server_container(pod).or(pod.main_index()) {
             containers.swap(0, index);
         }
         let programs = containers

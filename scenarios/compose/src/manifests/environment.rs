@@ -177,3 +177,35 @@ impl Translator<'_> {
         Ok(all)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn text(text: &str) -> Node {
+        Node::default().new_text(text)
+    }
+
+    #[test]
+    fn quantities_have_decimal_and_binary_suffixes() {
+        for (written, expected) in [("500m", 0.5), ("2k", 2e3), ("1.5Ki", 1_536.0), ("1e3", 1e3)] {
+            assert_eq!(quantity(&text(written)), Ok(expected), "{written}");
+        }
+        for invalid in ["", "Mi", "1MB", "-1"] {
+            quantity(&text(invalid)).expect_err(invalid);
+        }
+    }
+
+    #[test]
+    fn only_defined_and_unescaped_references_are_expanded() {
+        let environment = Environment::from_iter([("A".to_string(), text("1"))]);
+        for (written, expected) in [
+            ("$(A)$(A)", "11"),
+            ("$$(A)", "$(A)"),
+            ("$(B) $A", "$(B) $A"),
+        ] {
+            let expanded = expand(&text(written), &environment).expect(written);
+            assert_eq!(expanded.as_str(), Some(expected));
+        }
+    }
+}

@@ -105,6 +105,11 @@ impl<'a> Pod<'a> {
         Vec::from_iter(self.spec.items_of("containers").iter().chain(sidecars))
     }
 
+    /// Returns the position of the container [`Self::main`], if the pod has it.
+    pub fn main_index(&self) -> Option<usize> {
+        (self.containers().iter()).position(|container| container.text("name") == self.main)
+    }
+
     pub fn init_containers(&self) -> impl Iterator<Item = &'a Node> {
         self.spec
             .items_of("initContainers")

@@ -62,3 +62,15 @@ pub fn apply_budgets(objects: &Objects, pods: &mut [Pod]) -> Result<()> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_percentage_of_pods_is_rounded_up() {
+        for (written, expected) in [("0%", 0), ("34%", 2), ("200%", 3), ("5", 5)] {
+            assert_eq!(count(&Node::default().new_text(written), 3), Ok(expected));
+        }
+    }
+}

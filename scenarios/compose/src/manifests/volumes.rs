@@ -152,8 +152,7 @@ impl Translator<'_> {
         let mut hosts = BTreeSet::new();
         for version in self.pods.iter().filter(|it| it.is_same(pod)) {
             let containers = version.containers();
-            let main = (containers.iter()).find(|it| it.text("name") == version.main);
-            let main = main.unwrap_or(&containers[0]).text("name");
+            let main = containers[version.main_index().unwrap_or(0)].text("name");
             let names = containers
                 .into_iter()
                 .filter(mounts)
