@@ -159,7 +159,7 @@ fn run_one(
         errors,
     } = match &arguments.account {
         Some(file) => account_file::append(&result, file).map(|()| Conclusion::default())?,
-        None => result.with_remarks(test.checklist.conclude_run(&finished)),
+        None => result.with_remarks(test.checklist.conclude_account(&finished, &result.account)),
     };
     let leaks = test.leaks.warnings(scenario, &finished);
     warnings.extend(leaks.into_iter().map(|it| it.message));

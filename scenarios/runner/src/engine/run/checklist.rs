@@ -83,11 +83,15 @@ impl Checklist {
 
     /// Describes what a single run left untested, except for what its report has as notes.
     pub fn conclude_run(&self, finished: &Finished) -> Conclusion {
+        self.conclude_account(finished, &self.account(finished))
+    }
+
+    /// Like [`Self::conclude_run`], if the caller has the run's `account`.
+    pub fn conclude_account(&self, finished: &Finished, account: &Account) -> Conclusion {
         let mut conclusion = Conclusion::default();
-        if finished.report.as_expected {
-            let run = (&finished.report, &finished.history[..]);
-            for goal in missed_goals(self.implied.iter(), run, activity(finished).as_ref()) {
-                conclusion.add(&goal.gap, self.rule(false), 1);
+        for gap in &self.gaps[self.subjects.len()..] {
+            if finished.report.as_expected && account.gaps().contains(gap) {
+                conclusion.add(gap, self.rule(false), 1);
             }
         }
         conclusion
