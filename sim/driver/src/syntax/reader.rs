@@ -229,7 +229,7 @@ impl<'a> Table<'a> {
     pub fn optional<T>(
         &self,
         key: &'static str,
-        read: fn(&Value<'a>) -> Result<T, FormatError>,
+        read: impl FnOnce(&Value<'a>) -> Result<T, FormatError>,
     ) -> Result<Option<T>, FormatError> {
         self.get(key).as_ref().map(read).transpose()
     }

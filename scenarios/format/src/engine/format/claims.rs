@@ -66,7 +66,7 @@ fn read_claimed(value: &Value<'_>, op: &Op) -> Result<Claimed, FormatError> {
     let claimed = Claimed {
         what: name(&table.require("what")?)?,
         in_turn: in_turn.as_ref().map_or(Ok(false), |v| v.bool())?,
-        for_us: table.get("for").map(|v| v.duration_us()).transpose()?,
+        for_us: table.optional("for", Value::duration_us)?,
         until: table
             .get("until")
             .map_or(Ok(Until::default()), |v| v.word(&Until::WORDS))?,

@@ -1,7 +1,7 @@
 //! Reads and writes a fault that is injected into a live run. The syntax is that of a `[[fault]]`'s
 //! `do` and `for`.
 
-use super::reader::{FormatError, Source, Table, not_toml};
+use super::reader::{FormatError, Source, Table, Value, not_toml};
 use super::{action, duration_text};
 use toml::de::DeTable;
 use zabsim_simulator::internal::spec::Action;
@@ -12,7 +12,7 @@ pub(crate) type Command = (Action, Option<u64>);
 /// Parses a control command, such as `crash = "leader"` with an optional line `for = "5s"`.
 pub fn read_command(text: &str) -> Result<Command, FormatError> {
     with_table(text, |table| {
-        let duration_us = table.get("for").map(|v| v.duration_us()).transpose()?;
+        let duration_us = table.optional("for", Value::duration_us)?;
         Ok((action::read(table)?, duration_us))
     })
 }
@@ -21,7 +21,7 @@ pub fn read_command(text: &str) -> Result<Command, FormatError> {
 pub fn read_fault(text: &str) -> Result<Command, FormatError> {
     with_table(text, |table| {
         let action = action::read(table.require("do")?.table("`do`")?)?;
-        let duration_us = table.get("for").map(|v| v.duration_us()).transpose()?;
+        let duration_us = table.optional("for", Value::duration_us)?;
         table.finish()?;
         Ok((action, duration_us))
     })

@@ -176,8 +176,7 @@ pub(super) fn read(table: Table<'_>, scenario: &mut Scenario) -> Result<(), Form
         downtime_us: table
             .get("downtime")
             .map_or(Ok(BTreeMap::new()), read_downtime)?,
-        expired_sessions: (table.get("expired_sessions").map(|v| v.int(0, i64::MAX)))
-            .transpose()?,
+        expired_sessions: table.optional("expired_sessions", |value| value.int(0, i64::MAX))?,
         ..std::mem::take(&mut scenario.expect)
     };
     scenario.plan.data_loss_allowed = flag("data_loss")?;

@@ -4,7 +4,7 @@
 
 use super::layers::{read_run, write_files};
 use super::reader::{FormatError, Table, Value};
-use super::texts::{string, write_list};
+use super::texts::write_list;
 use super::{duration_text, hints, properties, quoted};
 use zabsim_simulator::internal::spec::limits::PatternBudget;
 use zabsim_simulator::internal::spec::{
@@ -34,7 +34,7 @@ pub(super) fn read(
     table: &Table<'_>,
     budget: &mut PatternBudget,
 ) -> Result<HostOptions, FormatError> {
-    let strings = |key| super::texts::strings(table, key);
+    let strings = |key| table.list(key, Value::string);
     let flag = |key| table.get(key).map_or(Ok(false), |value| value.bool());
     let timeout = |key| {
         table
@@ -59,25 +59,19 @@ pub(super) fn read(
     if let Some(exits) = table.get("deliberate_exits") {
         host.deliberate_exits = exits.one_or_more(read_exit)?;
     }
-    host.kind = table
-        .get("kind")
-        .map(|value| value.word(&KINDS))
-        .transpose()?;
+    host.kind = table.optional("kind", |value| value.word(&KINDS))?;
     host.copy_on_write = flag("copy_on_write")?;
-    host.shared_with = table.get("host").as_ref().map(string).transpose()?;
+    host.shared_with = table.optional("host", Value::string)?;
     host.protected = flag("protected")?;
     (host.directory_sync, host.file_system) = read_file_system(table)?;
     if let Some(levels) = table.get("hints") {
         hints::read(&levels, &mut host)?;
     }
-    host.memory_mib = table
-        .get("memory_mib")
-        .map(|value| value.int(64, 1 << 20))
-        .transpose()?;
+    host.memory_mib = table.optional("memory_mib", |value| value.int(64, 1 << 20))?;
     (host.cpus, host.watchdog_us) = read_cpu_limits(table)?;
     host.logs = strings("logs")?;
-    host.security.jaas = table.get("jaas").as_ref().map(string).transpose()?;
-    host.security.tls = table.get("tls").as_ref().map(string).transpose()?;
+    host.security.jaas = table.optional("jaas", Value::string)?;
+    host.security.tls = table.optional("tls", Value::string)?;
     for value in super::optional_list(table, "require")? {
         host.security.require.push(value.word(&Requirement::NAMES)?);
     }
@@ -119,8 +113,8 @@ fn read_timeout(key: &str, value: &Value<'_>) -> Result<u64, FormatError> {
 
 fn read_exit(value: &Value<'_>) -> Result<DeliberateExit, FormatError> {
     let table = value.table("`deliberate_exits`")?;
-    let code = table.get("code").map(|it| it.int(1, 255)).transpose()?;
-    let prints = table.get("prints").map(|it| it.str()).transpose()?;
+    let code = table.optional("code", |value| value.int(1, 255))?;
+    let prints = table.optional("prints", Value::str)?;
     table.finish()?;
     Ok(DeliberateExit::new(code, prints))
 }
@@ -169,7 +163,7 @@ fn read_ready(
             budget
                 .admit(line.str()?)
                 .map_err(|error| line.error(error.to_string()))?;
-            string(&line).map(Readiness::Line)
+            line.string().map(Readiness::Line)
         }
         _ => Err(value.error(
             "`ready` needs either `port` or `line`, or `run`, or `sdk = true`, or `exit = true`",

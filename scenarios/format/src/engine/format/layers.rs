@@ -3,7 +3,7 @@
 
 use super::quoted;
 use super::reader::{FormatError, Table, Value};
-use super::texts::{string, strings, write_list};
+use super::texts::write_list;
 use zabsim_simulator::internal::spec::{ContainerSettings, FileSource, Layers, ProcessSettings};
 
 /// Reads the settings of `copies` copies. Only servers can have `zookeeper`.
@@ -47,12 +47,12 @@ pub(super) fn read_settings(
         Some(value) if value.str()?.is_empty() => {
             Err(value.error(format!("`{key}` is empty\nhint: {hint}")))
         }
-        value => value.as_ref().map(string).transpose(),
+        value => value.as_ref().map(Value::string).transpose(),
     };
     let strings = |key| {
         table
             .get(key)
-            .map(|it| it.list()?.iter().map(string).collect())
+            .map(|it| it.list()?.iter().map(Value::string).collect())
             .transpose()
     };
     let files = table
@@ -71,7 +71,7 @@ pub(super) fn read_settings(
             false => None,
         },
         entrypoint: strings("entrypoint")?,
-        run: table.get("run").as_ref().map(read_run).transpose()?,
+        run: table.optional("run", read_run)?,
         environment: read_environment(table)?,
         files: files.collect::<Result<_, FormatError>>()?,
         volumes: strings("volumes")?.unwrap_or_default(),
@@ -82,11 +82,7 @@ pub(super) fn read_settings(
         working_directory: text("working_directory", "remove it")?,
         stop_signal: text("stop_signal", "remove it")?,
         hostname: text("hostname", "remove it")?,
-        container: table
-            .get("container")
-            .as_ref()
-            .map(read_container)
-            .transpose()?,
+        container: table.optional("container", read_container)?,
         pod: table
             .get("pod")
             .as_ref()
@@ -101,13 +97,13 @@ pub(super) fn read_settings(
 
 fn read_container(value: &Value<'_>) -> Result<ContainerSettings, FormatError> {
     let table = value.table("`container`")?;
-    let number = |key, max| table.get(key).map(|it| it.int(1, max)).transpose();
+    let number = |key, max| table.optional(key, |value| value.int(1, max));
     let container = ContainerSettings {
-        read_only: strings(&table, "read_only")?,
+        read_only: table.list("read_only", Value::string)?,
         init: table.get("init").map_or(Ok(false), |it| it.bool())?,
         memory_mib: number("memory_mib", 1 << 20)?,
         millicpus: number("millicpus", 1_000_000)?,
-        unset: strings(&table, "unset")?,
+        unset: table.list("unset", Value::string)?,
     };
     table.finish().and(Ok(container))
 }
@@ -190,14 +186,14 @@ pub(super) fn write_files(files: &[(String, FileSource)]) -> String {
 /// `copy`.
 fn read_file(value: &Value<'_>) -> Result<FileSource, FormatError> {
     if value.is_str() {
-        return string(value).map(FileSource::Text);
+        return value.string().map(FileSource::Text);
     }
     let table = value.table("an entry of `files`")?;
     let keys = (table.get("template"), table.get("copy"));
     table.finish()?;
     match keys {
-        (Some(path), None) => string(&path).map(FileSource::Template),
-        (None, Some(path)) => string(&path).map(FileSource::Copy),
+        (Some(path), None) => path.string().map(FileSource::Template),
+        (None, Some(path)) => path.string().map(FileSource::Copy),
         _ => Err(value.error("a file needs either `template` or `copy`")),
     }
 }
@@ -236,7 +232,10 @@ pub(super) fn read_run(value: &Value<'_>) -> Result<Vec<String>, FormatError> {
         ));
     }
     let arguments = value.list()?;
-    let arguments: Vec<String> = arguments.iter().map(string).collect::<Result<_, _>>()?;
+    let arguments: Vec<String> = arguments
+        .iter()
+        .map(Value::string)
+        .collect::<Result<_, _>>()?;
     match arguments.first().map(String::as_str) {
         None | Some("") => Err(value.error(
             "`run` names no program\nhint: for example, [\"python3\", \"{here}/worker.py\"]",

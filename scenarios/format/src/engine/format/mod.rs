@@ -65,7 +65,7 @@ pub use zabsim_compose::internal::zookeeper_workload;
 pub use zabsim_simulator::internal::RequiredHolder;
 pub use zoo_cfg::parse_zoo_cfg;
 
-use reader::{Source, Table};
+use reader::{Source, Table, Value};
 use source_locations::{SourceLocations, in_table};
 use std::collections::{BTreeMap, BTreeSet};
 use toml::de::DeTable;
@@ -313,10 +313,7 @@ impl Scenario {
 }
 
 /// Returns the elements of the list under `key`, or an empty list if the key is absent.
-fn optional_list<'a>(
-    top: &Table<'a>,
-    key: &'static str,
-) -> Result<Vec<reader::Value<'a>>, FormatError> {
+fn optional_list<'a>(top: &Table<'a>, key: &'static str) -> Result<Vec<Value<'a>>, FormatError> {
     top.get(key).map_or(Ok(Vec::new()), |list| list.list())
 }
 
@@ -448,7 +445,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         fault_selection,
         generate_all: whole,
         expect,
-        seed: top.get("seed").map(|v| v.seed()).transpose()?,
+        seed: top.optional("seed", Value::seed)?,
         variables: variables::read(top)?,
         accepted: accept::read(top)?,
         strict: top.get("strict").map_or(Ok(false), |v| v.bool())?,
@@ -491,7 +488,7 @@ fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensem
     )? as u8;
     let members = i64::from(voters) + i64::from(observers);
     let joiners = number("joiners", 0, 0, SERVERS_MAX - members)? as u8;
-    let voter = |value: &reader::Value<'_>| -> Result<ServerId, FormatError> {
+    let voter = |value: &Value<'_>| -> Result<ServerId, FormatError> {
         let text = value.str()?;
         text.strip_prefix('s')
             .and_then(|n| n.parse().ok())
@@ -555,12 +552,12 @@ fn read_environment(table: Table<'_>, plan: &mut Plan) -> Result<(), FormatError
 }
 
 /// Reads a list of 1-based client numbers.
-fn read_clients(value: &reader::Value<'_>) -> Result<Vec<u32>, FormatError> {
+fn read_clients(value: &Value<'_>) -> Result<Vec<u32>, FormatError> {
     let list = value.list()?;
     list.iter().map(|v| v.int(1, CLIENTS_MAX)).collect()
 }
 
-fn read_bugs(value: &reader::Value<'_>) -> Result<InjectedBugs, FormatError> {
+fn read_bugs(value: &Value<'_>) -> Result<InjectedBugs, FormatError> {
     let mut bugs = InjectedBugs::NONE;
     for name in value.list()? {
         bugs = bugs.with(bug_named(name.str()?).map_err(|reason| name.error(reason))?);
@@ -627,7 +624,7 @@ fn read_workload(table: Table<'_>) -> Result<Workload, FormatError> {
         ops: match table.get("ops") {
             None => Vec::new(),
             Some(list) => {
-                let kind = |v: &reader::Value<'_>| v.word(MIXED);
+                let kind = |v: &Value<'_>| v.word(MIXED);
                 list.list()?.iter().map(kind).collect::<Result<_, _>>()?
             }
         },

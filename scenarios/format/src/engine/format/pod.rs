@@ -2,7 +2,7 @@
 //! produces.
 
 use super::reader::{FormatError, Table, Value};
-use super::texts::{string, strings, write_list};
+use super::texts::write_list;
 use super::{duration_text, optional_list, quoted, target};
 use zabsim_simulator::internal::spec::{
     DEFAULT_NAMESPACE, KubernetesService, PodChange, PodProbe, PodSettings, ProcessSettings,
@@ -24,10 +24,6 @@ fn time_us(table: &Table<'_>, key: &'static str, default_s: u64) -> Result<u64, 
     }
 }
 
-fn text(table: &Table<'_>, key: &'static str) -> Result<Option<String>, FormatError> {
-    table.get(key).as_ref().map(string).transpose()
-}
-
 fn port(value: &Value<'_>) -> Result<u16, FormatError> {
     value.int(1, u16::MAX.into())
 }
@@ -38,7 +34,7 @@ pub(super) fn read(
     read_settings: fn(&Table<'_>) -> Result<ProcessSettings, FormatError>,
 ) -> Result<PodSettings, FormatError> {
     let table = value.table("`pod`")?;
-    let probe = |key| table.get(key).as_ref().map(read_probe).transpose();
+    let probe = |key| table.optional(key, read_probe);
     let read_container = |value: &Value<'_>| {
         let table = value.table("a container")?;
         let settings = read_settings(&table)?;
@@ -52,20 +48,17 @@ pub(super) fn read(
     };
     let init = optional_list(&table, "init")?;
     let pod = PodSettings {
-        namespace: text(&table, "namespace")?,
-        subdomain: text(&table, "subdomain")?,
-        after: text(&table, "after")?,
+        namespace: table.optional("namespace", Value::string)?,
+        subdomain: table.optional("subdomain", Value::string)?,
+        after: table.optional("after", Value::string)?,
         init: init.iter().map(read_container).collect::<Result<_, _>>()?,
         startup: probe("startup")?,
         readiness: probe("readiness")?,
         liveness: probe("liveness")?,
-        pre_stop: strings(&table, "pre_stop")?,
+        pre_stop: table.list("pre_stop", Value::string)?,
         pre_stop_us: time_us(&table, "pre_stop_delay", 0)?,
         grace_us: time_us(&table, "grace", 30)?,
-        max_unavailable: table
-            .get("max_unavailable")
-            .map(|it| it.int(0, 1_000))
-            .transpose()?,
+        max_unavailable: table.optional("max_unavailable", |value| value.int(0, 1_000))?,
         rollout: table.get("rollout").map(read_change).transpose()?,
     };
     table.finish().and(Ok(pod))
@@ -79,10 +72,10 @@ fn read_probe(value: &Value<'_>) -> Result<PodProbe, FormatError> {
             .map_or(Ok(default), |it| it.int(1, 1_000_000))
     };
     let probe = PodProbe {
-        run: strings(&table, "run")?,
+        run: table.list("run", Value::string)?,
         port: table.get("port").as_ref().map_or(Ok(0), port)?,
-        path: text(&table, "path")?,
-        headers: strings(&table, "headers")?,
+        path: table.optional("path", Value::string)?,
+        headers: table.list("headers", Value::string)?,
         delay_us: time_us(&table, "delay", 0)?,
         every_us: time_us(&table, "every", 10)?,
         timeout_us: time_us(&table, "timeout", 1)?,
@@ -175,7 +168,7 @@ pub(super) fn read_service(
         let table = value.table("a port")?;
         let own = port(&table.require("port")?)?;
         let port = ServicePort {
-            name: text(&table, "name")?,
+            name: table.optional("name", Value::string)?,
             port: own,
             target: table.get("target").as_ref().map_or(Ok(own), port)?,
         };
@@ -187,10 +180,12 @@ pub(super) fn read_service(
     });
     let ports = optional_list(&table, "ports")?;
     let service = KubernetesService {
-        name: string(&table.require("name")?)?,
-        namespace: text(&table, "namespace")?.unwrap_or(DEFAULT_NAMESPACE.into()),
+        name: table.require("name")?.string()?,
+        namespace: table
+            .optional("namespace", Value::string)?
+            .unwrap_or(DEFAULT_NAMESPACE.into()),
         address: address.transpose()?,
-        hosts: table.get("hosts").as_ref().map(read_hosts).transpose()?,
+        hosts: table.optional("hosts", read_hosts)?,
         publishes_unready: table
             .get("publish_unready")
             .map_or(Ok(false), |it| it.bool())?,

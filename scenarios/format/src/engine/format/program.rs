@@ -35,7 +35,7 @@ pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
             run: layers.common.run.take().unwrap_or_default(),
             copies,
             environment: take(&mut layers.common.environment),
-            restart_us: table.get("restart").map(|v| read_restart(&v)).transpose()?,
+            restart_us: table.optional("restart", read_restart)?,
             claims: Vec::new(),
             host: Default::default(),
         };
@@ -273,7 +273,7 @@ fn read_claim(
             .map(|until| until.str().map(String::from))
             .transpose()?,
         lapse: read_expiry(&table)?,
-        grace_us: table.get("grace").map(|v| v.duration_us()).transpose()?,
+        grace_us: table.optional("grace", Value::duration_us)?,
         within_us: within.map(|v| v.duration_us()).transpose()?,
     };
     let options = properties::read_claim_options(&table)?;

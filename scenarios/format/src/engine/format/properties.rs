@@ -11,26 +11,16 @@ use zabsim_simulator::internal::spec::{
 /// The default of an expectation's `within`, in microseconds.
 const DEFAULT_WITHIN_US: u64 = 20_000_000;
 
-fn read_text(table: &Table<'_>, key: &'static str) -> Result<Option<String>, FormatError> {
-    table
-        .get(key)
-        .map(|value| value.str().map(String::from))
-        .transpose()
-}
-
 fn read_flag(table: &Table<'_>, key: &'static str) -> Result<bool, FormatError> {
     table.get(key).map_or(Ok(false), |value| value.bool())
 }
 
 fn read_duration_us(table: &Table<'_>, key: &'static str) -> Result<Option<u64>, FormatError> {
-    table.get(key).map(|value| value.duration_us()).transpose()
+    table.optional(key, Value::duration_us)
 }
 
 fn read_count(table: &Table<'_>, key: &'static str, min: i64) -> Result<Option<u32>, FormatError> {
-    table
-        .get(key)
-        .map(|value| value.int(min, 1_000_000))
-        .transpose()
+    table.optional(key, |value| value.int(min, 1_000_000))
 }
 
 /// Reads `expect` and `history`.
@@ -42,7 +32,7 @@ pub(super) fn read(program: &Table<'_>, host: &mut HostOptions) -> Result<(), Fo
         let table = history.table("`history`")?;
         let mut spec = HistorySpec::new(table.require("model")?.str()?);
         (spec.initial, spec.permits) = (
-            read_text(&table, "initial")?,
+            table.optional("initial", Value::string)?,
             read_count(&table, "permits", 1)?,
         );
         table.finish()?;
@@ -77,8 +67,8 @@ fn read_expectation(value: &Value<'_>) -> Result<Expectation, FormatError> {
         },
         "view" => {
             let (path, of) = match (
-                read_text(&table, "data_of")?,
-                read_text(&table, "children_of")?,
+                table.optional("data_of", Value::string)?,
+                table.optional("children_of", Value::string)?,
             ) {
                 (Some(path), None) => (path, ViewedPart::Data),
                 (None, Some(path)) => (path, ViewedPart::Children),
@@ -94,7 +84,7 @@ fn read_expectation(value: &Value<'_>) -> Result<Expectation, FormatError> {
         _ => Expectation::Items {
             submitted: subject,
             processed: table.require("processed")?.str()?.to_string(),
-            processed_by: read_text(&table, "processed_by")?,
+            processed_by: table.optional("processed_by", Value::string)?,
             exactly_once: read_flag(&table, "exactly_once")?,
             within_us: within_us()?,
         },
@@ -111,7 +101,7 @@ pub(super) fn read_claim_options(claim: &Table<'_>) -> Result<ClaimOptions, Form
     options.reentrant = read_flag(claim, "reentrant")?;
     options.fencing = read_flag(claim, "fencing")?;
     options.framework = read_flag(claim, "framework")?;
-    options.poll = claim.get("poll").as_ref().map(read_poll).transpose()?;
+    options.poll = claim.optional("poll", read_poll)?;
     Ok(options)
 }
 
@@ -120,7 +110,7 @@ fn read_poll(value: &Value<'_>) -> Result<Poll, FormatError> {
     let table = value.table("`poll`")?;
     let (run, http, every_us) = (
         table.get("run"),
-        read_text(&table, "http")?,
+        table.optional("http", Value::string)?,
         read_duration_us(&table, "every")?,
     );
     table.finish()?;
