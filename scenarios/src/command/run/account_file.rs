@@ -77,9 +77,12 @@ pub(super) fn conclude(
     let mut tally = Tally::default();
     for entry in serde_json::Deserializer::from_reader(BufReader::new(opened)).into_iter() {
         let entry: Entry = entry.map_err(|error| unreadable(error.to_string()))?;
-        let mut result = RunResult::default();
-        result.seed = parse_seed(&entry.seed).map_err(unreadable)?;
-        (result.account, result.warnings) = (entry.account, entry.warnings);
+        let mut result = RunResult {
+            seed: parse_seed(&entry.seed).map_err(unreadable)?,
+            account: entry.account,
+            warnings: entry.warnings,
+            ..RunResult::default()
+        };
         tally.add(&mut result);
         report_warnings(&result, output);
     }
