@@ -2,11 +2,10 @@
 //!
 //! A record can come from anywhere. It holds names, and never a path or a command.
 
-use super::reading::{Read, Table, count, list, text};
 use super::script::Script;
-use super::toml;
 use crate::shrink::FailingRun;
-use serde_json::{Value, json};
+use crate::syntax::reader::{FormatError, Table, Value, read_script};
+use serde_json::json;
 use std::fmt;
 use zabsim_simulator::internal::verification::Situation;
 use zabsim_types::cause::Cause;
@@ -91,46 +90,53 @@ impl Record {
 
     /// Whether `text` is meant as a record, and not as a scenario.
     pub fn is_record(text: &str) -> bool {
-        text.lines().any(|it| it == "[test]")
-            && !text
-                .lines()
-                .any(|it| it.starts_with("[[program]]") || it.starts_with("[server]"))
+        let has_own_keys =
+            |top: Table<'_>| Ok(top.has("test") && !top.has("program") && !top.has("server"));
+        read_script(text, has_own_keys) == Ok(true)
     }
 
     /// Parses the text that `Display` writes.
-    pub fn parse(source: &str) -> Result<Record, String> {
-        let document = toml::parse(source)?;
-        let mut it = Table::of(&document)?.require("test", Table::of)?;
-        if it.require("schema", count)? != SCHEMA {
-            return Err("another version of zabsim wrote it\nhint: upgrade zabsim".into());
+    pub fn parse(text: &str) -> Result<Record, String> {
+        read_script(text, Record::read)
+    }
+
+    fn read(top: Table<'_>) -> Result<Record, FormatError> {
+        let table = top.require("test")?.table("[test]")?;
+        if count(&table.require("schema")?)? != SCHEMA {
+            return Err(table.error("another version of zabsim wrote it\nhint: upgrade zabsim"));
         }
+        let situation = table.require("situation")?;
         let record = Record {
             test: TestCall {
-                package: it.require("package", name)?,
-                target: it.require("target", name)?,
-                name: it.require("name", name)?,
-                profile: it.require("profile", name)?,
-                features: it.get("features", |it| list(it, name))?,
-                call: it.require("call", count)?,
-                location: it.require("location", count)?,
-                failed_calls: it.require("failed_calls", |it| list(it, count))?,
-                input: it.get("input", text)?,
+                package: name(&table.require("package")?)?,
+                target: name(&table.require("target")?)?,
+                name: name(&table.require("name")?)?,
+                profile: name(&table.require("profile")?)?,
+                features: (table.has("features")).then_some(table.list("features", name)?),
+                call: count(&table.require("call")?)?,
+                location: count(&table.require("location")?)?,
+                failed_calls: table.list("failed_calls", count)?,
+                input: table.optional("input", Value::string)?,
             },
-            script: Script::read(&document)?,
-            aimed: it.get("aimed", text)?,
-            cause: it.require("cause", text)?,
-            situation: serde_json::from_str(&it.require("situation", text)?)
-                .map_err(|it| format!("`situation`: {it}"))?,
+            aimed: table.optional("aimed", Value::string)?,
+            cause: table.require("cause")?.string()?,
+            situation: serde_json::from_str(situation.str()?)
+                .map_err(|error| situation.error(format!("invalid `situation`: {error}")))?,
+            script: Script::read(top)?,
         };
-        it.finish().map(|()| record)
+        table.finish().map(|()| record)
     }
 }
 
+fn count(value: &Value<'_>) -> Result<u32, FormatError> {
+    value.int(0, u32::MAX.into())
+}
+
 /// Reads a name that no command can mistake for an option.
-fn name(value: &Value) -> Read<String> {
-    let name = text(value)?;
+fn name(value: &Value<'_>) -> Result<String, FormatError> {
+    let name = value.string()?;
     match name.starts_with('-') || name.contains(char::is_control) {
-        true => Err(format!("invalid name {value}")),
+        true => Err(value.error(format!("invalid name {}", quoted(&name)))),
         false => Ok(name),
     }
 }
@@ -160,5 +166,54 @@ impl fmt::Display for Record {
         }
         writeln!(f, "call = {}\nlocation = {}", test.call, test.location)?;
         writeln!(f, "failed_calls = {:?}", test.failed_calls)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record() -> Record {
+        let test = TestCall {
+            package: "locks".into(),
+            target: "the_lock".into(),
+            name: "tests::restart".into(),
+            profile: "debug".into(),
+            features: Some(Vec::new()),
+            call: 3,
+            location: 1,
+            failed_calls: vec![0, 2],
+            input: Some("a \"quoted\"\ninput".into()),
+        };
+        Record::new(&test, Script::parse("seed = 7").expect("a script"), None)
+    }
+
+    #[test]
+    fn unknown_features_differ_from_none() {
+        for features in [None, Some(Vec::new()), Some(vec!["tls".to_string()])] {
+            let mut record = record();
+            record.test.features.clone_from(&features);
+            let parsed = Record::parse(&record.to_string()).expect("a record");
+            assert_eq!(parsed.test.features, features);
+            assert_eq!(parsed.to_string(), record.to_string());
+        }
+    }
+
+    #[test]
+    fn a_name_cannot_be_an_option_of_cargo() {
+        let mut record = record();
+        record.test.profile = "--config=x".into();
+        let error = Record::parse(&record.to_string()).err().expect("an error");
+        assert!(error.contains("invalid name \"--config=x\""), "{error}");
+    }
+
+    #[test]
+    fn a_request_survives_its_file_unless_the_version_differs() {
+        use crate::cargo::{Request, Task};
+        let mut json = Request::new(Task::Verify, &record()).to_json();
+        let parsed = Request::parse(&json.to_string()).expect("a request");
+        assert_eq!(parsed.to_json(), json);
+        json["version"] = 2.into();
+        assert!(Request::parse(&json.to_string()).is_none());
     }
 }
