@@ -36,10 +36,12 @@
 //!
 //! The [`testing`] module has more examples, and covers seeds and madsim.
 //!
+//! If you use neither [`programs()`] nor [`serve`], the crate `zabsim-core` runs the same tests and
+//! builds much faster.
+//!
 //! This crate also re-exports simulator internals, because earlier releases exposed them. Those
 //! paths keep working, but are hidden from this documentation.
 
-pub mod model;
 #[cfg(feature = "proptest")]
 pub mod strategy;
 pub mod testing;
@@ -52,9 +54,10 @@ pub use zabsim_simulator::internal::{
 pub use zabsim_simulator::{PROFILES, Rules, RunOutcome};
 
 pub use zabsim_client::recipes;
+pub use zabsim_core::model;
 
 /// The version of `rand` whose traits [`SimRng`] implements.
-pub use rand;
+pub use zabsim_core::rand;
 
 // Each of the following modules exports its documented items by name. A hidden glob import also
 // keeps the paths of earlier releases working. The named exports take precedence over it.

@@ -34,7 +34,7 @@ use zabsim_model::internal::recorded_configuration;
 use zabsim_serve::internal::served::serve_in_steps;
 use zabsim_simulator::internal::spec::{Environment, Plan};
 use zabsim_simulator::internal::{DirectedTest, Rules};
-use zabsim_simulator::internal::{RunOptions, TestCode, run_test};
+use zabsim_simulator::internal::{RunOptions, run_test};
 use zabsim_types::ServerId;
 use zabsim_types::internal::access::AccessControl;
 use zabsim_types::internal::run::{RunReport, Verdict};
@@ -207,13 +207,7 @@ fn run_once(case: &Case, configuration: &Configuration, attempt: Attempt) -> Att
             run_steps(&mut backend, &replayed, report).await;
         }
     });
-    let outcome = run_test(
-        TestCode::Created(test),
-        &plan,
-        attempt.seed,
-        None,
-        RunOptions::default(),
-    );
+    let outcome = run_test(test, &plan, attempt.seed, RunOptions::default());
     let differences = found.lock().unwrap_or_else(PoisonError::into_inner).clone();
     with_verdict(case, differences, &outcome.report)
 }

@@ -30,6 +30,7 @@ use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::limits::{
     Capture, Captured, HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, StepWindow,
 };
+use zabsim_simulator::internal::spec::{prepare_new_runs, prepare_replay};
 use zabsim_simulator::internal::{RecordedInputs, parse_seed, recording_of_saved_run, short_seed};
 use zabsim_support::internal::require_contained;
 use zabsim_types::internal::run::{RUN_SCHEMA, RunReport};
@@ -171,8 +172,8 @@ impl SavedRun {
         let mut replayed = scenario.clone();
         if execution.execute && scenario.has_processes() {
             let relocation = divergence::relocation(&file)?;
-            relocation.prepare_replay(&mut replayed.plan, &mut replayed.programs);
-            relocation.prepare_new_runs(&mut scenario.plan, &mut scenario.programs);
+            prepare_replay(&relocation, &mut replayed.plan, &mut replayed.programs);
+            prepare_new_runs(&relocation, &mut scenario.plan, &mut scenario.programs);
             scenario.relocate_variables(&relocation);
             replayed.variables.clone_from(&scenario.variables);
             scenario.resolve()?;

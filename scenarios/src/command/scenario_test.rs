@@ -4,6 +4,7 @@ use super::saved_run::excerpt;
 use zabsim_driver::internal::{Job, Options, Purpose, RunResult, Test};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::checkpoints::execute_on;
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::leak_confirmation::LeakConfirmation;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as};
@@ -87,7 +88,7 @@ impl Test for ScenarioTest {
         let prefers_one_cpu = self.scenario.has_processes()
             && (self.threads > 1 || !self.scenario.plan.branching.is_empty());
         Box::new(move |worker| {
-            let search = || worker.execute(|context| self.run(seed, false, context));
+            let search = || execute_on(worker, |context| self.run(seed, false, context));
             let finished = match purpose {
                 Purpose::Report => self.run_cold(seed, purpose),
                 Purpose::Search if prefers_one_cpu => on_one_cpu(search),

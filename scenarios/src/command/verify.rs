@@ -19,6 +19,7 @@ use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
 use zabsim_runner::internal::shrink::{SITUATION_REMARK, remark};
 use zabsim_runner::internal::verify::{self, KnownFailure};
 use zabsim_simulator::internal::NOT_EXERCISED;
+use zabsim_simulator::internal::spec::prepare_new_runs;
 use zabsim_simulator::internal::verification::DEFAULT_RUNS;
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
@@ -286,7 +287,7 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
     let mut scenario = saved.scenario;
     if scenario.has_processes() {
         let relocation = divergence::relocation(&saved.file)?;
-        relocation.prepare_new_runs(&mut scenario.plan, &mut scenario.programs);
+        prepare_new_runs(&relocation, &mut scenario.plan, &mut scenario.programs);
         scenario.relocate_variables(&relocation);
     }
     scenario.load_tree()?;

@@ -4,7 +4,7 @@
 //!
 //! `swarm` is the scenario in which the seed determines everything.
 //!
-//! See `sim/simulator/src/spec/streams.rs` for the simulator's streams.
+//! See `sim/core/engine/src/spec/streams.rs` for the simulator's streams.
 
 /// Servers, timeouts and limits of a `swarm` scenario.
 pub const SWARM_ENSEMBLE: &str = "swarm ensemble";

@@ -5,7 +5,8 @@
 //! A stop happens between two events and adds no event, so it does not change the run. Only the
 //! methods of [`StoppedRun`] that take `&mut self` can change it.
 
-use crate::environment::external::ExternalInput;
+use zabsim_engine::internal::environment::external::ExternalInput;
+use zabsim_engine::internal::simulator::Stops;
 use zabsim_types::Time;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
@@ -17,11 +18,8 @@ pub type OnStop = Box<dyn FnMut(&mut dyn StoppedRun) -> Option<Time> + Send>;
 
 /// The instructions for debugging one run.
 pub struct Debugger {
-    /// The run stops once it has handled all events at or before this time.
-    pub(crate) stop_at: Time,
-    pub(crate) on_stop: OnStop,
-    /// Whether the run is approaching or handling a stop. It must not start another stop meanwhile.
-    pub(crate) is_stopping: bool,
+    pub(crate) stops: Stops,
+
     /// An additional environment variable for the processes of one host, if any.
     pub variable: Option<HostVariable>,
 }
@@ -35,19 +33,6 @@ pub struct HostVariable {
     pub name: String,
     /// The variable's value.
     pub value: String,
-}
-
-impl Debugger {
-    /// Creates a debugger whose first stop follows all events at or before `stop_at`. Each stop
-    /// calls `on_stop` on the run's own thread.
-    pub fn new(stop_at: Time, on_stop: OnStop) -> Debugger {
-        Debugger {
-            stop_at,
-            on_stop,
-            is_stopping: false,
-            variable: None,
-        }
-    }
 }
 
 /// The state of a host's processes at a stop.

@@ -3,71 +3,79 @@
 /// The description of a run.
 pub mod spec {
     pub use crate::spec::*;
+    pub use zabsim_engine::internal::spec::*;
 }
 
-pub use crate::directed::error::{Error as TestError, Result as TestResult};
-pub use crate::directed::extension::{
-    check_at_end, current_process_name, inject_action, inject_numbered,
-};
-pub use crate::directed::process::ProcessHandle;
-pub use crate::directed::raw_connection::RawConnection;
-pub use crate::directed::rng::SimRng;
-pub use crate::directed::sim::Sim;
-pub use crate::directed::task::Task;
-pub use crate::directed::{DirectedTest, LocalBody, ProcessFaults, TestCode, run_test};
-pub use crate::environment::executor::{BoxFuture, is_inside_runtime};
-pub use crate::environment::external::{
+pub use crate::record::circumstances::RunCircumstances;
+pub use crate::record::downtime::add_application_downtime;
+pub use crate::record::unclaimed::Unclaimed;
+pub use crate::spec::programs::declares_claims;
+pub use zabsim_engine::internal::directed::error::{Error as TestError, Result as TestResult};
+pub use zabsim_engine::internal::directed::process::ProcessHandle;
+pub use zabsim_engine::internal::directed::raw_connection::RawConnection;
+pub use zabsim_engine::internal::directed::rng::SimRng;
+pub use zabsim_engine::internal::directed::sim::Sim;
+pub use zabsim_engine::internal::directed::task::Task;
+pub use zabsim_engine::internal::environment::executor::{BoxFuture, is_inside_runtime};
+pub use zabsim_engine::internal::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEnd, ProgramEvent,
     ProgramOrder, RecordedInputs, ServerView,
 };
-pub use crate::environment::host_event::{ClaimChange, HostEvent};
-pub use crate::environment::program::{Program, ProgramContext, Stopping};
-pub use crate::environment::release::Release;
-pub use crate::environment::scripted_ops::ScriptedOpWatch;
-pub use crate::environment::server_status::ServerStatus;
-pub use crate::environment::setup_error::SetupError;
-pub use crate::environment::starting_tree::StartingTree;
-pub use crate::environment::{panics, real_time as wall};
-pub use crate::faults::aimed::{AIMED_KINDS, check_site};
-pub use crate::faults::{
+pub use zabsim_engine::internal::environment::host_event::{ClaimChange, HostEvent};
+pub use zabsim_engine::internal::environment::program::{Program, ProgramContext, Stopping};
+pub use zabsim_engine::internal::environment::release::Release;
+pub use zabsim_engine::internal::environment::scripted_ops::ScriptedOpWatch;
+pub use zabsim_engine::internal::environment::server_status::ServerStatus;
+pub use zabsim_engine::internal::environment::setup_error::SetupError;
+pub use zabsim_engine::internal::environment::starting_tree::StartingTree;
+pub use zabsim_engine::internal::environment::{panics, real_time as wall};
+pub use zabsim_engine::internal::faults::aimed::{AIMED_KINDS, check_site};
+pub use zabsim_engine::internal::faults::{
     DISK_OPS, FAULT_KINDS, Invalid, MESSAGES, NOTES, PROFILES, Part, PlanEntry, SERVERS_MAX,
     fault_free_start_us, generate_faults, generate_host_faults, generate_program_faults, validate,
     validate_entries,
 };
-pub use crate::record::circumstances::RunCircumstances;
-pub use crate::record::downtime::add_application_downtime;
-pub use crate::record::recording::{PICTURE, recording_of_saved_run};
-pub use crate::record::stored_waits::longest_first;
-pub use crate::record::test_record::{TestCheck, TestFinding, TestRecord};
-pub use crate::record::trace::TraceLine;
-pub use crate::record::unchecked_locks::{declares_claims, unchecked_lock};
-pub use crate::record::unclaimed::Unclaimed;
-pub use crate::run::account;
-pub use crate::run::catalog::{checks, marks};
+pub use zabsim_engine::internal::record::recording::{PICTURE, recording_of_saved_run};
+pub use zabsim_engine::internal::record::stored_waits::longest_first;
+pub use zabsim_engine::internal::record::test_record::{TestCheck, TestFinding, TestRecord};
+pub use zabsim_engine::internal::record::trace::TraceLine;
+pub use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
+/// What a set of runs exercised.
+pub mod account {
+    pub use crate::run::account::*;
+    pub use zabsim_engine::internal::account::*;
+}
+pub use crate::checkpoints::Checkpoints;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+pub use crate::hosts::directory::{remove_abandoned_run_directories, remove_own_run_directories};
+pub use crate::hosts::zookeeper::find_servers;
+pub use crate::run::catalog::checks;
 pub use crate::run::commands::{ResolvedCommand, ResolvedCommands, pin_commands, resolve_commands};
 pub use crate::run::context::RunContext;
 pub use crate::run::fault_origin::faults_begin;
 pub use crate::run::live::{Live, run_live, run_recorded};
 pub use crate::run::programs::{
-    NOT_EXERCISED, ProgramRun, check_required_holders, fault_free_period, run_with_programs,
+    ProgramRun, check_required_holders, fault_free_period, run_with_programs,
 };
 pub use crate::run::properties::{PropertyCheck, check_properties, property_checks};
 pub use crate::run::recovery;
-pub use crate::run::{RunOptions, RunOutcome, Runtime, Trace, run};
-#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-pub use crate::simulator::hosts::{
-    directory::{remove_abandoned_run_directories, remove_own_run_directories},
-    zookeeper::find_servers,
-};
-pub use crate::simulator::{Checkpoints, LAST_READS, put_in_order};
-pub use crate::spec::limits::opportunity::Opportunity;
-pub use crate::spec::programs::readable_line;
+pub use crate::run::run_test;
+pub use crate::run::{RunOptions, run};
 pub use crate::spec::programs::{
-    COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, Lapse, ProgramSpec, RequiredHolder, WHAT,
-    validate_fault_hosts, validate_host_targets, validate_programs,
+    COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, ProgramSpec, WHAT, validate_fault_hosts,
+    validate_host_targets, validate_programs,
 };
-pub use crate::spec::seed::{parse_seed, parse_seeds, seed_text, short_seed};
-pub use crate::{debugger, divergence, guide, origin, verification};
+pub use crate::{debugger, divergence, origin};
+pub use zabsim_engine::internal::directed::DirectedTest;
+pub use zabsim_engine::internal::run::catalog::marks;
+pub use zabsim_engine::internal::run::{NOT_EXERCISED, RunOutcome, Runtime, Trace};
+pub use zabsim_engine::internal::simulator::{LAST_READS, put_in_order};
+pub use zabsim_engine::internal::spec::ProgramOutline;
+pub use zabsim_engine::internal::spec::limits::opportunity::Opportunity;
+pub use zabsim_engine::internal::spec::lines::readable_line;
+pub use zabsim_engine::internal::spec::seed::{parse_seed, parse_seeds, seed_text, short_seed};
+pub use zabsim_engine::internal::spec::{Lapse, RequiredHolder};
+pub use zabsim_engine::internal::{guide, verification};
 pub use zabsim_machine::internal::Stream;
 pub use zabsim_types::internal::RANDOM_PREFIX;
 

@@ -1,28 +1,26 @@
-//! A deterministic discrete-event simulator for a ZooKeeper ensemble.
+//! Runs unmodified programs, real servers and external clients in a simulated ZooKeeper ensemble.
 //!
-//! The simulator owns the network, disks, clocks and processes, injects faults from a plan, and
-//! checks the protocol's invariants after every step. A *plan* describes the ensemble, clients and
-//! faults of a run. A run is a function of its plan, its seed and the recorded inputs of any
-//! external clients.
+//! `zabsim-engine` has the event loop, the built-in servers and clients, and the faults. This crate
+//! attaches *hosts* to it, which are simulated machines with real processes, and checks what their
+//! programs did. It also has the released API for running a plan. A *plan* describes the ensemble,
+//! clients and faults of a run. A run is a function of its plan, its seed and the recorded inputs of
+//! any external clients.
 //!
 //! Each module depends only on those listed below it:
 //!
 //! | file or directory | contents |
 //! | --- | --- |
 //! | `compat` | the released types and functions, which convert to and from the engine's |
-//! | `exports.rs` | the engine's interface for the other crates |
-//! | `verification` | decides from variations of a failure whether it is fixed |
-//! | `guide` | chooses the runs of a search from the results of earlier ones |
-//! | `directed` | runs driven by an async test |
-//! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
-//! | `simulator` | the event loop and its subsystems, such as servers, clients, hosts and faults |
+//! | `exports.rs` | the interface for the other crates |
+//! | `run` | one run with hosts or external clients (start reading here) |
+//! | `checkpoints` | the cache of the hosts' checkpoints |
+//! | `hosts` | the hosts' state, and the driver that connects it to the engine |
+//! | `wire.rs` | attaches the wire codec to the engine |
 //! | `debugger.rs` | the interface through which `zabsim debug` stops a run |
 //! | `origin` | where a run was saved, to replay it in another checkout |
 //! | `divergence` | what hosts read and did, to explain a replay that diverges |
-//! | `record` | the trace and its hash, the recording, the committed log and the timeline |
-//! | `faults` | fault kinds, triggers, targets, random generation and the damage budget |
-//! | `environment` | network, disks, clocks, and server and client processes |
-//! | `spec.rs`, `spec` | the description of a run, with its random faults already generated |
+//! | `record` | hints, circumstances and other summaries of what programs did |
+//! | `spec` | the description of programs and their secrets |
 
 #![cfg_attr(
     not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")),
@@ -33,25 +31,25 @@
     )
 )]
 
+mod checkpoints;
 mod compat;
 #[doc(hidden)]
 pub mod debugger;
-mod directed;
 #[doc(hidden)]
 pub mod divergence;
-mod environment;
 mod exports;
-mod faults;
-#[doc(hidden)]
-pub mod guide;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod hosts;
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
+#[path = "hosts/unsupported.rs"]
+mod hosts;
 #[doc(hidden)]
 pub mod origin;
 mod record;
 mod run;
-mod simulator;
 mod spec;
-#[doc(hidden)]
-pub mod verification;
+
+mod wire;
 
 /// The interface for zabsim's other crates. Any release can change it.
 #[doc(hidden)]
@@ -68,30 +66,34 @@ pub mod internal {
 
 #[doc(hidden)]
 pub use compat::debugging;
+pub use compat::directed::DirectedTest;
 pub use compat::functions::{
     fault_free_period, fault_free_start_us, faults_begin, find_servers, generate_faults,
     generate_host_faults, generate_program_faults, recording_of_saved_run, unchecked_lock,
     validate, validate_entries, validate_host_targets, validate_programs,
 };
-pub use compat::inputs::{ExternalInput, ProgramEvent, RecordedInputs};
 pub use compat::live::Live;
 pub use compat::plan;
 pub use compat::program::ProgramSpec;
 pub use compat::run::{
-    RunOptions, RunOutcome, check_properties, check_required_holders, run, run_live, run_recorded,
+    RunOptions, check_properties, check_required_holders, run, run_live, run_recorded,
     run_with_programs,
 };
 pub use internal::{
     BoxFuture, COPIES_MAX, Checkpoints, ClaimChange, ClaimSpec, ConnId, ConnectionId, DISK_OPS,
-    DirectedTest, ExternalOutput, ExternalSettings, FAULT_KINDS, HostEvent, Invalid,
-    InvalidProgram, InvalidTarget, LAST_READS, Lapse, MESSAGES, Monitor, NOT_EXERCISED, NOTES,
-    NodeState, PICTURE, PROFILES, Part, PlanEntry, Program, ProgramContext, ProgramEnd,
-    ProgramOrder, PropertyCheck, RANDOM_PREFIX, RawConnection, RequiredHolder, ResolvedCommand,
-    ResolvedCommands, Rules, Runtime, SERVERS_MAX, ScriptedOpWatch, ServerStatus, ServerView,
-    SetupError, Sim, StartingTree, Stopping, Stream, Task, Trace, TraceLine, Unclaimed, WHAT,
-    checks, longest_first, marks, on_one_cpu, panics, parse_seed, parse_seeds, put_in_order,
-    remove_abandoned_run_directories, remove_own_run_directories, seed_text, short_seed, wall,
+    ExternalOutput, ExternalSettings, FAULT_KINDS, HostEvent, Invalid, InvalidProgram,
+    InvalidTarget, LAST_READS, Lapse, MESSAGES, Monitor, NOT_EXERCISED, NOTES, NodeState, PICTURE,
+    PROFILES, Part, PlanEntry, Program, ProgramContext, ProgramEnd, ProgramOrder, PropertyCheck,
+    RANDOM_PREFIX, RawConnection, RequiredHolder, ResolvedCommand, ResolvedCommands, Rules,
+    Runtime, SERVERS_MAX, ScriptedOpWatch, ServerStatus, ServerView, SetupError, Sim, StartingTree,
+    Stopping, Stream, Task, Trace, TraceLine, Unclaimed, WHAT, checks, longest_first, marks,
+    on_one_cpu, panics, parse_seed, parse_seeds, put_in_order, remove_abandoned_run_directories,
+    remove_own_run_directories, seed_text, short_seed, wall,
 };
+pub use zabsim_engine::internal::compat::inputs::{ExternalInput, ProgramEvent, RecordedInputs};
+pub use zabsim_engine::internal::compat::outcome::RunOutcome;
+#[doc(hidden)]
+pub use zabsim_engine::internal::{guide, verification};
 
 // Former names, kept for compatibility.
 #[doc(hidden)]

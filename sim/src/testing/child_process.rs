@@ -2,11 +2,11 @@
 //! reports its claims on stdout. A *claim* declares that the process holds a named resource
 //! exclusively.
 
-use super::call::env_var;
 use std::cell::Cell;
 use std::error::Error;
 use std::future::Future;
 use std::process;
+use zabsim_core::internal::call::env_var;
 
 /// The environment variable that tells a child process which of the test's `Programs::processes`
 /// calls started it, counting from 0.

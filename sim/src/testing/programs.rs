@@ -3,20 +3,28 @@
 use super::child_process::{
     CALL_COUNT, HOLDS, NAME, PROCESS, Process, RELEASES, SERVERS, run_process, this_test,
 };
+use zabsim_simulator::internal::RunCircumstances;
+mod attachment;
 mod hosts;
 mod properties;
+#[cfg(test)]
+mod session_tests;
 
-use super::call::env_var;
-use super::session::{Session, or_fail};
 use super::{Setup, ensemble};
+use attachment::Attachment;
 use std::error::Error;
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
+use zabsim_core::internal::call::env_var;
+use zabsim_core::internal::{Session, SetupInternals, or_fail};
 use zabsim_driver::internal::Variables;
 use zabsim_driver::internal::cargo::Execution;
+use zabsim_driver::internal::cargo::{Case, TestPrograms};
 use zabsim_simulator::internal::account::check_restarts;
 use zabsim_simulator::internal::recovery::{Basis, Clients, check_recovery, run_for_comparison};
-use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
+use zabsim_simulator::internal::spec::PatternBudget;
+use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, RESTART_US_MIN};
 use zabsim_simulator::internal::spec::secrets::Secrets;
 use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{
@@ -73,8 +81,8 @@ impl Setup {
 #[derive(Clone, Debug)]
 #[must_use = "the test does nothing until `run` is called"]
 pub struct Programs {
-    pub(super) setup: Setup,
-    pub(super) specs: Vec<ProgramSpec>,
+    setup: Setup,
+    specs: Vec<ProgramSpec>,
     accepted: Vec<Acceptance>,
     /// Tracks the total size of this test's regular expressions, which is limited.
     patterns: PatternBudget,
@@ -318,7 +326,7 @@ impl Programs {
 
     /// Validates the configuration and runs the seeds. Panics in the same cases as [`Self::run`].
     #[track_caller]
-    pub(super) fn run_with(&self, variables: Variables) {
+    fn run_with(&self, variables: Variables) {
         assert!(
             !self.specs.is_empty(),
             "no programs to run\nhint: add one with `start` or `processes`"
@@ -338,7 +346,7 @@ impl Programs {
         if let Err(error) = validate_programs(&self.specs) {
             panic!("{error}");
         }
-        for fault in &self.setup.plan.faults {
+        for fault in &self.setup.0.plan().faults {
             if let Err(error) = validate_host_targets(&fault.action, &self.specs) {
                 panic!("{}: {error}", fault.label);
             }
@@ -347,8 +355,8 @@ impl Programs {
             panic!("{error}");
         }
         let session = Session {
-            test: self.setup.case(&self.specs),
-            script: self.setup.script.as_ref(),
+            test: self.case(),
+            script: self.setup.0.parsed_script(),
             code: &|run| self.prepare(run),
             is_strict: self.is_strict,
             variables,
@@ -359,11 +367,24 @@ impl Programs {
 
     /// Runs the test with one seed, and returns the outcome instead of panicking on a failure.
     pub fn outcome(&self, seed: u64) -> crate::RunOutcome {
-        self.execute(self.setup.run_of(seed, &self.specs), ambient::context())
-            .into()
+        self.execute(
+            self.setup.0.run_of(seed, self.attachment()),
+            ambient::context(),
+        )
+        .into()
     }
 
-    pub(super) fn prepare(&self, run: Variation) -> Execution<'_> {
+    /// Returns the programs as the driver sees them, or `None` if there are none.
+    fn attachment(&self) -> Option<Arc<dyn TestPrograms>> {
+        (!self.specs.is_empty()).then(|| Arc::new(Attachment(self.specs.clone())) as _)
+    }
+
+    /// Returns the test without its script.
+    fn case(&self) -> Case {
+        self.setup.0.case(self.attachment())
+    }
+
+    fn prepare(&self, run: Variation) -> Execution<'_> {
         Box::new(|capture, _| {
             self.execute(
                 run,
@@ -383,7 +404,7 @@ impl Programs {
         };
         let run = ProgramRun {
             programs: self.specs.clone(),
-            held: &self.setup.held,
+            held: self.setup.0.required_holders(),
             aimed,
             may_end_early: true,
         };
@@ -392,11 +413,11 @@ impl Programs {
             run_for_comparison(&plan, seed, clients, options, run, Basis::Control);
         check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);
         check_properties(&self.specs, &mut outcome);
-        check_required_holders(&self.specs, &self.setup.held, &mut outcome);
+        check_required_holders(&self.specs, self.setup.0.required_holders(), &mut outcome);
         let has_passed = outcome.report.verdict == Verdict::Pass;
         check_recovery(comparison.filter(|_| has_passed), &mut outcome);
         outcome.report.as_expected &= outcome.report.verdict == Verdict::Pass;
-        outcome.circumstances.add_to_report(&mut outcome.report);
+        RunCircumstances::of_outcome(&outcome).add_to_report(&mut outcome.report);
         outcome
     }
 }

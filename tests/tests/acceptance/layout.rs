@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const ACYCLIC_CRATES: [&str; 36] = [
+const ACYCLIC_CRATES: [&str; 38] = [
     "model",
     "model/properties",
     "model/collections",
@@ -36,8 +36,10 @@ const ACYCLIC_CRATES: [&str; 36] = [
     "sim",
     "sim/bugs",
     "sim/client",
+    "sim/core/api",
+    "sim/core/driver",
+    "sim/core/engine",
     "sim/core/random",
-    "sim/driver",
     "sim/explore",
     "sim/images",
     "sim/invariants",
@@ -108,7 +110,12 @@ fn no_crate_has_an_import_cycle() {
 /// layers below it.
 #[test]
 fn directories_use_only_lower_layers() {
-    for name in ["scenarios", "sim/server", "sim/simulator"] {
+    for name in [
+        "scenarios",
+        "sim/core/engine",
+        "sim/server",
+        "sim/simulator",
+    ] {
         let text = std::fs::read_to_string(source_dir(name).join("lib.rs")).expect("a crate");
         let rows = text.lines().filter_map(|line| line.strip_prefix("//! | "));
         let rows: Vec<&str> = rows.filter_map(|row| row.split('|').next()).collect();

@@ -8,6 +8,7 @@
 
 use super::format::Scenario;
 use super::{random, situations};
+use zabsim_driver::internal::Subject;
 use zabsim_driver::internal::edit::{faults_of_seed, relabel, retain_starting_in};
 use zabsim_simulator::internal::Stream;
 use zabsim_simulator::internal::guide::Strategy;
@@ -114,7 +115,7 @@ impl Scenario {
     /// Whether a run chooses the random faults from what the programs do.
     pub fn aims_faults(&self) -> bool {
         let profile = self.random.as_deref().filter(|_| !self.generate_all);
-        profile.is_some_and(|profile| aims_faults(profile, &self.programs))
+        profile.is_some_and(|profile| aims_faults(profile, &self.programs()))
     }
 
     /// Replaces the profile with the bursts of faults that it generates from `seed` alone.

@@ -1,6 +1,7 @@
 //! The runner in the engine's types, which `compat` converts to the released ones.
 
 pub mod cause;
+pub mod checkpoints;
 pub mod divergence;
 mod header;
 pub mod host_files;

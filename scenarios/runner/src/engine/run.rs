@@ -28,6 +28,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::Write;
 use std::path::Path;
+use std::sync::Arc;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
 use zabsim_model::CommittedLog;
@@ -297,8 +298,10 @@ pub fn run_as(
     if recovery::is_continuation(&outcome) {
         expectations::measure_downtime(scenario, resolved, &mut outcome);
     }
+    let circumstances = RunCircumstances::of_outcome(&outcome);
+    outcome.evaluation = None;
     let mut report = outcome.report;
-    outcome.circumstances.add_to_report(&mut report);
+    circumstances.add_to_report(&mut report);
     let is_applications = !report.circumstances.is_empty();
     report.scenario_file = is_applications.then(|| named.into());
     report.seed = seed_text(seed);
@@ -361,7 +364,7 @@ pub fn run_as(
         inputs: outcome.inputs,
         generated,
         captured: outcome.captured,
-        circumstances: outcome.circumstances,
+        circumstances: Arc::unwrap_or_clone(circumstances),
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub use verification::Situation;
 
+use super::checkpoints::execute_on;
 use super::header::{CAUSE_REMARK, SITUATION_REMARK, remark};
 use super::run::{Finished, RunSettings, run_as};
 use super::stored::with_current_error;
@@ -10,6 +11,7 @@ use zabsim_driver::internal::{
 };
 use zabsim_format::internal::format::Scenario;
 use zabsim_reports::internal::reason;
+use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::RecordedInputs;
 use zabsim_simulator::internal::verification::{
     self, Condition, ObservedRun, Original, Outcome, Variation, Verifier,
@@ -96,7 +98,7 @@ impl KnownFailure {
         Verifier {
             original: Original {
                 run,
-                programs: scenario.programs.clone(),
+                programs: ProgramSpec::outlines(&scenario.programs),
                 keeps_scripted_faults: !(scenario.plan.ops.is_empty() && scenario.holds.is_empty()),
                 may_stretch: self.may_stretch,
             },
@@ -143,7 +145,7 @@ impl KnownFailure {
         worker: &Worker,
     ) -> (Outcome<FailedScenario>, Circumstances) {
         scenario.expect.verdict = Verdict::Pass;
-        let mut finished = worker.execute(|context| {
+        let mut finished = execute_on(worker, |context| {
             let settings = RunSettings {
                 context,
                 ..RunSettings::default()
@@ -172,7 +174,7 @@ pub(crate) fn observed(finished: &Finished) -> ObservedRun<'_> {
     ObservedRun {
         plan: &finished.generated.plan,
         aims: aims.map(|(_, aim)| aim).collect(),
-        programs: &finished.generated.programs,
+        programs: ProgramSpec::outlines(&finished.generated.programs),
         report: &finished.report,
         history: &finished.history,
     }

@@ -17,6 +17,7 @@ use zabsim_runner::internal::cause::{
 use zabsim_runner::internal::run::{Finished, RunSettings, run_scenario, shell_word};
 use zabsim_runner::internal::shrink::{Runner, Threads};
 use zabsim_simulator::internal::spec::limits::address_space_mib;
+use zabsim_simulator::internal::spec::prepare_new_runs;
 use zabsim_support::atomic_file;
 
 /// The name of the saved branch in the run's directory.
@@ -100,7 +101,11 @@ pub(super) fn explain(
     output.print(&text::render(&run.report, &analysis));
     output.print("\n");
     let branch = &mut analysis.example.scenario;
-    (scenario.plan.relocation).prepare_new_runs(&mut branch.plan, &mut branch.programs);
+    prepare_new_runs(
+        &scenario.plan.relocation,
+        &mut branch.plan,
+        &mut branch.programs,
+    );
     save_example(&analysis, &saved.file.with_file_name(BRANCH_FILE), output);
     output.print(&format!(
         "Report     zabsim report {}    interactive timeline of every message\n",

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use zabsim_model::TxnKind;
 use zabsim_reports::internal::{reason, visible};
 use zabsim_runner::internal::run::Finished;
+use zabsim_simulator::internal::recovery::evidence;
 use zabsim_simulator::internal::spec::{HintLevel, InferredProperty};
 use zabsim_simulator::internal::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent};
 use zabsim_types::text::{quoted, short};
@@ -90,11 +91,7 @@ impl<'a> Observations<'a> {
                 HintLevel::Error => "",
                 _ => " (warning only)",
             };
-            visible(&format!(
-                "{}{remark}: {}",
-                quoted(&it.name()),
-                it.evidence()
-            ))
+            visible(&format!("{}{remark}: {}", quoted(&it.name()), evidence(it)))
         })
     }
 

@@ -6,6 +6,7 @@ use regex::Regex;
 use std::collections::BTreeSet;
 use zabsim_format::internal::format::{Expect, Scenario, zookeeper_workload};
 use zabsim_simulator::internal::ProgramSpec;
+use zabsim_simulator::internal::spec::aliases;
 use zabsim_simulator::internal::spec::{Action, Plan, ProgramKind, Readiness};
 use zabsim_types::internal::circumstances::{ANY_FAULT, Acceptance};
 use zabsim_types::text::{quoted, short};
@@ -68,7 +69,7 @@ impl Candidate {
         remaining.retain(|it| !it.host.layers.common.is_scaled());
         let servers = (1..=scenario.plan.ensemble.servers()).map(|id| format!("s{id}"));
         let hosts = Vec::from_iter(servers.chain(ProgramSpec::all_names(&scenario.programs)));
-        let aliases = scenario.plan.deployment.aliases(&hosts, &scenario.programs);
+        let aliases = aliases(&scenario.plan.deployment, &hosts, &scenario.programs);
         let names_of = |host: &String| {
             let own = aliases.iter().filter(|it| hosts[it.1] == *host);
             Vec::from_iter(own.map(|it| it.0.clone()).chain([host.clone()]))

@@ -4,10 +4,10 @@ pub use crate::debugger::{HostState, HostVariable};
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use crate::debugger::{Program, programs};
 
-use super::inputs::ExternalInput;
 use crate::debugger as engine;
-use crate::environment::external::ExternalInput as EngineInput;
 use std::cell::OnceCell;
+use zabsim_engine::internal::compat::inputs::ExternalInput;
+use zabsim_engine::internal::environment::external::ExternalInput as EngineInput;
 use zabsim_types::Time;
 use zabsim_types::internal::released::Released;
 

@@ -1,7 +1,8 @@
 //! The released settings of servers and their environment.
 
-use crate::spec::{self as engine, ServerProgram};
 use std::collections::BTreeMap;
+use zabsim_engine::internal::spec as engine;
+use zabsim_engine::internal::spec::ServerProgram;
 use zabsim_server::Rules;
 use zabsim_types::ServerId;
 use zabsim_types::internal::released::Released;

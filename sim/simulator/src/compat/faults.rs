@@ -1,9 +1,9 @@
 //! The released faults, triggers and scripted operations. A released fault's label implies whether
 //! the fault was generated.
 
-use super::action::Action;
-use super::target::Target;
-use crate::spec as engine;
+use zabsim_engine::internal::compat::action::Action;
+use zabsim_engine::internal::compat::target::Target;
+use zabsim_engine::internal::spec as engine;
 use zabsim_types::internal::implies_generated;
 use zabsim_types::internal::released::Released;
 use zabsim_types::{Op, Time};

@@ -1,12 +1,12 @@
 //! The released functions that validate a plan, generate its faults or examine a run.
 
-use super::action::Action;
 use super::ensemble::RealServerSettings;
 use super::faults::Fault;
-use super::inputs::{ExternalInput, RecordedInputs};
 use super::plan_type::Plan;
 use super::program::ProgramSpec;
-use crate::internal::spec::Hint;
+use zabsim_engine::internal::compat::action::Action;
+use zabsim_engine::internal::compat::inputs::{ExternalInput, RecordedInputs};
+
 use crate::internal::{
     self as engine, Invalid, InvalidProgram, InvalidTarget, PropertyCheck, RequiredHolder,
     ResolvedCommands, SetupError,
@@ -82,7 +82,10 @@ pub fn generate_host_faults(
 ) -> Vec<Fault> {
     let (plan, programs) = (plan.to_engine(), all_to_engine(programs));
     expect_exactly(&engine::generate_host_faults(
-        seed, profile, &plan, &programs,
+        seed,
+        profile,
+        &plan,
+        &engine::ProgramSpec::outlines(&programs),
     ))
 }
 
@@ -148,19 +151,6 @@ pub fn unchecked_lock(report: &RunReport, history: &[HistoryEvent]) -> Option<St
 /// Returns a message that names what is missing and explains how to fix it.
 pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
     engine::find_servers(&settings.to_engine())
-}
-
-impl Hint {
-    /// Iterates over the hints that a run raised as warnings, each with its first message.
-    pub fn warnings(report: &RunReport) -> impl Iterator<Item = (Hint, &str)> {
-        report.checks.iter().filter_map(|check| {
-            let hint = *engine::spec::HINTS
-                .iter()
-                .find(|hint| hint.name() == check.name)?;
-            // The released report marks a warning only by replacing the check's usual detail.
-            (check.ok && check.detail != hint.unit()).then_some((hint, &*check.detail))
-        })
-    }
 }
 
 impl PropertyCheck {

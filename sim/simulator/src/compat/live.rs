@@ -1,12 +1,14 @@
 //! The released handle to a run in progress.
 
-use super::action::Action;
 use super::ensemble::Ensemble;
-use super::inputs::{ExternalInput, RecordedInputs};
-use crate::environment::external::{ConnectionId, ExternalOutput, ProgramOrder, ServerView};
-use crate::environment::server_status::ServerStatus;
 use crate::run::live as engine;
 use std::time::Duration;
+use zabsim_engine::internal::compat::action::Action;
+use zabsim_engine::internal::compat::inputs::{ExternalInput, RecordedInputs};
+use zabsim_engine::internal::environment::external::{
+    ConnectionId, ExternalOutput, ProgramOrder, ServerView,
+};
+use zabsim_engine::internal::environment::server_status::ServerStatus;
 use zabsim_model::checks::Report as CheckReport;
 use zabsim_server::NodeState;
 use zabsim_types::internal::released::Released;

@@ -6,9 +6,10 @@
 
 use super::ensemble::{Ensemble, Environment};
 use super::faults::{Fault, ScriptedOp};
-use crate::spec::{self as engine, Branching, ClientOptions};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use zabsim_engine::internal::spec as engine;
+use zabsim_engine::internal::spec::{Branching, ClientOptions};
 use zabsim_types::CallId;
 use zabsim_types::internal::released::Released;
 
@@ -226,18 +227,16 @@ fn join(values: Values<'_>, configuration: Option<&str>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::WarmUp;
+    use zabsim_engine::internal::spec::WarmUp;
 
     #[test]
     fn the_options_the_branching_and_the_configuration_do_not_overwrite_each_other() {
-        let options = ClientOptions {
-            wire: true,
-            varied: false,
-        };
-        let branching = Branching {
-            warm_up: Some(WarmUp::default()),
-            points: Vec::new(),
-        };
+        let mut options = ClientOptions::default();
+        options.wire = true;
+        options.varied = false;
+        let mut branching = Branching::default();
+        branching.warm_up = Some(WarmUp::default());
+        branching.points = Vec::new();
         let expected = Plan::of(3, 1).reconfigurable();
         let mut plan = Plan::of(3, 1);
         plan.set_client_options(options);

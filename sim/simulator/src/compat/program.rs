@@ -1,8 +1,9 @@
 //! The released [`ProgramSpec`], which stores its host's options among its environment variables.
 
-use crate::environment::setup_error::SetupError;
 use crate::spec::HostOptions;
-use crate::spec::programs::{self as engine, ClaimSpec, RequiredHolder};
+use crate::spec::programs::{self as engine, ClaimSpec};
+use zabsim_engine::internal::environment::setup_error::SetupError;
+use zabsim_engine::internal::spec::RequiredHolder;
 use zabsim_types::internal::released::{Released, all_to_engine};
 
 /// The key in `ProgramSpec::environment` under which [`HostOptions`] are stored as JSON. No real

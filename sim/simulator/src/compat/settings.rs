@@ -1,8 +1,8 @@
 //! The released tables of settings, which access the fields of a released plan.
 
-use super::fields::Field;
 use super::plan_type::Plan;
-use crate::spec::settings as engine;
+use zabsim_engine::internal::compat::fields::Field;
+use zabsim_engine::internal::spec::settings as engine;
 
 /// A row of a settings table.
 pub struct Setting {

@@ -2,8 +2,8 @@
 //! machine of a program or real server. An *action* is an effect of the host's processes on the
 //! console, the network or the disk.
 
-use crate::spec::limits::HostAction;
 use std::collections::BTreeMap;
+use zabsim_engine::internal::spec::limits::HostAction;
 
 /// Describes the earliest difference, or returns `None` if there is none. Each host's actions are
 /// compared separately, because hosts run ahead of each other by varying amounts.

@@ -7,11 +7,11 @@
 mod actions;
 pub(crate) mod files;
 
-use crate::spec::Relocation;
-use crate::spec::limits::{HostAction, HostActivity};
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use zabsim_engine::internal::spec::Relocation;
+use zabsim_engine::internal::spec::limits::{HostAction, HostActivity};
 
 /// The name of the file, in a saved run's directory, that records the hosts' activity.
 pub const FILE: &str = "hosts.json";

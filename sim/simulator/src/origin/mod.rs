@@ -10,12 +10,12 @@ mod checkout;
 mod machine;
 
 use crate::divergence::files::{Version, versions};
-use crate::spec::Relocation;
-use crate::spec::limits::HostActivity;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
+use zabsim_engine::internal::spec::Relocation;
+use zabsim_engine::internal::spec::limits::HostActivity;
 
 /// The name of the file, in a saved run's directory, that stores the [`Origin`].
 pub const FILE: &str = "origin.json";

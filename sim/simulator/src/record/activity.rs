@@ -2,10 +2,10 @@
 //! index. A *detector* looks for one kind of ZooKeeper misuse in the programs' requests, and
 //! reports it as a *hint*.
 
-use crate::environment::external::{ExternalInput, ProgramEvent};
-use crate::environment::host_event::HostEvent;
-use crate::spec::{Hint, HintLevel};
 use std::collections::BTreeMap;
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::spec::{Hint, HintLevel};
 use zabsim_model::{CommittedLog, CommittedTxn, InitialTree, TxnKind};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::{

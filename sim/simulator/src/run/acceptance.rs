@@ -3,16 +3,14 @@
 //! The simulator finds these violations itself, and reports only the first. The checks that follow
 //! the simulation ask before they report one (see [`RunCircumstances::accept`]).
 
-use super::violation_of;
 use crate::record::circumstances::RunCircumstances;
-use crate::simulator::Finding;
+use zabsim_engine::internal::run::extension::ONE_HOLDER;
+use zabsim_engine::internal::simulator::Finding;
+use zabsim_engine::internal::simulator::violation_of;
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::run::{RunReport, Topic, Verdict};
 use zabsim_types::internal::symptom::diagnosed;
-
-/// The name of the check for overlapping claims.
-pub(super) const ONE_HOLDER: &str = "one-holder";
 
 /// The checks whose violations are all among the findings.
 const LISTED_CHECKS: [&str; 2] = [ONE_HOLDER, "program"];

@@ -3,12 +3,14 @@
 //! The final checks still decide the verdict. This module may miss a failure, but it must never
 //! report one that they would not.
 
-use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
-use crate::environment::host_event::HostEvent;
-use crate::simulator::Simulator;
-use crate::spec::programs::{ProgramSpec, is_progress_report, plain_line, regex};
+use crate::hosts::Hosts;
+use crate::spec::programs::{ProgramSpec, regex};
 use crate::spec::{Expectation, ProgramKind};
 use regex::Regex;
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::simulator::Simulator;
+use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
 use zabsim_model::internal::first_overlap;
 use zabsim_properties::{Instance, Observed, assertions};
 use zabsim_types::internal::run::Verdict;
@@ -98,7 +100,10 @@ impl FailureWatch {
         let is_claim = |it: &&HistoryEvent| matches!(it.kind, HistoryKind::Claim(_));
         self.claims
             .extend(history.iter().skip(examined.1).filter(is_claim).cloned());
-        if simulator.supervisor().has_crash_loop() {
+        let supervisor = Hosts::of(simulator)
+            .expect("the run has hosts")
+            .supervisor();
+        if supervisor.has_crash_loop() {
             self.program_failed_at.get_or_insert(simulator.now);
         }
         // After the heal, the other properties would blame the programs for a short recovery.
@@ -108,10 +113,7 @@ impl FailureWatch {
         let mut failures = self.program_failed_at.into_iter().chain(property_failed_at);
         // A service that keeps failing may be the cause, so wait for the end of its probation.
         failures.any(|at| simulator.now >= at.plus(AFTERMATH_US))
-            && simulator
-                .supervisor()
-                .probation_end(simulator.now)
-                .is_none()
+            && supervisor.probation_end(simulator.now).is_none()
             || self.has_complete_overlap(simulator)
     }
 

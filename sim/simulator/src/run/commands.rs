@@ -1,12 +1,12 @@
 //! Resolves the commands of a scenario's programs and real servers before a run, and pins them so
 //! that a saved run can be reproduced from another shell.
 
-use crate::environment::setup_error::SetupError;
-use crate::spec::RealServerSettings;
 use crate::spec::programs::ProgramSpec;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use zabsim_engine::internal::environment::setup_error::SetupError;
+use zabsim_engine::internal::spec::RealServerSettings;
 
 /// The executables that a scenario starts, and the environment that selected them.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -40,8 +40,8 @@ pub fn resolve_commands(
     programs: &[ProgramSpec],
     servers: Option<&RealServerSettings>,
 ) -> Result<ResolvedCommands, SetupError> {
-    use crate::simulator::hosts::launch::{environment, files, image, resolve};
-    use crate::simulator::hosts::programs::Placeholders;
+    use crate::hosts::launch::{environment, files, image, resolve};
+    use crate::hosts::programs::Placeholders;
     let mut resolved = ResolvedCommands::default();
     let mut add = |process: String, path: PathBuf, explicit: &[(String, String)]| {
         resolved
@@ -90,7 +90,7 @@ pub fn resolve_commands(
         }
     }
     if let Some(servers) = servers {
-        for path in crate::simulator::hosts::zookeeper::executables(servers)? {
+        for path in crate::hosts::zookeeper::executables(servers)? {
             add("[server]".to_string(), path, &servers.environment);
         }
     }
@@ -132,7 +132,7 @@ pub fn pin_commands(
 /// Returns the configuration of an image, or `None` if it cannot be opened on this machine.
 pub fn image_configuration(reference: &str) -> Option<zabsim_images::Config> {
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-    if let Ok(image) = crate::simulator::hosts::launch::image_cache::open_image(reference) {
+    if let Ok(image) = crate::hosts::launch::image_cache::open_image(reference) {
         return Some(image.config.clone());
     }
     _ = reference;
@@ -148,9 +148,9 @@ impl ProgramSpec {
     pub fn check_all(programs: &[ProgramSpec]) -> Result<(), SetupError> {
         #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
         for program in programs {
-            use crate::simulator::hosts::directory::RunDirectory;
-            use crate::simulator::hosts::launch::files;
-            use crate::simulator::hosts::programs::{Placeholders, load_security};
+            use crate::hosts::directory::RunDirectory;
+            use crate::hosts::launch::files;
+            use crate::hosts::programs::{Placeholders, load_security};
             let (owner, host) = (format!("the program {}", program.name), &program.host);
             let others = [
                 host.poll_commands().concat(),
@@ -181,7 +181,8 @@ impl ProgramSpec {
     pub fn escape_braces(argument: &str) -> String {
         #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
         {
-            use crate::simulator::hosts::{launch::escape_unknown, programs::Placeholders};
+            use crate::hosts::launch::escape_unknown;
+            use crate::hosts::programs::Placeholders;
             escape_unknown(argument, &Placeholders::before_run(&[], ("", 1)).values)
         }
         #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]

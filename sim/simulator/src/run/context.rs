@@ -1,10 +1,11 @@
 //! The resources of one execution of a run, which are not part of its plan.
 
+use crate::checkpoints::Checkpoints;
 use crate::debugger::Debugger;
-use crate::environment::starting_tree::StartingTree;
-use crate::simulator::{Checkpoints, StartImages};
-use crate::spec::limits::Capture;
+use crate::hosts::StartImages;
 use crate::spec::secrets::Mask;
+use zabsim_engine::internal::environment::starting_tree::StartingTree;
+use zabsim_engine::internal::spec::limits::Capture;
 use zabsim_types::internal::circumstances::Acceptance;
 
 /// How one execution is observed and accelerated, and the data that it starts from.

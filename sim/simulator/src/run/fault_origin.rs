@@ -1,9 +1,9 @@
 //! Determines when the faults of a finished run began. The times of faults and branch points count
 //! from then. A run in progress learns this time from its events, in `simulator/branches.rs`.
 
-use crate::environment::external::{ExternalInput, ProgramEvent};
-use crate::environment::host_event::HostEvent;
-use crate::spec::Plan;
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::spec::Plan;
 use zabsim_types::Time;
 
 /// Returns the virtual time at which faults begin in the run of `plan` with `seed`. `inputs` are
@@ -34,7 +34,7 @@ pub fn faults_begin(plan: &Plan, seed: u64, inputs: &[(Time, ExternalInput)]) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::{Branching, WarmUp};
+    use zabsim_engine::internal::spec::WarmUp;
     use zabsim_types::ProgramId;
 
     #[test]
@@ -65,10 +65,7 @@ mod tests {
         );
 
         let mut warm = Plan::of(3, 1);
-        warm.branching = Branching {
-            warm_up: Some(WarmUp::default()),
-            points: Vec::new(),
-        };
+        warm.branching.warm_up = Some(WarmUp::default());
         assert_eq!(faults_begin(&warm, 1, &[]), Some(Time::from_ms(10_000)));
         assert_eq!(
             faults_begin(&warm, 1, &[declared(false), ready()]),

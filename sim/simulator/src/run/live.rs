@@ -4,18 +4,22 @@
 //! The run's *record* consists of its inputs, history and timeline. The record is kept in memory
 //! and has a size limit.
 
-use crate::environment::external::{
+use crate::hosts::{Driver, Hosts};
+use crate::run::execute::{ExternalClients, simulate_live};
+use crate::run::options::RunOptions;
+use std::time::Duration;
+use zabsim_engine::internal::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEvent, ProgramOrder,
     RecordedInputs, ServerView,
 };
-use crate::environment::host_event::HostEvent;
-use crate::environment::program::Program;
-use crate::faults::validate_command;
-use crate::run::history_checks::check_segment;
-use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
-use crate::simulator::Simulator;
-use crate::spec::{Action, Plan};
-use std::time::Duration;
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::environment::program::Program;
+use zabsim_engine::internal::faults::validate_command;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::run::history_checks::check_segment;
+use zabsim_engine::internal::simulator::Simulator;
+use zabsim_engine::internal::spec::{Action, Plan};
+use zabsim_machine::internal::supervisor::Supervisor;
 use zabsim_model::checks::{Pieces, Report as CheckReport};
 use zabsim_types::{ProgramId, ServerId, SessionId, Time};
 
@@ -40,6 +44,18 @@ impl<'a> Live<'a> {
             on_full: None,
             reports_progress: false,
         }
+    }
+
+    /// Returns the supervisor of the programs, which must have been added.
+    pub(super) fn supervisor(&self) -> &Supervisor {
+        Hosts::of(self.simulator)
+            .expect("the run has hosts")
+            .supervisor()
+    }
+
+    /// Returns the driver of the run's hosts.
+    pub(super) fn hosts(&mut self) -> Driver<'_> {
+        Driver::new(self.simulator)
     }
 
     /// Returns the current virtual time.
@@ -258,7 +274,7 @@ pub fn run_live(
     settings: ExternalSettings,
     drive: impl FnOnce(Live<'_>) + Send + 'static,
 ) -> RunOutcome {
-    let drive = move |simulator: &mut Simulator| drive(Live::new(simulator));
+    let drive = move |simulator: &mut Simulator, _| drive(Live::new(simulator));
     let external = ExternalClients {
         settings,
         has_programs: false,
@@ -282,20 +298,27 @@ pub fn run_recorded(
         settings: recorded.settings.clone(),
         has_programs: recorded.inputs.iter().any(is_of_program),
     };
-    simulate_live(plan, seed, programs, options, external, move |simulator| {
-        let (mut live, mut discarded) = (Live::new(simulator), Vec::new());
-        // Free the inputs as they are consumed. The run records them again, so keeping them would
-        // double the memory use.
-        let mut inputs = recorded.inputs;
-        inputs.reverse();
-        while let Some((at, input)) = inputs.pop() {
-            if inputs.len() <= inputs.capacity() / 2 {
-                inputs.shrink_to_fit();
+    simulate_live(
+        plan,
+        seed,
+        programs,
+        options,
+        external,
+        move |simulator, _| {
+            let (mut live, mut discarded) = (Live::new(simulator), Vec::new());
+            // Free the inputs as they are consumed. The run records them again, so keeping them would
+            // double the memory use.
+            let mut inputs = recorded.inputs;
+            inputs.reverse();
+            while let Some((at, input)) = inputs.pop() {
+                if inputs.len() <= inputs.capacity() / 2 {
+                    inputs.shrink_to_fit();
+                }
+                live.input(at, input);
+                live.take_outputs(&mut discarded);
+                discarded.clear();
             }
-            live.input(at, input);
-            live.take_outputs(&mut discarded);
-            discarded.clear();
-        }
-        live.advance(recorded.end);
-    })
+            live.advance(recorded.end);
+        },
+    )
 }

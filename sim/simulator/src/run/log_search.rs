@@ -2,21 +2,12 @@
 //! searches for a log that explains the clients' history, in the same way as for a history that is
 //! imported from a file.
 
-use crate::simulator::{Finding, Simulator};
+use zabsim_engine::internal::run::extension::SearchOutcome;
+use zabsim_engine::internal::simulator::Simulator;
+use zabsim_model::Options;
 use zabsim_model::internal::{Start, write_history};
 use zabsim_model::znode::{self, Settings};
-use zabsim_model::{CommittedLog, Options};
 use zabsim_types::internal::run::{CheckReport, Verdict, Violation};
-
-/// The result of the search for a log.
-pub(super) enum SearchOutcome {
-    /// This log explains the whole history.
-    Explained(CommittedLog),
-    /// No log can explain the history.
-    Violated(Finding),
-    /// The search was inconclusive. The best candidate log has this violation.
-    Undecided(Finding),
-}
 
 /// Searches for a log and appends each check's result to `checks`.
 pub(super) fn search(

@@ -4,11 +4,11 @@
 //! before its start, so each seed keeps its own startup, with its races, random numbers and faults.
 
 use super::commands::resolve_commands;
-use crate::spec::Plan;
 use crate::spec::programs::ProgramSpec;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
+use zabsim_engine::internal::spec::Plan;
 use zabsim_types::internal::seed_cycles;
 
 /// The length up to which a script is searched for a `java` command.

@@ -2,16 +2,26 @@
 //! the programs must recover. The programs' requests, output and exit status are recorded as timed
 //! inputs, so a saved run can be replayed without the programs.
 
-use crate::environment::external::{ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs};
-use crate::environment::host_event::HostEvent;
-use crate::environment::program::Program;
+use crate::hosts::Preloads;
+use crate::hosts::{HostResources, Hosts};
+use crate::record::circumstances::RunCircumstances;
 use crate::run::certain_failure::FailureWatch;
+use crate::run::execute::{ExternalClients, simulate_live};
 use crate::run::live::Live;
-use crate::run::recovery::report_progress;
-use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
-use crate::simulator::{Preloads, Simulator, TURN_US_MAX};
-use crate::spec::programs::{ProgramSpec, RequiredHolder, validate_programs};
-use crate::spec::{Expectation, FaultSelection, Plan, TIMEOUT_US_MAX};
+use crate::run::options::RunOptions;
+use crate::run::progress::report_progress;
+use crate::spec::Expectation;
+use crate::spec::programs::{ProgramSpec, validate_programs};
+use zabsim_engine::internal::environment::external::{
+    ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs,
+};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::environment::program::Program;
+use zabsim_engine::internal::run::NOT_EXERCISED;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::simulator::{Simulator, TURN_US_MAX};
+use zabsim_engine::internal::spec::RequiredHolder;
+use zabsim_engine::internal::spec::{FaultSelection, Plan, TIMEOUT_US_MAX};
 use zabsim_machine::internal::supervisor::{Input, Supervisor};
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
@@ -106,17 +116,18 @@ pub(super) fn run_monitored(
         session_timeout_ms: None,
         clock_start_us: Some(plan.start_date_us()),
         first_configuration: None,
-        record_bytes_max: crate::spec::limits::RECORD_MIB_MAX << 20,
+        record_bytes_max: zabsim_engine::internal::spec::limits::RECORD_MIB_MAX << 20,
     };
     let recovery_us = recovery_us(&programs, held);
     // A violation that the scenario accepts must not end the run. A lost item never does.
     let mut accepted = options.context.accepted.iter();
     let may_end_early = may_end_early && accepted.all(|it| !it.explained_by.is_empty());
-    let drive = move |simulator: &mut Simulator| {
+    let drive = move |simulator: &mut Simulator, resources| {
         let watch = FailureWatch::new(&programs, seed).filter(|_| may_end_early);
         run_phases(
             &mut Live::new(simulator),
             programs,
+            resources,
             aimed,
             recovery_us,
             (watch, may_end_early),
@@ -135,6 +146,7 @@ pub(super) fn run_monitored(
 fn run_phases(
     live: &mut Live<'_>,
     programs: Vec<ProgramSpec>,
+    resources: HostResources,
     aimed: Option<FaultSelection>,
     recovery_us: u64,
     (mut watch, may_end_early): (Option<FailureWatch>, bool),
@@ -164,20 +176,18 @@ fn run_phases(
     let all_start_late = programs.iter().all(ProgramSpec::starts_late);
     // Without a monitor, the run may replay one of a release that had no images of programs.
     let images = monitor.as_ref().map(|it| &it.preloads);
-    if let Err(reason) = live.simulator.add_programs(programs, images) {
+    if let Err(reason) = live.hosts().add_programs(programs, images, resources) {
         let failed = HostEvent::Limitation(format!("it {reason}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;
     }
     if monitor.as_ref().is_some_and(|it| it.is_rehearsal)
-        && let Some(hosts) = &mut live.simulator.hosts
+        && let Some(hosts) = Hosts::of_mut(live.simulator)
     {
         hosts.protect_outside_files();
     }
-    if let Some(selection) = aimed
-        && let Some(hosts) = &mut live.simulator.hosts
-    {
-        hosts.start_aiming(&live.simulator.plan, live.simulator.seed, selection);
+    if let Some(selection) = aimed {
+        live.hosts().start_aiming(selection);
     }
     let duration_us = live.simulator.plan.safety_us;
     if live.ensemble().servers() > 0 {
@@ -187,7 +197,7 @@ fn run_phases(
         };
         advance_while(live, Time(limit_us), |live| !live.all_serve());
     }
-    live.simulator.supervise(Input::Begin);
+    live.hosts().supervise(Input::Begin);
     // A warm-up waits until the programs are ready, but checks and added pods start later. If there
     // are no other programs, report readiness now.
     if all_start_late && live.simulator.faults.origin().is_none() {
@@ -196,7 +206,7 @@ fn run_phases(
     }
     // This wait needs no deadline, because each program has a start timeout.
     advance_while(live, Time(u64::MAX), |live| {
-        live.simulator.faults.origin().is_none() && live.simulator.supervisor().has_live_units()
+        live.simulator.faults.origin().is_none() && live.supervisor().has_live_units()
     });
     let mut is_cut_short = false;
     let mut may_continue = |live: &Live<'_>| {
@@ -227,7 +237,7 @@ fn run_phases(
         let event = HostEvent::EndedEarly.into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), event));
     }
-    live.simulator.finish_programs(is_cut_short || !is_complete);
+    live.hosts().finish_programs(is_cut_short || !is_complete);
     live.simulator.end_checkpoints();
     // Handle the events that are still due at the current time, because a replay handles them too.
     live.advance(live.now());
@@ -245,7 +255,7 @@ fn run_faults(
     live.advance(live.now());
     while may_continue(live) && live.now() < end(live) {
         let next = live
-            .simulator
+            .hosts()
             .aim_timed_fault()
             .into_iter()
             .fold(end(live), Time::min);
@@ -277,11 +287,11 @@ fn run_recovery(
         (monitor.after_recovery)(live);
         return None;
     }
-    live.simulator.supervise(Input::EndFaults);
+    live.hosts().supervise(Input::EndFaults);
     let session_us = longest_session_us(live.simulator);
     if session_us > 0 {
         let end = live.now().plus(session_us + TAKEOVER_US);
-        live.simulator.supervise(Input::ExcuseFailuresUntil(end));
+        live.hosts().supervise(Input::ExcuseFailuresUntil(end));
     }
     let recovery_us = recovery_us.max(session_us + TAKEOVER_US);
     let mut recorded = None;
@@ -290,7 +300,7 @@ fn run_recovery(
             if examines_tree {
                 record_commit(live, &mut recorded);
             }
-            condition(live.simulator.supervisor()) && may_continue(live)
+            condition(live.supervisor()) && may_continue(live)
         });
         may_continue(live).then_some(())
     };
@@ -301,22 +311,22 @@ fn run_recovery(
     )?;
     // Keep running until each service that failed recently has either stayed up for long enough
     // (its probation) or turned out to be in a crash loop.
-    while let Some(end) = live.simulator.supervisor().probation_end(live.now()) {
+    while let Some(end) = live.supervisor().probation_end(live.now()) {
         continue_while(live, end, Supervisor::has_live_units)?;
     }
-    live.simulator.supervise(Input::EndRecovery);
-    let deadline = live.simulator.supervisor().overdue_deadline(live.now());
+    live.hosts().supervise(Input::EndRecovery);
+    let deadline = live.supervisor().overdue_deadline(live.now());
     continue_while(live, deadline, Supervisor::has_restarting_services)?;
     if let Some(monitor) = monitor {
         (monitor.after_recovery)(live);
         monitor.is_complete.then_some(())?;
     }
-    (!skips_checks(live.simulator.supervisor())).then_some(())?;
-    live.simulator.supervise(Input::StopWorkloads);
+    (!skips_checks(live.supervisor())).then_some(())?;
+    live.hosts().supervise(Input::StopWorkloads);
     // Each workload has a stop timeout.
     continue_while(live, Time(u64::MAX), Supervisor::has_stopping_workloads)?;
-    live.simulator.supervise(Input::StartChecks);
-    let deadline = live.simulator.supervisor().check_deadline(live.now());
+    live.hosts().supervise(Input::StartChecks);
+    let deadline = live.supervisor().check_deadline(live.now());
     continue_while(live, deadline, Supervisor::has_running_checks)
 }
 
@@ -422,9 +432,6 @@ fn recovery_us(programs: &[ProgramSpec], held: &[RequiredHolder]) -> u64 {
     within_us.chain(deadlines_us).fold(RECOVERY_US, u64::max)
 }
 
-/// The check name for a part of a scenario that a run did not exercise or could not evaluate.
-pub const NOT_EXERCISED: &str = "not-exercised";
-
 /// Returns the start and end of the fault-free period that follows the faults of a run with
 /// programs, or `None` if the run was stopped before that period could be evaluated.
 ///
@@ -463,6 +470,7 @@ pub fn check_required_holders(
     held: &[RequiredHolder],
     outcome: &mut RunOutcome,
 ) {
+    let circumstances = &RunCircumstances::of_outcome(outcome);
     let Some(first) = all_held(programs, held).next() else {
         return;
     };
@@ -490,7 +498,6 @@ pub fn check_required_holders(
         holders::vacancy(&outcome.history, &held.what, held.within_us, &[fault_free])
     });
     let mut vacancies = Vec::from_iter(vacancies);
-    let circumstances = &outcome.circumstances;
     vacancies
         .retain(|it| !circumstances.accept(report, "no-holder", it.due.min(end), &it.diagnosis()));
     // Of simultaneous vacancies, the one with the fewest contenders best locates the bug.

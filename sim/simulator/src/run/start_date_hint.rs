@@ -2,12 +2,12 @@
 //!
 //! The warning is added after the run, so it does not affect the trace hash.
 
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
-use crate::environment::host_event::HostEvent;
-use crate::spec::Date;
 use regex::bytes::Regex;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::spec::Date;
 use zabsim_types::Time;
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;

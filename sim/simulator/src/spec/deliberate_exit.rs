@@ -1,6 +1,6 @@
 //! The exits that a scenario or test declares as part of a program's design.
 
-use super::limits::PatternBudget;
+use super::patterns::PatternBudget;
 use serde::{Deserialize, Serialize};
 
 /// A kind of exit that is not a failure if a restart follows it. An exit must meet all conditions.

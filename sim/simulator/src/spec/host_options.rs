@@ -1,12 +1,12 @@
 //! The settings of a program's host (its simulated machine): files, start order, supervision and
 //! volumes.
 
-use super::FileSystem;
 use super::deliberate_exit::DeliberateExit;
-use super::hints::{Hint, HintLevel};
-use super::process::{FileSource, Layers};
 use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;
+use zabsim_engine::internal::spec::hints::{Hint, HintLevel};
+use zabsim_engine::internal::spec::process::{FileSource, Layers};
+use zabsim_engine::internal::spec::{FileSystem, select_file_system};
 use zabsim_properties::{ClaimOptions, Expectation, HistorySpec};
 
 /// How each copy of a program is provisioned and supervised.
@@ -159,15 +159,6 @@ pub enum ProgramKind {
     Check,
     /// The program generates load. It is stopped before the checks start.
     Workload,
-}
-
-/// Returns the file system that a host's settings select. `directory_sync` is the older way to
-/// select [`FileSystem::Posix`].
-pub(super) fn select_file_system(named: Option<FileSystem>, directory_sync: bool) -> FileSystem {
-    named.unwrap_or(match directory_sync {
-        true => FileSystem::Posix,
-        false => FileSystem::Ext4,
-    })
 }
 
 impl HostOptions {

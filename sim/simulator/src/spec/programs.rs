@@ -2,18 +2,17 @@
 //! its own simulated machine, a *host*. A program can make *claims*: statements in its output that
 //! it holds a resource, such as a lock or leadership.
 
-use super::Action;
 use super::host_options::{HostOptions, ProgramKind, RestartPolicy};
-use super::host_target::HostTarget;
-use super::limits::PatternBudget;
-use super::process::ProcessSettings;
+use super::patterns::PatternBudget;
 use super::properties::{validate_claim, validate_host};
-use crate::spec::{Fault, Target};
 use regex::Regex;
-use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
-use std::sync::LazyLock;
 use zabsim_collections::Lookup;
+use zabsim_engine::internal::spec::Action;
+use zabsim_engine::internal::spec::PodChange;
+use zabsim_engine::internal::spec::host_target::HostTarget;
+use zabsim_engine::internal::spec::process::ProcessSettings;
+use zabsim_engine::internal::spec::{Fault, Target};
+use zabsim_engine::internal::spec::{Lapse, ProgramOutline, RequiredHolder};
 use zabsim_properties::Expectation;
 use zabsim_types::text::quoted;
 
@@ -90,7 +89,7 @@ impl ProgramSpec {
     /// Whether the program starts only when a rollout adds it, or when the final state is checked.
     pub(crate) fn starts_late(&self) -> bool {
         self.host.kind == Some(ProgramKind::Check)
-            || self.host.layers.common.pod_change() == Some(&super::PodChange::Adds)
+            || self.host.layers.common.pod_change() == Some(&PodChange::Adds)
     }
 
     /// For each copy of each program, returns the index of the copy whose machine it runs on.
@@ -121,6 +120,23 @@ impl ProgramSpec {
         }
     }
 
+    /// Whether the program is restarted after any failure.
+    pub(crate) fn restarts_after_failure(&self) -> bool {
+        let policy = self.host.restart_on;
+        self.restart_us.is_some()
+            && matches!(policy, RestartPolicy::Failure | RestartPolicy::Always)
+    }
+
+    /// Returns the outline of each program.
+    pub fn outlines(programs: &[ProgramSpec]) -> Vec<ProgramOutline> {
+        Vec::from_iter(programs.iter().map(|program| ProgramOutline {
+            name: program.name.clone(),
+            copies: program.names(),
+            is_protected: program.host.protected,
+            restarts: program.restarts_after_failure(),
+        }))
+    }
+
     /// Returns the names of all copies of all programs, in order.
     pub fn all_names(programs: &[ProgramSpec]) -> Vec<String> {
         programs.iter().flat_map(ProgramSpec::names).collect()
@@ -142,16 +158,6 @@ impl ProgramSpec {
         let mut claims = self.claims.iter();
         claims.any(|claim| claim.what.as_deref().is_none_or(|held| held == what))
     }
-}
-
-/// A resource that must have a holder during fault-free periods.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct RequiredHolder {
-    /// The name of a claim, or the path of a lock or election.
-    pub what: String,
-    /// How long the resource may have no holder after the faults end or a holder leaves, in
-    /// microseconds.
-    pub within_us: u64,
 }
 
 /// The name of the capture group that identifies the claimed resource.
@@ -177,60 +183,10 @@ pub struct ClaimSpec {
     pub within_us: Option<u64>,
 }
 
-/// A condition that ends a program's claim without an explicit release.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Lapse {
-    /// A lease: the claim ends after this many microseconds unless it is renewed.
-    AfterUs(u64),
-    /// The claim belongs to the program's newest session at the time of the claim. It ends when
-    /// that session ends.
-    WithSession,
-}
-
 /// Compiles a pattern. Panics if it is invalid, so the user's patterns must first pass
 /// `PatternBudget::admit`.
 pub(crate) fn regex(pattern: &str) -> Regex {
-    super::limits::compiled(pattern).expect("the pattern was validated")
-}
-
-/// Returns a printed line without colors, and with spaces for its tabs.
-pub fn readable_line(line: &str) -> String {
-    zabsim_types::visible::expand_tabs(&without_escapes(line))
-}
-
-/// Whether a line of stdout is a test framework's report to the driver, and not the program's own.
-pub(crate) fn is_progress_report(line: &str) -> bool {
-    matches!(line, "zabsim: test started" | "zabsim: test returned")
-}
-
-/// Returns a line as patterns see it: without escape sequences or a final carriage return.
-pub(crate) fn plain_line(line: &str) -> Cow<'_, str> {
-    match without_escapes(line) {
-        Cow::Borrowed(line) => line.trim_end_matches('\r').into(),
-        Cow::Owned(line) => line.trim_end_matches('\r').to_string().into(),
-    }
-}
-
-/// Removes ANSI escape sequences (ECMA-48) from a line.
-pub(crate) fn without_escapes(line: &str) -> Cow<'_, str> {
-    static ESCAPES: LazyLock<Regex> = LazyLock::new(|| {
-        regex(concat!(
-            // Control sequences, such as colors.
-            r"(?:\x1b\[|\x9b)[0-?]*[ -/]*[@-~]",
-            // Control strings, such as hyperlinks and window titles.
-            r"|\x1b[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\)",
-            // Character set selection, which `tput sgr0` emits, and other short sequences.
-            r"|\x1b[ -/]*[0-~]|[\x0e\x0f]",
-            // The byte order mark at the start of a log file.
-            r"|^\x{feff}",
-        ))
-    });
-    // Most lines have no escape sequence, and this test is much faster than the pattern.
-    if line.is_ascii() && memchr::memchr3(0x1b, 0x0e, 0x0f, line.as_bytes()).is_none() {
-        return Cow::Borrowed(line);
-    }
-    ESCAPES.replace_all(line, "")
+    super::patterns::compiled(pattern).expect("the pattern was validated")
 }
 
 /// A program's settings are inconsistent.
@@ -440,4 +396,36 @@ pub fn validate_host_targets(
         .find_map(problem)
         .map(InvalidTarget)
         .map_or(Ok(()), Err)
+}
+
+/// Whether the user has declared a claim for one of `programs`. A run in which it is never held
+/// needs no advice to add one. A test framework adds a rule to every program, which does not count.
+pub fn declares_claims(programs: &[ProgramSpec]) -> bool {
+    let declares =
+        |it: &ProgramSpec| (0..it.claims.len()).any(|rule| !it.host.claim(rule).framework);
+    programs.iter().any(declares)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::regex;
+    use proptest::prelude::*;
+    use zabsim_engine::internal::spec::lines::without_escapes;
+
+    /// The grammar of ECMA-48's control sequences, control strings and short sequences.
+    const ESCAPES: &str = concat!(
+        r"(?:\x1b\[|\x9b)[0-?]*[ -/]*[@-~]",
+        r"|\x1b[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\)",
+        r"|\x1b[ -/]*[0-~]|[\x0e\x0f]",
+        r"|^\x{feff}",
+    );
+
+    proptest! {
+        #[test]
+        fn escape_sequences_are_removed_as_their_grammar_specifies(
+            line in r"(\x1b|\x1b\[|\x1b\]|\x1b\\|[\x07\x0e\x9b\x{feff}é1; (mP\n]){0,16}"
+        ) {
+            prop_assert_eq!(without_escapes(&line), regex(ESCAPES).replace_all(&line, ""));
+        }
+    }
 }

@@ -2,7 +2,7 @@
 //! history model, and its claims to hold a resource.
 
 use super::host_options::{HostOptions, ProgramKind};
-use super::limits::PatternBudget;
+use super::patterns::PatternBudget;
 use zabsim_properties::history::Model;
 use zabsim_properties::{ClaimOptions, Expectation, TOKEN};
 use zabsim_types::text::quoted;

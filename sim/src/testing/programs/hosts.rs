@@ -4,6 +4,7 @@
 
 use super::Programs;
 use std::time::Duration;
+use zabsim_core::internal::SetupInternals;
 use zabsim_driver::internal::cargo::parse_accepted;
 use zabsim_simulator::internal::spec::{
     DeliberateExit, Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness,
@@ -162,7 +163,7 @@ impl Programs {
 
     /// Runs the programs without any ZooKeeper server.
     pub fn without_zookeeper(mut self) -> Programs {
-        let ensemble = &mut self.setup.plan.ensemble;
+        let ensemble = &mut self.setup.0.plan_mut().ensemble;
         (ensemble.voters, ensemble.observers, ensemble.joiners) = (0, 0, 0);
         self
     }
@@ -174,13 +175,13 @@ impl Programs {
     /// Panics if `date` is invalid.
     pub fn start_date(mut self, date: &str) -> Programs {
         let date = date.parse().unwrap_or_else(|reason| panic!("{reason}"));
-        self.setup.plan.start_date = Some(date);
+        self.setup.0.plan_mut().start_date = Some(date);
         self
     }
 
     /// Turns off the random preemptions of all programs' threads, and leaves their code unchanged.
     pub fn without_preemptions(mut self) -> Programs {
-        self.setup.plan.has_random_preemptions = false;
+        self.setup.0.plan_mut().has_random_preemptions = false;
         self
     }
 
@@ -188,7 +189,7 @@ impl Programs {
     /// reverted after `lasts`. With `None`, it is reverted when the period of random faults ends,
     /// if it can be undone. Use [`HostTarget`](crate::plan::HostTarget) to target programs.
     pub fn fault(mut self, at: Duration, action: Action, lasts: Option<Duration>) -> Programs {
-        let faults = &mut self.setup.plan.faults;
+        let faults = &mut self.setup.0.plan_mut().faults;
         faults.push(Fault {
             label: format!("fault-{}", faults.len() + 1),
             trigger: Trigger::At(Time(Time::micros(at))),

@@ -12,7 +12,7 @@ const BOUNDARY_CRATES: [&str; 4] = [
 
 /// Returns the released paths that the engine's files in `imports` name, each with its file.
 fn released_imports(imports: &Imports) -> Vec<String> {
-    let is_boundary = |module: &str| module.is_empty() || top_level_module(module) == "compat";
+    let is_boundary = |module: &str| ["", "compat", "internal"].contains(&top_level_module(module));
     let mut found = Vec::new();
     for (module, file) in imports
         .files
@@ -24,6 +24,7 @@ fn released_imports(imports: &Imports) -> Vec<String> {
             let is_released = match imports.resolve_path(module, path, 0) {
                 Some(target) => top_level_module(target.module()) == "compat",
                 None if path[0] == "zabsim_types" => second == "run",
+                None if path[0] == "zabsim_engine" => path.iter().any(|part| part == "compat"),
                 None => BOUNDARY_CRATES.contains(&path[0].as_str()) && second != "internal",
             };
             if is_released || path.iter().any(|part| part == "ambient") {
@@ -61,11 +62,12 @@ fn an_import_of_a_released_type_is_detected() {
     );
 }
 
-/// The `zabsim` crate is exempt, because its interface consists of the released types.
+/// `zabsim` and `zabsim-core` are exempt, because their interfaces consist of the released types.
 #[test]
 fn the_engine_does_not_import_compat() {
     let mut found = Vec::new();
-    for name in ACYCLIC_CRATES.into_iter().filter(|name| *name != "sim") {
+    let is_exempt = |name: &&str| ["sim", "sim/core/api"].contains(name);
+    for name in ACYCLIC_CRATES.into_iter().filter(|name| !is_exempt(name)) {
         let imports = released_imports(&Imports::of(name)).into_iter();
         found.extend(imports.map(|import| format!("{name}/src/{import}")));
     }
@@ -84,16 +86,20 @@ fn no_run_parameter_is_a_thread_local() {
     assert_eq!(
         found,
         [
-            // The simulations that the current test has started.
-            "sim/src/testing/call",
             // The number of times that the current test has started processes.
             "sim/src/testing/child_process",
-            // The regressions that the current test has run.
-            "sim/src/testing/regressions",
-            // The current test's latest shrunk script.
-            "sim/src/testing/shrinking",
             // The injected bugs whose code the current run has reached.
             "sim/bugs/src/",
+            // The simulations that the current test has started.
+            "sim/core/api/src/testing/call",
+            // The regressions that the current test has run.
+            "sim/core/api/src/testing/regressions",
+            // The current test's latest shrunk script.
+            "sim/core/api/src/testing/shrinking",
+            // The released `during` methods of the engine's types.
+            "sim/core/engine/src/compat/ambient",
+            // The handle that `Sim::current` returns.
+            "sim/core/engine/src/directed/sim",
             // The latest change of seed, which the run itself sets for its clients' streams.
             "sim/core/random/src/stream",
             // Whether a panic is being caught.
@@ -104,8 +110,6 @@ fn no_run_parameter_is_a_thread_local() {
             "sim/server/src/encoding/txn/recent",
             // The released `during` methods.
             "sim/simulator/src/compat/ambient",
-            // The handle that `Sim::current` returns.
-            "sim/simulator/src/directed/sim",
         ]
     );
 }

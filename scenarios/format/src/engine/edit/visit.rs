@@ -7,6 +7,7 @@ pub use zabsim_driver::internal::edit::{
 use crate::engine::format::Scenario;
 use zabsim_driver::internal::Subject;
 use zabsim_driver::internal::edit::visit_duration;
+use zabsim_simulator::internal::ProgramOutline;
 use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS};
 use zabsim_simulator::internal::spec::{Plan, ScriptedOp, Trigger};
@@ -22,8 +23,8 @@ impl Subject for Scenario {
         &mut self.plan
     }
 
-    fn programs(&self) -> &[ProgramSpec] {
-        &self.programs
+    fn programs(&self) -> Vec<ProgramOutline> {
+        ProgramSpec::outlines(&self.programs)
     }
 
     fn keep_ops(&mut self, keep: &dyn Fn(usize, &ScriptedOp) -> bool) {

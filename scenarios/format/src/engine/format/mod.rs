@@ -415,7 +415,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
             let whole = table
                 .get_with_alias("generate_all", "whole")?
                 .map_or(Ok(false), |v| v.bool())?;
-            let is_aimed = !whole && aims_faults(profile, &programs);
+            let is_aimed = !whole && aims_faults(profile, &ProgramSpec::outlines(&programs));
             fault_selection = fault_selection::read(&table, (&plan, &programs), is_aimed)?;
             table.finish()?;
             let settings = SETTINGS.iter().map(|setting| setting.key);

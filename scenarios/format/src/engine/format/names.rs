@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::num::NonZeroU16;
 use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{Deployment, Platform, Target, fixed_hosts};
+use zabsim_simulator::internal::spec::{Deployment, Platform, Target, aliases, fixed_hosts};
 
 /// The maximum number of entries in a table. Each lookup visits all names.
 const ENTRIES_MAX: usize = 1_000;
@@ -34,7 +34,7 @@ pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), Forma
             names: [(name.to_string(), read_fixed(name, &value)?)].into(),
             ..Deployment::default()
         };
-        for (alias, _) in entry.aliases(&hosts, programs) {
+        for (alias, _) in aliases(&entry, &hosts, programs) {
             check_name(&alias, &hosts).map_err(|reason| {
                 value.error(format!("invalid name {}: {reason}", quoted(&alias)))
             })?;

@@ -13,6 +13,7 @@ use zabsim_format::internal::format::{
 };
 use zabsim_format::internal::library::{BUG_SCRIPTS, LIBRARY};
 use zabsim_model::holders::vacancy;
+use zabsim_simulator::internal::RunCircumstances;
 use zabsim_simulator::internal::{
     ExternalInput, NOT_EXERCISED, ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome,
     add_application_downtime, check_properties, check_required_holders, fault_free_period,
@@ -215,6 +216,7 @@ impl Run<'_> {
     /// violation sets its verdict. If the run has already failed as expected, a violation with a
     /// different verdict counts as an unmet expectation.
     fn check_holders(&self, outcome: &mut RunOutcome, ended_early: bool, findings: &mut Findings) {
+        let circumstances = &RunCircumstances::of_outcome(outcome);
         let generated = self.generated;
         let within: Vec<_> = generated
             .programs
@@ -241,7 +243,6 @@ impl Run<'_> {
             programs_end,
         });
         let (mut found, unchecked) = claim_checks::check_claims(generated, history, timing);
-        let circumstances = &outcome.circumstances;
         found.retain(|it| {
             it.verdict != Verdict::Fail
                 || !circumstances.accept(report, "one-holder", it.at, &it.diagnosis)

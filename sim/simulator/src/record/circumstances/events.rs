@@ -1,11 +1,11 @@
 //! Lists the events of the programs in a run: faults, lost sessions, requests and output.
 
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
-use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::record::activity::path_shape;
-use crate::spec::Unsynced;
-use crate::spec::programs::{is_progress_report, plain_line};
 use std::collections::BTreeMap;
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use zabsim_engine::internal::environment::host_event::{HostEvent, HostOrder};
+use zabsim_engine::internal::spec::Unsynced;
+use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
 use zabsim_types::internal::normalized;
 use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::recording::ProgramLane;

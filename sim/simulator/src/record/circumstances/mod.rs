@@ -13,6 +13,8 @@ use events::{Event, Events, Kind};
 use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use zabsim_engine::internal::run::RunOutcome;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::internal::circumstances::{
@@ -60,6 +62,14 @@ pub struct RunCircumstances {
 }
 
 impl RunCircumstances {
+    /// Returns the circumstances that a run has stored in its outcome.
+    pub fn of_outcome(outcome: &RunOutcome) -> Arc<RunCircumstances> {
+        let stored = outcome.evaluation.clone();
+        stored
+            .and_then(|stored| stored.downcast().ok())
+            .unwrap_or_default()
+    }
+
     pub(crate) fn of(run: &RecordedRun<'_>) -> RunCircumstances {
         if run.lanes.is_empty() {
             return RunCircumstances::default();

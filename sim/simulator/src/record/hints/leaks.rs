@@ -3,8 +3,8 @@
 use super::series::Series;
 use super::usage::{Reconnection, Usage};
 use crate::record::activity::{Activity, Findings, Misuse};
-use crate::spec::{Hint, HintLevel, SuspectedLeak};
 use std::collections::BTreeSet;
+use zabsim_engine::internal::spec::{Hint, HintLevel, SuspectedLeak};
 use zabsim_types::Time;
 
 /// The number of consecutive reconnections that must each add the same amount.

@@ -16,20 +16,18 @@ mod series;
 mod usage;
 mod watches;
 
-use crate::environment::external::RecordedInputs;
 use crate::record::activity::{Activity, Findings, path_shape};
 use crate::record::circumstances::RunCircumstances;
-use crate::spec::{HINTS, Hint, HintLevel, Signal, SuspectedLeak};
 use std::collections::BTreeSet;
 use usage::Usage;
+use zabsim_engine::internal::environment::external::RecordedInputs;
+use zabsim_engine::internal::spec::reference;
+use zabsim_engine::internal::spec::{HINTS, Hint, HintLevel, Signal, SuspectedLeak};
 use zabsim_model::{CommittedLog, InitialTree};
 use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, Time, diagnosis};
-
-/// The page of the manual that has a section for each hint.
-const MANUAL: &str = "docs/reference/hints.md";
 
 /// The limits of the servers.
 #[derive(Clone, Copy)]
@@ -37,16 +35,6 @@ pub(crate) struct Capacity<'a> {
     pub(crate) frame_bytes_max: usize,
     /// The periods in which an overload was the only active fault, up to its end.
     pub(crate) overloads: &'a [(Time, Time)],
-}
-
-/// Returns the end of a hint's messages.
-pub(crate) fn reference(hint: Hint) -> String {
-    format!("(see {MANUAL}#{})", hint.name())
-}
-
-/// Whether a warning in the timeline comes from a hint.
-pub(crate) fn is_hint(summary: &str) -> bool {
-    HINTS.iter().any(|it| summary.ends_with(&reference(*it)))
 }
 
 /// Adds a check for each hint to `report`, and at most one warning for each hint and copy of a
@@ -140,5 +128,6 @@ fn detect<'a>(
         Hint::Growth => growth::detect(activity, usages, capacity.frame_bytes_max),
         Hint::Burst => bursts::detect(usages),
         Hint::Overload => overload::detect(usages, capacity.overloads, activity.end),
+        _ => unreachable!("every hint has a detector"),
     }
 }

@@ -2,9 +2,9 @@
 //! bursts.
 
 use super::series::Series;
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::record::activity::{Activity, Call, Node};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use zabsim_model::TxnKind;
 use zabsim_types::{
     ErrorCode, HistoryEvent, HistoryKind, Op, SessionChange, SessionId, Time, WatchKind,

@@ -2,93 +2,65 @@
 //! items that their properties examined.
 
 use super::events::RunEvents;
-use crate::environment::external::{ProgramEvent, RecordedInputs};
 use crate::run::properties::property_checks;
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{InferredProperty, Plan};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use zabsim_engine::internal::account::Activity;
+use zabsim_engine::internal::environment::external::{ProgramEvent, RecordedInputs};
+use zabsim_engine::internal::spec::{InferredProperty, Plan};
 use zabsim_types::internal::run::RunReport;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
-/// The connections, faults and examined items of the programs in one run.
-#[derive(Debug, Default)]
-pub struct Activity {
-    /// The copies that connected to a server or communicated with a peer.
-    pub(super) connected: BTreeSet<String>,
-    /// The number of faults that were active while a tested program was running, by kind.
-    pub(super) faults: BTreeMap<String, u64>,
-    /// The number of items that each property examined, by the name of its check. The entry
-    /// `claims` counts the claims.
-    pub(super) examined: BTreeMap<String, u64>,
-    /// The names of the inferred properties that the run checked.
-    pub(super) inferred: BTreeSet<String>,
-    /// Whether a copy of a tested program ended by itself.
-    pub(super) has_finished: bool,
-}
-
-impl Activity {
-    /// Examines a run of `programs`. `plan` has the run's generated faults. `is_tested` selects the
-    /// programs for which faults count.
-    pub(super) fn of(
-        (programs, plan): (&[ProgramSpec], &Plan),
-        is_tested: impl Fn(&ProgramSpec) -> bool,
-        (report, history): (&RunReport, &[HistoryEvent]),
-        inputs: &RecordedInputs,
-    ) -> Activity {
-        let mut activity = Activity::default();
-        let events = RunEvents::of(programs, plan, report, inputs);
-        // The first start and the final exit of each tested copy, by its index.
-        let mut lifetimes: BTreeMap<usize, (Time, Time)> = BTreeMap::new();
-        let zookeeper_clients = events.zookeeper_clients();
-        for copy in events.of_copies() {
-            match copy.event {
-                None if !zookeeper_clients.contains(&copy.index) => {}
-                _ if copy.is_connection() => _ = activity.connected.insert(copy.name.into()),
-                Some(ProgramEvent::Starts(_)) if is_tested(copy.program) => {
-                    lifetimes.entry(copy.index).or_insert((copy.at, inputs.end));
+/// Examines a run of `programs`. `plan` has the run's generated faults. `is_tested` selects the
+/// programs for which faults count.
+pub(super) fn activity_of(
+    (programs, plan): (&[ProgramSpec], &Plan),
+    is_tested: impl Fn(&ProgramSpec) -> bool,
+    (report, history): (&RunReport, &[HistoryEvent]),
+    inputs: &RecordedInputs,
+) -> Activity {
+    let mut activity = Activity::default();
+    let events = RunEvents::of(programs, plan, report, inputs);
+    // The first start and the final exit of each tested copy, by its index.
+    let mut lifetimes: BTreeMap<usize, (Time, Time)> = BTreeMap::new();
+    let zookeeper_clients = events.zookeeper_clients();
+    for copy in events.of_copies() {
+        match copy.event {
+            None if !zookeeper_clients.contains(&copy.index) => {}
+            _ if copy.is_connection() => _ = activity.connected.insert(copy.name.into()),
+            Some(ProgramEvent::Starts(_)) if is_tested(copy.program) => {
+                lifetimes.entry(copy.index).or_insert((copy.at, inputs.end));
+            }
+            Some(ProgramEvent::Ends(_)) => {
+                if let Some((_, end)) = lifetimes.get_mut(&copy.index) {
+                    (*end, activity.has_finished) = (copy.at, true);
                 }
-                Some(ProgramEvent::Ends(_)) => {
-                    if let Some((_, end)) = lifetimes.get_mut(&copy.index) {
-                        (*end, activity.has_finished) = (copy.at, true);
-                    }
-                }
-                _ => {}
             }
+            _ => {}
         }
-        for period in &events.faults {
-            let mut lifetimes = lifetimes.values();
-            if lifetimes.any(|(start, end)| period.start <= *end && *start <= period.end) {
-                let kind = period.fault.kind().to_string();
-                *activity.faults.entry(kind).or_default() += 1;
-            }
-        }
-        let inferred = inputs.inference().into_iter().flat_map(|it| &it.properties);
-        activity.inferred = inferred.map(InferredProperty::name).collect();
-        let declared = property_checks(programs);
-        for check in &report.checks {
-            let is_declared = declared.iter().any(|it| it.name() == check.name);
-            if is_declared || check.name == "assertions" || check.name.starts_with("never-prints:")
-            {
-                activity.examined.insert(check.name.clone(), check.examined);
-            }
-        }
-        let is_claim = |event: &&HistoryEvent| match &event.kind {
-            HistoryKind::Claim(claim) => claim.held,
-            _ => false,
-        };
-        if let claims @ 1.. = history.iter().filter(is_claim).count() {
-            activity.examined.insert("claims".into(), claims as u64);
-        }
-        activity
     }
-
-    pub(super) fn has_claims_or_assertions(&self) -> bool {
-        let counts = ["claims", "assertions"].map(|it| self.examined.get(it));
-        counts.into_iter().flatten().any(|count| *count > 0)
+    for period in &events.faults {
+        let mut lifetimes = lifetimes.values();
+        if lifetimes.any(|(start, end)| period.start <= *end && *start <= period.end) {
+            let kind = period.fault.kind().to_string();
+            *activity.faults.entry(kind).or_default() += 1;
+        }
     }
-
-    /// Whether any property or claim gave a check something to verify.
-    pub(super) fn has_examined(&self) -> bool {
-        self.examined.values().any(|count| *count > 0)
+    let inferred = inputs.inference().into_iter().flat_map(|it| &it.properties);
+    activity.inferred = inferred.map(InferredProperty::name).collect();
+    let declared = property_checks(programs);
+    for check in &report.checks {
+        let is_declared = declared.iter().any(|it| it.name() == check.name);
+        if is_declared || check.name == "assertions" || check.name.starts_with("never-prints:") {
+            activity.examined.insert(check.name.clone(), check.examined);
+        }
     }
+    let is_claim = |event: &&HistoryEvent| match &event.kind {
+        HistoryKind::Claim(claim) => claim.held,
+        _ => false,
+    };
+    if let claims @ 1.. = history.iter().filter(is_claim).count() {
+        activity.examined.insert("claims".into(), claims as u64);
+    }
+    activity
 }

@@ -1,11 +1,11 @@
 //! Indexes the recorded data of a run of programs: the events of each copy of a program, and the
 //! periods in which faults were active.
 
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
-use crate::environment::host_event::HostEvent;
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{Fault, Plan};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::spec::{Fault, Plan};
 use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClientFrame, Time};

@@ -1,13 +1,14 @@
 //! Lists what a test of unmodified programs should exercise, and decides whether a run did.
 
-use super::activity::Activity;
-use super::gap::{Gap, Severity};
-use crate::environment::external::RecordedInputs;
+use super::activity::activity_of;
 use crate::record::unclaimed::Unclaimed;
 use crate::run::properties::{PropertyCheck, property_checks};
 use crate::spec::programs::{ClaimSpec, ProgramSpec};
-use crate::spec::{ClaimOptions, Expectation, Plan, ProgramKind};
+use crate::spec::{ClaimOptions, Expectation, ProgramKind};
 use std::collections::BTreeSet;
+use zabsim_engine::internal::account::{Activity, Gap, Severity};
+use zabsim_engine::internal::environment::external::RecordedInputs;
+use zabsim_engine::internal::spec::Plan;
 use zabsim_types::HistoryEvent;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::RunReport;
@@ -174,7 +175,7 @@ impl TestSetup<'_> {
         };
         let has_test = self.programs.iter().any(is_test);
         let is_tested = |program: &ProgramSpec| !has_test || is_test(program);
-        Some(Activity::of((self.programs, plan), is_tested, run, inputs))
+        Some(activity_of((self.programs, plan), is_tested, run, inputs))
     }
 }
 

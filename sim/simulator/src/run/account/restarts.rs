@@ -7,15 +7,16 @@
 
 use super::events::{FaultPeriod, RunEvents};
 use super::programming_error::{self, Line, ProgrammingError, SIGNAL_BASE, fatal_signal};
-use crate::environment::external::{ProgramEnd, ProgramEvent};
-use crate::environment::host_event::HostEvent;
-use crate::record::redaction::Redaction;
-use crate::run::RunOutcome;
-use crate::spec::programs::{ProgramSpec, is_progress_report, plain_line, regex};
-use crate::spec::{
-    Action, DeliberateExit, HostTarget, Plan, ProgramFault, ProgramKind, RestartPolicy, Target,
-};
+use crate::record::circumstances::RunCircumstances;
+use crate::spec::programs::{ProgramSpec, regex};
+use crate::spec::{DeliberateExit, ProgramKind, RestartPolicy};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_engine::internal::environment::external::{ProgramEnd, ProgramEvent};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::record::redaction::Redaction;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
+use zabsim_engine::internal::spec::{Action, HostTarget, Plan, ProgramFault, Target};
 use zabsim_types::cause::{Diagnosis, LastOutput};
 use zabsim_types::internal::normalized;
 use zabsim_types::internal::run::{TimelineEntry, Topic, Verdict};
@@ -158,6 +159,7 @@ pub fn check_restarts(
     is_strict: bool,
     outcome: &mut RunOutcome,
 ) {
+    let circumstances = &RunCircumstances::of_outcome(outcome);
     let restarts = programs.iter().any(|program| program.restart_us.is_some());
     let Some(inputs) = outcome.inputs.as_ref().filter(|_| restarts) else {
         return;
@@ -168,7 +170,6 @@ pub fn check_restarts(
     }
     let events = RunEvents::of(programs, plan, report, inputs);
     let mut failures = hidden_failures(&events, &outcome.redaction);
-    let circumstances = &outcome.circumstances;
     failures.retain(|it| !circumstances.accept(report, "program", it.at, &it.diagnosis()));
     let mut fatal = failures.iter().filter(|it| match it.is_revived {
         true => is_strict || it.bug().is_some(),

@@ -1,12 +1,14 @@
 //! Recognizes a failed run that tested nothing, because a program did not get past its startup.
 
-use super::activity::Activity;
+use super::activity::activity_of;
 use super::events::RunEvents;
-use crate::environment::external::{ProgramEnd, ProgramEvent, RecordedInputs};
-use crate::environment::host_event::HostEvent;
-use crate::spec::programs::{ProgramSpec, plain_line, regex};
-use crate::spec::{Expectation, Plan, ProgramKind};
+use crate::spec::programs::{ProgramSpec, regex};
+use crate::spec::{Expectation, ProgramKind};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_engine::internal::environment::external::{ProgramEnd, ProgramEvent, RecordedInputs};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::spec::Plan;
+use zabsim_engine::internal::spec::lines::plain_line;
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
@@ -34,7 +36,7 @@ pub fn has_failed_at_startup(
     run @ (report, _): (&RunReport, &[HistoryEvent]),
     inputs: &RecordedInputs,
 ) -> bool {
-    let activity = Activity::of((programs, plan), |_| true, run, inputs);
+    let activity = activity_of((programs, plan), |_| true, run, inputs);
     let events = RunEvents::of(programs, plan, report, inputs);
     let check = report.violation.as_ref().map_or("", |it| &it.check);
     // `never_prints` examines even an error message, and `prints` only what follows the faults.

@@ -1,11 +1,11 @@
 //! Lists the result of each declared and inferred property in one run.
 
-use crate::environment::external::RecordedInputs;
-use crate::record::unchecked_locks::declares_claims;
 use crate::run::properties::property_checks;
-use crate::spec::HintLevel;
 use crate::spec::programs::ProgramSpec;
+use crate::spec::programs::declares_claims;
 use std::collections::BTreeMap;
+use zabsim_engine::internal::environment::external::RecordedInputs;
+use zabsim_engine::internal::spec::HintLevel;
 use zabsim_types::internal::circumstances;
 use zabsim_types::internal::insights::PropertyStatus::{
     self, Accepted, Failed, Held, NotExercised,

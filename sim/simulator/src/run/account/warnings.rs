@@ -1,87 +1,12 @@
-//! Collects warnings over many runs, so that each is reported only once. A warning comes from the
-//! simulated host of a program, or from a hint. A *hint* detects a likely misuse of ZooKeeper.
+//! The warnings that only a run of programs has.
 
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
-use crate::environment::host_event::HostEvent;
 use crate::record::activity::path_shape;
-use crate::record::hints::is_hint;
-use crate::record::unchecked_locks::{declares_claims, unchecked_lock};
-use crate::spec::programs::ProgramSpec;
-use crate::spec::{Hint, hint_warnings};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use crate::spec::programs::{ProgramSpec, declares_claims};
+use zabsim_engine::internal::account::{Warning, warnings_of};
+use zabsim_engine::internal::environment::external::RecordedInputs;
+use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
 use zabsim_types::HistoryEvent;
-use zabsim_types::internal::run::{RunReport, Topic, Verdict};
-use zabsim_types::timeline::TimelineEvent;
-
-/// Maximum number of distinct host warnings to report. Such warnings can contain generated paths,
-/// so without a limit every run could add a new one.
-const HOST_WARNINGS_MAX: usize = 20;
-
-/// A warning about one run.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Warning {
-    /// The hint that raised the warning, or `None` if a host raised it.
-    hint: Option<Hint>,
-    /// The text for the user.
-    pub message: String,
-    /// The key that the warning shares with similar ones. `None` means its message.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    group: Option<String>,
-}
-
-impl Warning {
-    /// Returns the warning that runs are slower because no checkpoint could be taken, for `reason`.
-    pub fn of_refused_checkpoint(reason: &str) -> Warning {
-        Warning::of_host(format!(
-            "cannot take a checkpoint: {reason}\n\
-             hint: each run now starts its processes again; pass --cold to a campaign, so that \
-             it also varies their startup"
-        ))
-    }
-
-    /// Returns a warning that a set of runs reports only once for `hint`.
-    pub fn of_hint(hint: Hint, message: String) -> Warning {
-        Warning {
-            hint: Some(hint),
-            ..Warning::of_host(message)
-        }
-    }
-
-    fn of_host(message: String) -> Warning {
-        Warning {
-            hint: None,
-            message,
-            group: None,
-        }
-    }
-}
-
-/// Returns the warnings of a run. `inputs` is `None` if the run had no external clients.
-pub fn warnings_of(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<Warning> {
-    let mut warnings = Vec::new();
-    for (_, input) in inputs.iter().flat_map(|recorded| &recorded.inputs) {
-        if let ExternalInput::Program(_, event) = input
-            && let ProgramEvent::Host(HostEvent::Warning(message)) = event
-        {
-            warnings.push(Warning::of_host(message.clone()));
-        }
-    }
-    warnings.extend(
-        hint_warnings(report).map(|(hint, message)| Warning::of_hint(hint, message.into())),
-    );
-    // The checks after a run of programs add their warnings only to the timeline.
-    let entries = inputs.map_or(&[][..], |_| &report.timeline).iter();
-    for entry in entries.filter(|entry| entry.topic == Topic::Process) {
-        if let TimelineEvent::Warning { summary } = entry.event()
-            && !is_hint(&summary)
-            && !warnings.iter().any(|it| it.message.ends_with(&summary))
-        {
-            warnings.push(Warning::of_host(summary));
-        }
-    }
-    warnings
-}
+use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// Like [`warnings_of`], for a run of unmodified programs. Adds the notes that otherwise only
 /// the report of a single run shows: skipped faults, and a lock without claims.
@@ -105,31 +30,8 @@ pub fn warnings_of_programs(
             "clients compete for {node}, but mutual exclusion was not checked\n\
              hint: add a claim (docs/concepts/claims.md)"
         );
-        warnings.push(Warning {
-            group: Some(format!("unchecked-lock {}", path_shape(&node))),
-            ..Warning::of_host(message)
-        });
+        let group = format!("unchecked-lock {}", path_shape(&node));
+        warnings.push(Warning::of_group(group, message));
     }
     warnings
-}
-
-/// The warnings that were already reported.
-#[derive(Debug, Default)]
-pub struct ReportedWarnings {
-    hints: BTreeSet<Hint>,
-    host_messages: BTreeSet<String>,
-}
-
-impl ReportedWarnings {
-    /// Remembers `warning`, and returns whether the caller should report it.
-    pub fn insert(&mut self, warning: &Warning) -> bool {
-        match warning.hint {
-            Some(hint) => self.hints.insert(hint),
-            None => {
-                let text = warning.group.as_ref().unwrap_or(&warning.message);
-                self.host_messages.len() < HOST_WARNINGS_MAX
-                    && self.host_messages.insert(text.clone())
-            }
-        }
-    }
 }

@@ -11,13 +11,15 @@ mod acceptance;
 mod masking;
 mod observe;
 
-use crate::environment::external::RecordedInputs;
-use crate::record::redaction::Redaction;
-use crate::run::{RunOutcome, machine};
+use crate::record::circumstances::RunCircumstances;
+use crate::run::machine;
 use crate::spec::ProgramKind;
 use crate::spec::programs::{ProgramSpec, regex};
 use acceptance::remove_accepted;
 use std::collections::BTreeMap;
+use zabsim_engine::internal::environment::external::RecordedInputs;
+use zabsim_engine::internal::record::redaction::Redaction;
+use zabsim_engine::internal::run::RunOutcome;
 use zabsim_properties::history::Model;
 use zabsim_properties::internal::sanitizers;
 use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expectations};
@@ -143,13 +145,14 @@ impl PropertyCheck {
 /// # Panics
 /// Panics if [`validate_programs`](crate::validate_programs) fails for `programs`.
 pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
+    let circumstances = &RunCircumstances::of_outcome(outcome);
     let Some(inputs) = outcome.inputs.as_ref().filter(|_| !programs.is_empty()) else {
         return;
     };
     let mut found = evaluate_masked(programs, inputs, outcome);
     let report = &mut outcome.report;
     for (name, result) in &mut found.results {
-        remove_accepted(name, result, report, &outcome.circumstances);
+        remove_accepted(name, result, report, circumstances);
     }
     if let Some(entry) = found.warning {
         let at = report.timeline.partition_point(|line| line.at <= entry.at);

@@ -2,13 +2,17 @@
 //! properties are checked. A *claim* is a program's statement that it holds a resource, such as a
 //! lock.
 
-use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs};
-use crate::environment::host_event::{ClaimChange, HostEvent};
-use crate::record::redaction::Redaction;
-use crate::run::RunOutcome;
-use crate::spec::Date;
-use crate::spec::programs::{Lapse, ProgramSpec, is_progress_report, plain_line};
+use crate::spec::programs::ProgramSpec;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_engine::internal::environment::external::{
+    ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs,
+};
+use zabsim_engine::internal::environment::host_event::{ClaimChange, HostEvent};
+use zabsim_engine::internal::record::redaction::Redaction;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::Date;
+use zabsim_engine::internal::spec::Lapse;
+use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
 use zabsim_model::holders::calm;
 use zabsim_properties::claims::{Claims, Holder};
 use zabsim_properties::internal::sanitizers;

@@ -5,8 +5,9 @@
 //! its own, and needs its own entry.
 
 use super::report::diagnose;
-use crate::run::RunOutcome;
-use crate::spec::{AcceptedLoss, Inference, Loss, Signal};
+use crate::record::circumstances::RunCircumstances;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::{AcceptedLoss, Inference, Loss, Signal};
 use zabsim_types::internal::circumstances::Accepted;
 use zabsim_types::internal::run::Violation;
 
@@ -31,7 +32,7 @@ pub(super) fn remove_accepted(
     let all = || losses.iter().zip(&found);
     let check = |loss: &Loss| loss.property.signal.name();
     let circumstances = Vec::from_iter(all().map(|(loss, found)| {
-        (outcome.circumstances).of_violation(check(loss), loss.due, &found.cause)
+        (RunCircumstances::of_outcome(outcome)).of_violation(check(loss), loss.due, &found.cause)
     }));
     let own = Vec::from_iter(
         all()

@@ -7,12 +7,14 @@ use super::execution::{Executor, Schedule};
 use super::observation::Observation;
 use super::shared_controls::SharedControls;
 use super::steady_state::{SteadyState, infer};
+use crate::hosts::Preloads;
 use crate::run::properties::check_properties;
-use crate::run::{RunOutcome, machine, preloading};
-use crate::simulator::Preloads;
-use crate::spec::{Action, Branching, Expectation, Plan, WarmUp};
+use crate::run::{machine, preloading};
+use crate::spec::Expectation;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::{Action, Plan, WarmUp};
 use zabsim_types::internal::run::Verdict;
 
 /// The seeds of the short and the long control run. Neither has random preemptions. They differ, so
@@ -64,14 +66,12 @@ impl<'a> Control<'a> {
         }
         // A campaign adds a warm-up if faults wait for programs, but omits it for some seeds.
         let has_startup = executor.programs.iter().any(|it| it.host.delays_faults());
-        let warm_up = (plan.branching.warm_up).or(has_startup.then(WarmUp::default));
-        plan.branching = Branching {
-            warm_up: warm_up.map(|it| WarmUp {
-                seed: Some(0),
-                ..it
-            }),
-            points: Vec::new(),
-        };
+        let mut warm_up = (plan.branching.warm_up).or(has_startup.then(WarmUp::default));
+        warm_up
+            .iter_mut()
+            .for_each(|warm_up| warm_up.seed = Some(0));
+        plan.branching.warm_up = warm_up;
+        plan.branching.points.clear();
         // Built-in clients stop at the end of the duration, which can change what programs do.
         if plan.clients == 0 {
             if extension_us > 0 {

@@ -2,18 +2,21 @@
 
 use super::observation::Observation;
 use super::suspicion::{Suspicion, patience_us};
-use crate::environment::program::Program;
+use crate::hosts::Hosts;
+use crate::hosts::Preloads;
 use crate::run::context::RunContext;
 use crate::run::live::Live;
+use crate::run::options::RunOptions;
 use crate::run::programs::{Monitor, ProgramRun, advance_while, run_monitored};
-use crate::run::{RunOptions, RunOutcome};
-use crate::simulator::Preloads;
-use crate::spec::limits::Capture;
-use crate::spec::programs::{ProgramSpec, RequiredHolder};
-use crate::spec::{Continuation, FaultSelection, Plan, Signal};
+use crate::spec::programs::ProgramSpec;
 use std::any::Any;
 use std::fmt::Debug;
 use std::sync::mpsc;
+use zabsim_engine::internal::environment::program::Program;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::RequiredHolder;
+use zabsim_engine::internal::spec::limits::Capture;
+use zabsim_engine::internal::spec::{Continuation, FaultSelection, Plan, Signal};
 use zabsim_types::Time;
 
 /// The time before the second observation of a continued run, in microseconds. Each observation reads
@@ -161,7 +164,7 @@ impl Executor<'_> {
                 is_complete: false,
                 preloads: Preloads::default(),
                 after_recovery: Box::new(move |live| {
-                    if let Some(hosts) = &mut live.simulator.hosts {
+                    if let Some(hosts) = Hosts::of_mut(live.simulator) {
                         _ = sender.send(hosts.take_preloads());
                     }
                 }),

@@ -6,12 +6,13 @@
 use super::observation::{CLAIM, Connections, Observation, READ, owned_nodes};
 use super::subjects::Subjects;
 use super::watches;
-use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use crate::hosts::Hosts;
 use crate::record::activity::{Activity, Call, path_shape};
-use crate::simulator::Simulator;
-use crate::spec::Signal;
-use crate::spec::programs::plain_line;
 use std::collections::BTreeMap;
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use zabsim_engine::internal::simulator::Simulator;
+use zabsim_engine::internal::spec::Signal;
+use zabsim_engine::internal::spec::lines::plain_line;
 use zabsim_model::{TxnKind, holders};
 use zabsim_types::internal::normalized;
 use zabsim_types::text::short;
@@ -29,7 +30,7 @@ const LINE_CHARS_MAX: usize = 120;
 impl Observation {
     /// Observes a run whose faults have ended.
     pub(super) fn of(simulator: &mut Simulator) -> Observation {
-        let ports = simulator.hosts.as_mut().map(|it| it.listening_ports());
+        let ports = Hosts::of_mut(simulator).map(|it| it.listening_ports());
         let (inputs, end) = (simulator.clients.inputs(), simulator.now);
         let activity = Activity::new(
             simulator.recorder.history(),

@@ -17,7 +17,7 @@ mod control;
 mod execution;
 mod extraction;
 mod observation;
-mod progress;
+
 mod report;
 mod requirements;
 mod series;
@@ -27,22 +27,26 @@ mod subjects;
 mod suspicion;
 mod watches;
 
+pub use super::progress::on_progress;
 pub use execution::Clients;
-pub use progress::on_progress;
-pub(super) use progress::report_progress;
+pub use report::evidence;
 pub use shared_controls::share_controls;
 
-use crate::environment::external::{ExternalInput, RecordedInputs};
-use crate::environment::host_event::HostEvent;
-use crate::environment::program::Program;
+use crate::hosts::Preloads;
+use crate::run::options::RunOptions;
+use crate::run::preloading;
 use crate::run::programs::{ProgramRun, run_monitored};
-use crate::run::{RunOptions, RunOutcome, preloading};
-use crate::simulator::Preloads;
-use crate::spec::{Continuation, HintLevel, Inference, InferredProperty, Plan, Signal};
 use control::Control;
 use execution::{Executor, Schedule};
 use observation::Observation;
 use suspicion::Suspicion;
+use zabsim_engine::internal::environment::external::{ExternalInput, RecordedInputs};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::environment::program::Program;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::{
+    Continuation, HintLevel, Inference, InferredProperty, Plan, Signal,
+};
 use zabsim_types::ProgramId;
 use zabsim_types::internal::run::Verdict;
 

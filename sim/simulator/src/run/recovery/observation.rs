@@ -3,8 +3,8 @@
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
 use crate::record::activity::Activity;
-use crate::spec::Signal;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_engine::internal::spec::Signal;
 use zabsim_model::TxnKind;
 use zabsim_types::{SessionId, Time};
 

@@ -3,10 +3,10 @@
 //! This module reads only recorded data, so a replay without the programs gives the same result.
 
 use super::observation::{ANY_REQUEST, CLAIM, READ};
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
-use crate::record::hints;
-use crate::spec::programs::{is_progress_report, readable_line};
-use crate::spec::{Hint, HintLevel, Inference, InferredProperty, Loss, Signal};
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use zabsim_engine::internal::spec::lines::{is_progress_report, readable_line};
+use zabsim_engine::internal::spec::reference;
+use zabsim_engine::internal::spec::{Hint, HintLevel, Inference, InferredProperty, Loss, Signal};
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::facts::ClaimName;
@@ -40,7 +40,7 @@ pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &
             || found.accepted.iter().any(|l| l.property == it.name())
     };
     let held = found.properties.iter().filter(|it| !is_lost(it));
-    (report.checks).extend(held.map(|it| check(it.name(), it.evidence())));
+    (report.checks).extend(held.map(|it| check(it.name(), evidence(it))));
     if let Some(obstacle) = &found.obstacle {
         warn(report, inputs.end, "", obstacle.clone());
     }
@@ -50,13 +50,13 @@ pub(super) fn add_to_report(report: &mut RunReport, found: &Inference, inputs: &
     };
     let (property, name) = (&loss.property, loss.property.signal.name());
     let hint = Hint::ALL.iter().find(|it| it.name() == name);
-    let reference = hint.map_or(REFERENCE.into(), |it| hints::reference(*it));
+    let reference = hint.map_or(REFERENCE.into(), |it| reference(*it));
     if failure.is_none() {
         // The text has no time or host, so that a set of runs reports it once.
         let summary = format!(
             "{} after the faults; without faults, {}. `hints` names this {} {reference}",
-            property.absence(),
-            property.evidence(),
+            absence(property),
+            evidence(property),
             quoted(&property.name())
         );
         report.checks.retain(|it| it.name != name);
@@ -115,9 +115,9 @@ pub(super) fn diagnose(loss: &Loss, found: &Inference, inputs: &RecordedInputs) 
         .map_or(String::new(), |it| format!(" after {it}"));
     let mut message = format!(
         "{}{since}, even when the run continued for {} after the faults; without faults, {}",
-        property.absence(),
+        absence(property),
         minutes(loss.waited_us),
-        property.evidence()
+        evidence(property)
     );
     if let Some(host) = loss.hosts.first() {
         message += &format!("\nAffected: {}", loss.hosts.join(", "));
@@ -177,96 +177,94 @@ fn last_line(host: &str, inputs: &RecordedInputs) -> Option<(Time, String)> {
     Some((at, short(readable_line(line), LINE_CHARS_MAX)))
 }
 
-impl InferredProperty {
-    /// Describes what the fault-free run showed.
-    pub fn evidence(&self) -> String {
-        let (subject, count) = (&self.subject, self.count);
-        let hosts = match count {
-            1 => "a host".to_string(),
-            _ => format!("{count} hosts"),
-        };
-        let s = if count == 1 { "s" } else { "" };
-        let what = match (self.signal, count) {
-            (Signal::Holder, 1) => format!("{} has a holder", quoted(subject)),
-            (Signal::Holder, _) => format!("{count} claims {} have holders", quoted(subject)),
-            (Signal::Ephemeral, 1) => format!("the ephemeral node {subject} exists"),
-            (Signal::Ephemeral, _) => format!("{count} ephemeral nodes {subject} exist"),
-            (Signal::Session, 1) => format!("{subject} is connected to ZooKeeper"),
-            (Signal::Session, _) => {
-                format!("{count} copies of {subject} are connected to ZooKeeper")
-            }
-            (Signal::Watch, 1) => format!("{subject} has a watcher"),
-            (Signal::Watch, _) => format!("{subject} has {count} watchers"),
-            (Signal::Port, _) => format!("{hosts} listen{s} on port {subject}"),
-            (Signal::Requests, 1) => format!("a host {}", self.request("s")),
-            (Signal::Requests, _) if subject.starts_with(CLAIM) => {
-                format!("hosts {} with {count} names", self.request(""))
-            }
-            (Signal::Requests, _) => format!("{hosts} {}", self.request("")),
-            (Signal::Completion, 1) => format!("{subject} finishes"),
-            (Signal::Completion, _) => format!("{count} copies of {subject} finish"),
-            (Signal::Output, _) => format!("a host prints {}", quoted(subject)),
-            (Signal::Process, 1) => format!("{subject} keeps running"),
-            (Signal::Process, _) => format!("{count} copies of {subject} keep running"),
-        };
-        // Round up, so that the statement is true.
-        let gap_us = self.gap_us.max(self.spread_us);
-        match gap_us.div_ceil(1_000_000) {
-            _ if gap_us < HANDOVER_US
-                && !matches!(self.signal, Signal::Requests | Signal::Output) =>
-            {
-                what
-            }
-            seconds if self.signal == Signal::Completion => format!("{what} within {seconds} s"),
-            seconds => format!("{what} at least every {seconds} s"),
+/// Describes what the fault-free run showed.
+pub fn evidence(property: &InferredProperty) -> String {
+    let (subject, count) = (&property.subject, property.count);
+    let hosts = match count {
+        1 => "a host".to_string(),
+        _ => format!("{count} hosts"),
+    };
+    let s = if count == 1 { "s" } else { "" };
+    let what = match (property.signal, count) {
+        (Signal::Holder, 1) => format!("{} has a holder", quoted(subject)),
+        (Signal::Holder, _) => format!("{count} claims {} have holders", quoted(subject)),
+        (Signal::Ephemeral, 1) => format!("the ephemeral node {subject} exists"),
+        (Signal::Ephemeral, _) => format!("{count} ephemeral nodes {subject} exist"),
+        (Signal::Session, 1) => format!("{subject} is connected to ZooKeeper"),
+        (Signal::Session, _) => {
+            format!("{count} copies of {subject} are connected to ZooKeeper")
+        }
+        (Signal::Watch, 1) => format!("{subject} has a watcher"),
+        (Signal::Watch, _) => format!("{subject} has {count} watchers"),
+        (Signal::Port, _) => format!("{hosts} listen{s} on port {subject}"),
+        (Signal::Requests, 1) => format!("a host {}", request(property, "s")),
+        (Signal::Requests, _) if subject.starts_with(CLAIM) => {
+            format!("hosts {} with {count} names", request(property, ""))
+        }
+        (Signal::Requests, _) => format!("{hosts} {}", request(property, "")),
+        (Signal::Completion, 1) => format!("{subject} finishes"),
+        (Signal::Completion, _) => format!("{count} copies of {subject} finish"),
+        (Signal::Output, _) => format!("a host prints {}", quoted(subject)),
+        (Signal::Process, 1) => format!("{subject} keeps running"),
+        (Signal::Process, _) => format!("{count} copies of {subject} keep running"),
+    };
+    // Round up, so that the statement is true.
+    let gap_us = property.gap_us.max(property.spread_us);
+    match gap_us.div_ceil(1_000_000) {
+        _ if gap_us < HANDOVER_US
+            && !matches!(property.signal, Signal::Requests | Signal::Output) =>
+        {
+            what
+        }
+        seconds if property.signal == Signal::Completion => format!("{what} within {seconds} s"),
+        seconds => format!("{what} at least every {seconds} s"),
+    }
+}
+
+/// Describes the loss of the property, in the past tense.
+fn absence(property: &InferredProperty) -> String {
+    let (subject, count) = (&property.subject, property.count);
+    let hosts = match count {
+        1 => "no host".to_string(),
+        _ => format!("fewer than {count} hosts"),
+    };
+    match (property.signal, count) {
+        (Signal::Holder, 1) => format!("{} had no holder", quoted(subject)),
+        (Signal::Holder, _) => format!("one of the claims {} had no holder", quoted(subject)),
+        (Signal::Ephemeral, 1) => format!("the ephemeral node {subject} was missing"),
+        (Signal::Ephemeral, _) => format!("an ephemeral node {subject} was missing"),
+        (Signal::Session, 1) => format!("{subject} did not reconnect to ZooKeeper"),
+        (Signal::Session, _) => format!("a copy of {subject} did not reconnect to ZooKeeper"),
+        (Signal::Watch, _) => format!("a watch on {subject} was not set again"),
+        (Signal::Port, _) => format!("{hosts} listened on port {subject}"),
+        (Signal::Requests, 2..) if subject.starts_with(CLAIM) => {
+            format!(
+                "one of the names of {} was not claimed",
+                quoted(&subject[CLAIM.len()..])
+            )
+        }
+        (Signal::Requests, _) => format!("{hosts} continued to {}", request(property, "")),
+        (Signal::Completion, 1) => format!("{subject} did not finish"),
+        (Signal::Completion, _) => format!("a copy of {subject} did not finish"),
+        (Signal::Output, _) => format!("no host printed {}", quoted(subject)),
+        (Signal::Process, 1) => format!("{subject} exited with code 0, and stayed down"),
+        (Signal::Process, _) => {
+            format!("a copy of {subject} exited with code 0, and stayed down")
         }
     }
+}
 
-    /// Describes the loss of the property, in the past tense.
-    fn absence(&self) -> String {
-        let (subject, count) = (&self.subject, self.count);
-        let hosts = match count {
-            1 => "no host".to_string(),
-            _ => format!("fewer than {count} hosts"),
-        };
-        match (self.signal, count) {
-            (Signal::Holder, 1) => format!("{} had no holder", quoted(subject)),
-            (Signal::Holder, _) => format!("one of the claims {} had no holder", quoted(subject)),
-            (Signal::Ephemeral, 1) => format!("the ephemeral node {subject} was missing"),
-            (Signal::Ephemeral, _) => format!("an ephemeral node {subject} was missing"),
-            (Signal::Session, 1) => format!("{subject} did not reconnect to ZooKeeper"),
-            (Signal::Session, _) => format!("a copy of {subject} did not reconnect to ZooKeeper"),
-            (Signal::Watch, _) => format!("a watch on {subject} was not set again"),
-            (Signal::Port, _) => format!("{hosts} listened on port {subject}"),
-            (Signal::Requests, 2..) if subject.starts_with(CLAIM) => {
-                format!(
-                    "one of the names of {} was not claimed",
-                    quoted(&subject[CLAIM.len()..])
-                )
-            }
-            (Signal::Requests, _) => format!("{hosts} continued to {}", self.request("")),
-            (Signal::Completion, 1) => format!("{subject} did not finish"),
-            (Signal::Completion, _) => format!("a copy of {subject} did not finish"),
-            (Signal::Output, _) => format!("no host printed {}", quoted(subject)),
-            (Signal::Process, 1) => format!("{subject} exited with code 0, and stayed down"),
-            (Signal::Process, _) => {
-                format!("a copy of {subject} exited with code 0, and stayed down")
-            }
-        }
-    }
-
-    /// Describes the subject of [`Signal::Requests`] as a verb phrase. `s` ends the verb.
-    fn request(&self, s: &str) -> String {
-        let subject = &self.subject;
-        if let Some(program) = subject.strip_prefix(ANY_REQUEST) {
-            format!("send{s} requests from {program}")
-        } else if let Some(what) = subject.strip_prefix(CLAIM) {
-            format!("claim{s} {}", quoted(what))
-        } else if let Some(path) = subject.strip_prefix(READ) {
-            format!("read{s} {path}")
-        } else {
-            let (verb, path) = subject.split_once(' ').unwrap_or_default();
-            format!("{}{s} {path}", verb.replace("setData", "update"))
-        }
+/// Describes the subject of [`Signal::Requests`] as a verb phrase. `s` ends the verb.
+fn request(property: &InferredProperty, s: &str) -> String {
+    let subject = &property.subject;
+    if let Some(program) = subject.strip_prefix(ANY_REQUEST) {
+        format!("send{s} requests from {program}")
+    } else if let Some(what) = subject.strip_prefix(CLAIM) {
+        format!("claim{s} {}", quoted(what))
+    } else if let Some(path) = subject.strip_prefix(READ) {
+        format!("read{s} {path}")
+    } else {
+        let (verb, path) = subject.split_once(' ').unwrap_or_default();
+        format!("{}{s} {path}", verb.replace("setData", "update"))
     }
 }

@@ -3,12 +3,14 @@
 use super::execution::Executor;
 use super::observation::CLAIM;
 use super::subjects::Subjects;
-use crate::environment::external::{ExternalInput, ProgramEvent};
-use crate::environment::host_event::HostEvent;
-use crate::run::RunOutcome;
-use crate::spec::programs::{ProgramSpec, RequiredHolder};
-use crate::spec::{Expectation, HintLevel, InferredProperty, ProgramKind, Signal};
+use crate::spec::programs::ProgramSpec;
+use crate::spec::{Expectation, ProgramKind};
 use std::collections::BTreeMap;
+use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent};
+use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::RequiredHolder;
+use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
 
 /// Whether the run had faults, and all of them have healed.
 pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -> bool {

@@ -3,8 +3,8 @@
 //! They share a file with one JSON line for each result. A worker that lacks a result locks the file
 //! until it has added that result. The file is only a cache, so a worker ignores its errors.
 
-use super::progress::report_progress;
 use super::steady_state::SteadyState;
+use crate::run::progress::report_progress;
 use std::fs::{File, TryLockError};
 use std::io::{Read, Write};
 use std::path::PathBuf;

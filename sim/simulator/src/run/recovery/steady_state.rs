@@ -5,8 +5,8 @@
 
 use super::observation::{ANY_REQUEST, Observation};
 use super::series::{Period, Series, covered_us};
-use crate::spec::{HintLevel, InferredProperty, Signal};
 use std::collections::BTreeSet;
+use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
 
 /// The share of the time for which a count above one must hold, in percent.

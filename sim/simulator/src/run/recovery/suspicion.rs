@@ -3,8 +3,8 @@
 use super::observation::Observation;
 use super::series::{Period, Series, covered_us, union};
 use super::steady_state::{JITTER_US, tolerance_us};
-use crate::spec::{HintLevel, InferredProperty, Loss, Signal};
 use std::cmp::Reverse;
+use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Loss, Signal};
 use zabsim_types::Time;
 
 /// The fault-free time in which a healthy client usually reconnects, in microseconds.

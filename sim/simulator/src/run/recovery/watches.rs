@@ -5,8 +5,8 @@
 use super::observation::{Connections, Observation, owned_nodes};
 use super::series::{Period, Sighting};
 use crate::record::activity::{Activity, SEQUENCE_DIGITS, path_shape};
-use crate::spec::Signal;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_engine::internal::spec::Signal;
 use zabsim_types::WatcherType::{self, Children, Data, Persistent};
 use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time, WatchKind};
 

@@ -2,18 +2,17 @@
 //!
 //! A value is a secret if the scenario declares it as one, or if its name suggests a credential.
 
-mod mask;
+mod encodings;
 mod recognize;
 #[cfg(test)]
 mod tests;
 
-pub use mask::Mask;
-pub(crate) use mask::may_stand_for;
 pub use recognize::is_credential;
+pub use zabsim_engine::internal::spec::mask::Mask;
 
 use super::programs::ProgramSpec;
-use super::{FileSource, ProcessSettings, RealServerSettings};
 use std::collections::BTreeMap;
+use zabsim_engine::internal::spec::{FileSource, ProcessSettings, RealServerSettings};
 
 /// A shorter value is not masked, because it would match ordinary text.
 const VALUE_BYTES_MIN: usize = 4;
@@ -107,7 +106,7 @@ impl Secrets {
         // Every report shows a program's name, such as `postgres`, so masking it would hide nothing.
         self.names
             .retain(|value, _| programs.iter().all(|it| it.name != *value));
-        Mask::new(self.names)
+        encodings::mask_of(self.names)
     }
 
     fn examine_process(&mut self, settings: &ProcessSettings) {

@@ -1,6 +1,7 @@
 use super::*;
 use base64::Engine;
 use proptest::prelude::*;
+use zabsim_engine::internal::faults::aimed::{Site, check_site};
 
 fn mask(variables: &[(&str, &str)]) -> Mask {
     let mut secrets = Secrets::default();
@@ -61,13 +62,6 @@ fn overlapping_and_shortened_secrets_leave_no_part() {
 }
 
 #[test]
-fn a_masked_text_stands_only_for_texts_with_the_same_rest() {
-    assert!(may_stand_for("bad ***PW*** (1)", "bad horse (1)"));
-    assert!(!may_stand_for("bad ***PW*** (1)", "bad horse (2)"));
-    assert!(!may_stand_for("*** fatal error ***", "timeout"));
-}
-
-#[test]
 fn the_keywords_of_test_frameworks_survive() {
     let mask = mask(&[("PW", "test")]);
     assert_eq!(mask.apply("zabsim: test failed"), "zabsim: test failed");
@@ -83,5 +77,26 @@ proptest! {
         for encoded in [serde_json::Value::from(text).to_string(), base64] {
             prop_assert!(mask.apply(&encoded).contains("***PW***"));
         }
+    }
+}
+
+#[test]
+fn a_site_has_no_recognizable_part_of_a_secret() {
+    let mut secrets = Secrets::default();
+    secrets.declare("HOOK", "markerToken/tail");
+    secrets.declare("S3_KEY", "otherMarker");
+    secrets.declare("PIN", "post");
+    let mask = secrets.into_mask(&[], None);
+    let send = |data: &str| Site::of_send(0, "post", Some(data.as_bytes()));
+    for (site, expected) in [
+        (send("GET /markerToken/tail"), "send post GET /***HOOK***"),
+        (send("*1\r\n$11\r\notherMarker"), "send post ***S3_KEY***"),
+        (send("GET /postings"), "send post GET /postings"),
+        (Site::of_disk("sync", "post.db"), "fsync ***PIN***.db"),
+        (Site::of_lock(b"/a/x-otherMarker.db", true), "lock *.db"),
+        (Site::of_notification("/post"), "notification /post"),
+    ] {
+        let name = site.masked(&mask).unwrap_or(site).name;
+        assert_eq!((&*name, check_site(&name, false)), (expected, Ok(())));
     }
 }

@@ -5,6 +5,7 @@ use crate::engine::format::Scenario;
 use crate::engine::format::compose::Machine;
 use std::collections::BTreeSet;
 use zabsim_compose::internal::{WORDS, split_command};
+use zabsim_simulator::internal::spec::current_source;
 use zabsim_simulator::internal::spec::secrets::{Mask, Secrets};
 use zabsim_simulator::internal::spec::{
     Expectation, FileSource, Layers, PodChange, PollSource, ProcessSettings, Readiness, Relocation,
@@ -101,7 +102,7 @@ impl Scenario {
     pub fn relocate_variables(&mut self, relocation: &Relocation) {
         for files in self.variables.values_mut().map(|it| &mut it.files) {
             for path in files.paths.iter_mut().chain(&mut files.raw) {
-                *path = relocation.current_source(path);
+                *path = current_source(relocation, path);
             }
         }
     }

@@ -1,0 +1,320 @@
+//! Produces a test's output: failure messages, and warnings about what was not checked.
+
+use super::assertions::{checks_no_client, source};
+use super::exercise::Exercise;
+use super::{branch, call, events, store};
+use std::cell::{Cell, OnceCell};
+use std::io::{self, Write};
+use std::panic::Location;
+use std::path::PathBuf;
+use zabsim_driver::internal::cargo::{Case, Record, TestCall};
+use zabsim_driver::internal::{Derivable, SEED_VARIABLE, Subject, VERIFY_VARIABLE};
+use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::ProgramOutline;
+use zabsim_engine::internal::spec::seed::{parse_seed, short_seed};
+use zabsim_types::internal::run::Verdict;
+use zabsim_types::text::by_name;
+use zabsim_types::visible::shown;
+
+/// Reports the runs of one call.
+pub(super) struct Reporter {
+    pub(super) test: TestCall,
+    /// The call site in the test.
+    location: &'static Location<'static>,
+    /// The source file of the call site, read on first use. `None` if it cannot be found.
+    source: OnceCell<Option<String>>,
+    /// Whether the warning about unchecked clients has been printed.
+    has_warned: Cell<bool>,
+    /// Whether the call's failure repeats that of an earlier call.
+    pub(super) has_repeated_failure: Cell<bool>,
+}
+
+/// The ways to find a run again.
+pub(super) struct Address {
+    /// The seed and the branch, for messages.
+    pub(super) name: String,
+    /// The value of `ZABSIM_BRANCH` for a derived run.
+    pub(super) branch: Option<String>,
+    /// The command that reproduces the run.
+    pub(super) command: String,
+    /// The directory in which to save it, if there is one.
+    pub(super) directory: Option<PathBuf>,
+}
+
+/// The messages about a failed run.
+pub(super) struct Failure {
+    /// A one-line summary.
+    pub(super) line: String,
+    /// The full message, with the events and the commands that reproduce and explain the run.
+    pub(super) full: String,
+    /// The directory of the run, if it was saved.
+    pub(super) saved: Option<PathBuf>,
+}
+
+impl Reporter {
+    pub(super) fn new(test: TestCall, location: &'static Location<'static>) -> Reporter {
+        Reporter {
+            test,
+            location,
+            source: OnceCell::new(),
+            has_warned: Cell::new(false),
+            has_repeated_failure: Cell::new(false),
+        }
+    }
+
+    /// Returns the command that runs the test, and if `is_exact`, no test with a longer name.
+    pub(super) fn command(&self, is_exact: bool) -> String {
+        match &*self.test.name {
+            "" => "cargo test".into(),
+            name if is_exact => format!("cargo test {name} -- --exact"),
+            name => format!("cargo test {name}"),
+        }
+    }
+
+    pub(super) fn verify_command(&self, seed: u64) -> String {
+        format!(
+            "{VERIFY_VARIABLE}={} {}",
+            short_seed(seed),
+            self.command(true)
+        )
+    }
+
+    pub(super) fn address(&self, seed: u64, branch: Option<String>) -> Address {
+        let seed = short_seed(seed);
+        let (with, assignment) = match &branch {
+            Some(text) => (" with", format!(" {}='{text}'", branch::VARIABLE)),
+            None => Default::default(),
+        };
+        Address {
+            name: format!("seed {seed}{with}{assignment}"),
+            command: format!(
+                "{SEED_VARIABLE}={seed}{assignment} {}",
+                self.command(branch.is_some())
+            ),
+            directory: store::directory(&self.test, &seed),
+            branch,
+        }
+    }
+
+    /// Saves a failed run, and builds its messages. `reason` replaces the run's own violation.
+    pub(super) fn failure(
+        &self,
+        case: &Case,
+        outcome: &RunOutcome,
+        address: Address,
+        reason: Option<&str>,
+    ) -> Failure {
+        let (report, names) = (&outcome.report, ProgramOutline::all_names(&case.programs()));
+        let is_test_panic = report
+            .cause()
+            .is_some_and(|cause| cause.code == "test-panicked");
+        let condensed = report
+            .cause()
+            .and_then(|cause| cause.presentation().condensed);
+        let (word, violation) = match &report.violation {
+            _ if reason.is_some() => (Verdict::Fail.word(), reason.unwrap_or_default().into()),
+            // A failed assertion is an ordinary failure, not a crash of the simulator.
+            Some(violation) if is_test_panic => (Verdict::Fail.word(), violation.message.clone()),
+            Some(violation) => (
+                report.verdict.word(),
+                format!(
+                    "{}: {}",
+                    violation.check,
+                    by_name(condensed.as_ref().unwrap_or(&violation.message))
+                ),
+            ),
+            None => (report.verdict.word(), "no check failed".to_string()),
+        };
+        let timeline = match events::leading_to_failure(report, &names).join("\n") {
+            none if none.is_empty() => none,
+            lines => format!("\nevents that led to it:\n{lines}"),
+        };
+        let (seed, command) = (short_seed(case.seed), &address.command);
+        let mut full = format!(
+            "seed {seed}: {word}\n{}{}\nreproduce with: {command}",
+            shown(&violation),
+            shown(&timeline),
+        );
+        let script = case.listed(outcome).script();
+        let mut record = Record::new(&self.test, script, case.failure(outcome).as_ref());
+        let aimed = match outcome.test.has_replaced_faults {
+            true => &case.with_processes(),
+            false => case,
+        };
+        record.aimed = aimed.is_aimed().then(|| branch::text(aimed));
+        let mut saved = None;
+        if let Some(location) = &address.directory {
+            match store::save(
+                location,
+                case,
+                &record,
+                outcome,
+                command,
+                address.branch.as_deref(),
+            ) {
+                Ok(()) => {
+                    let location = saved
+                        .insert(store::relative_to_working_dir(location))
+                        .display();
+                    full += &format!("\nexplain with: zabsim explain {location}");
+                    full += &format!("\nHTML report: zabsim report {location} --out run.html");
+                }
+                Err(problem) => full += &format!("\ncannot save the run: {problem}"),
+            }
+        }
+        let line = format!(
+            "{}: {}",
+            address.name,
+            shown(violation.lines().next().unwrap_or_default())
+        );
+        Failure { line, full, saved }
+    }
+
+    /// Prints text that `--show-output` displays.
+    #[expect(clippy::print_stdout, reason = "it belongs to the test's output")]
+    pub(super) fn print(&self, text: &str) {
+        println!("{}", text.trim_end());
+    }
+
+    /// Warns once about what a passing run of the test's own clients left unchecked.
+    pub(super) fn warn_if_unchecked(&self, outcome: &RunOutcome) {
+        if !self.has_warned.get()
+            && let Some(what) = self.unchecked(outcome)
+        {
+            self.has_warned.set(true);
+            self.warn_once(&what);
+        }
+    }
+
+    /// Warns about the parts of a passing test that no run has exercised.
+    pub(super) fn report_exercise(&self, exercise: &Exercise) -> Result<(), String> {
+        exercise.require_names()?;
+        for warning in exercise.warnings() {
+            self.warn_once(&format!("warning: {}", shown(&warning)));
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::warn`], unless an earlier call of the test had the same warning.
+    fn warn_once(&self, warning: &str) {
+        if call::is_new_warning(warning) {
+            self.warn(warning);
+        }
+    }
+
+    /// Prints a warning to stderr, bypassing the output capture of the test harness.
+    pub(super) fn warn(&self, warning: &str) {
+        let _ = writeln!(
+            io::stderr(),
+            "zabsim: {}: {warning}",
+            store::name_of(&self.test)
+        );
+    }
+
+    /// Returns a warning if a passing run used what looks like a lock without claiming it, or
+    /// checked nothing about its clients. A model of its own counts as a check of both.
+    fn unchecked(&self, outcome: &RunOutcome) -> Option<String> {
+        if !outcome.test.checks.is_empty() {
+            return None;
+        }
+        if let Some(lock) = unchecked_lock(&outcome.report, &outcome.history) {
+            return Some(format!(
+                "{lock} looks like a lock, but mutual exclusion was not checked\n\
+                 hint: call `client.claim(\"{lock}\")` while a client holds it"
+            ));
+        }
+        let source = self
+            .source
+            .get_or_init(|| source(self.location))
+            .as_deref()?;
+        checks_no_client(source, &outcome.history).then(|| {
+            format!(
+                "only the servers were checked, because {} has no assertion and no client made \
+                 a claim",
+                self.location.file()
+            )
+        })
+    }
+}
+
+/// Summarizes what was checked in a passing run.
+pub(super) fn summary(outcome: &RunOutcome) -> String {
+    let report = &outcome.report;
+    let ops = report.client_ops;
+    let examined = report.checks.iter().filter(|check| check.examined > 0);
+    format!(
+        "seed {}: {} operations of {} clients, verified by {} checks",
+        short_seed(parse_seed(&report.seed).unwrap_or_default()),
+        ops.ok + ops.failed + ops.unknown,
+        report.clients,
+        examined.count()
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Sim, ensemble};
+    use super::*;
+
+    use zabsim_client::Client;
+    use zabsim_types::CreateMode;
+    use zabsim_types::internal::released::Released;
+
+    async fn create_with_retry(client: &Client, mode: CreateMode) {
+        while client.create("/office", "", mode).await.is_err() {
+            client.sleep(std::time::Duration::from_millis(100)).await;
+        }
+    }
+
+    /// Two clients create the same node, one after the other. If `claims` is set, the first client
+    /// makes a claim while it owns the node.
+    async fn contend_for_node(sim: Sim, mode: CreateMode, claims: bool) {
+        let (one, two) = (sim.connect().await, sim.connect().await);
+        create_with_retry(&one, mode).await;
+        let held = claims.then(|| one.claim("office"));
+        let second = sim.spawn(async move { create_with_retry(&two, mode).await });
+        sim.sleep(std::time::Duration::from_secs(1)).await;
+        drop(held);
+        one.close().await.expect("the session closes");
+        second.await;
+    }
+
+    #[test]
+    fn the_timeline_shows_a_crash_and_the_restart() {
+        let outcome = ensemble(3).outcome(1, |sim| async move {
+            sim.crash_leader().await;
+            sim.sleep(std::time::Duration::from_secs(30)).await;
+        });
+        let timeline = outcome.report.timeline.iter();
+        use zabsim_types::run::Topic;
+        let entries = timeline.filter(|line| {
+            line.topic == Topic::Death || line.what == zabsim_types::run::STARTS_AGAIN
+        });
+        let entries: Vec<_> = entries.map(|line| (&line.who, line.topic)).collect();
+        let [(crashed, Topic::Death), (restarted, Topic::Process)] = entries[..] else {
+            panic!("{entries:?}");
+        };
+        assert_eq!(crashed, restarted);
+    }
+
+    #[test]
+    fn an_unclaimed_lock_is_detected() {
+        let unchecked = |mode, claims| {
+            let outcome = ensemble(3).outcome(1, move |sim| contend_for_node(sim, mode, claims));
+            assert_eq!(outcome.report.verdict.word(), "pass");
+            unchecked_lock(&outcome.report.to_engine(), &outcome.history)
+        };
+        assert_eq!(
+            unchecked(CreateMode::Ephemeral, false).as_deref(),
+            Some("/office")
+        );
+        assert_eq!(unchecked(CreateMode::Ephemeral, true), None);
+        assert_eq!(
+            unchecked(CreateMode::EphemeralSequential, false).as_deref(),
+            Some("/")
+        );
+        // Persistent nodes do not suggest a lock.
+        assert_eq!(unchecked(CreateMode::PersistentSequential, false), None);
+    }
+}

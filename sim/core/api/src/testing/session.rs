@@ -1,0 +1,361 @@
+//! One call of `simulate`, `check` or `run`: passes the test to the driver, and translates its
+//! events.
+
+use super::call::{self, SavedFailure, env_var};
+use super::exercise::Exercise;
+use super::reporter::{Address, Failure, Reporter, summary};
+use super::{branch, regressions, requests, shrinking, store, verify};
+use std::panic::{Location, resume_unwind};
+use std::path::Path;
+use zabsim_driver::internal::cargo::{Case, Code, REQUEST_VARIABLE, Run, Runs, Script};
+use zabsim_driver::internal::{
+    Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
+    Summary, Variables, cores,
+};
+use zabsim_types::visible::shown;
+
+/// A test and the user's choices.
+pub struct Session<'a> {
+    /// The test without its script.
+    pub test: Case,
+    /// The faults that replace the random ones, if any.
+    pub script: Option<&'a Script>,
+    /// Prepares a run of the test's code.
+    pub code: Code<'a>,
+    /// Whether a gap in what the runs exercised fails the test.
+    pub is_strict: bool,
+    /// The environment variables that select the seeds.
+    pub variables: Variables,
+}
+
+/// The origin of a set's faults.
+#[derive(Clone, Copy, PartialEq)]
+enum Source<'a> {
+    Seeds,
+    /// This value of `ZABSIM_BRANCH`.
+    Branch(&'a str),
+    /// This adopted file.
+    Regression(&'a Path),
+}
+
+/// Returns the value, or fails the test with the error.
+#[track_caller]
+pub fn or_fail<T>(result: Result<T, impl std::fmt::Display>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(message) => panic!("{message}"),
+    }
+}
+
+/// Returns `test` with the faults of `script`, if there is one.
+pub(super) fn scripted(test: &Case, script: Option<&Script>) -> Result<Case, String> {
+    script
+        .map_or(Ok(test.clone()), |it| test.with_script(it))
+        .map_err(|it| format!("invalid script: {it}"))
+}
+
+impl Session<'_> {
+    /// Runs the `declared` seeds, or what the environment selects instead. Panics on a failure.
+    #[track_caller]
+    pub fn run(&self, declared: &mut dyn Iterator<Item = u64>, warnings: &[String]) {
+        let reporter = Reporter::new(call::begin(Location::caller()), Location::caller());
+        warnings.iter().for_each(|it| reporter.warn(it));
+        let result = self.dispatch(&reporter, declared);
+        if let (Err(message), true) = (&result, reporter.has_repeated_failure.get()) {
+            // The caller has caught the same failure before. proptest does so while it shrinks an
+            // input, and prints the last message itself.
+            resume_unwind(Box::new(message.clone()));
+        }
+        or_fail(result);
+        call::end();
+    }
+
+    fn options(&self) -> Options {
+        let is_search = self.variables.is_search();
+        // The runs of a closure may share state, so only a search makes them concurrent.
+        let is_concurrent = is_search || self.test.test_programs().is_some();
+        Options {
+            threads: if is_concurrent { cores() } else { 1 },
+            keeps_going: is_search,
+            saves_failures: true,
+            is_strict: self.is_strict,
+        }
+    }
+
+    pub(super) fn dispatch(
+        &self,
+        reporter: &Reporter,
+        declared: &mut dyn Iterator<Item = u64>,
+    ) -> Result<(), String> {
+        if let Some(directory) = std::env::var_os(REQUEST_VARIABLE) {
+            return requests::respond(
+                directory.as_ref(),
+                &reporter.test,
+                &self.test,
+                self.code,
+                self.options(),
+            );
+        }
+        let mut test = scripted(&self.test, self.script)?;
+        if let Some(seed) = self.variables.verify {
+            return verify::verify(reporter, seed, &test, self.code);
+        }
+        let branch = env_var(branch::VARIABLE);
+        if let Some(text) = &branch {
+            test = self.on_branch(reporter, &test, text).map_err(|it| {
+                it + "\nhint: copy the whole command that the failure printed, or paste its script"
+            })?;
+        }
+        let first = self.script.and_then(|it| it.seed);
+        let mut selection = self.variables.select(|| match self.variables.is_search() {
+            true => (1..=u64::MAX).into(),
+            false => first
+                .into_iter()
+                .chain(declared.filter(|it| Some(*it) != first))
+                .collect(),
+        });
+        // A loop, such as proptest's, reaches a call many times. They all share one time limit.
+        selection.deadline = call::shared_deadline(&reporter.test, selection.deadline);
+        if self.variables.is_guided() && test.with_processes().is_aimed() && !test.is_aimed() {
+            let probe = test.generate(selection.seeds.iter().next().unwrap_or_default());
+            if (self.code)(probe.variation())(None, false)
+                .test
+                .has_replaced_faults
+            {
+                test = test.with_processes();
+            }
+        }
+        if selection.is_declared {
+            self.run_regressions(reporter)?;
+        }
+        let source = branch.as_deref().map_or(Source::Seeds, Source::Branch);
+        let summary = self.run_set(reporter, &test, &selection, source)?;
+        match &summary.outcome {
+            // Rust's test harness cannot skip a test that has started.
+            SetOutcome::Skipped(skip) => {
+                reporter.warn(&format!("every run was skipped: {}", shown(&skip.reason)))
+            }
+            SetOutcome::Passed if self.variables.is_search() => {
+                let noun = if summary.runs == 1 { "run" } else { "runs" };
+                reporter.print(&format!("{} {noun} passed", summary.runs))
+            }
+            _ => {}
+        }
+        summary.account.summary().inspect(|it| reporter.print(it));
+        match &summary.conclusion.errors[..] {
+            [] => Ok(()),
+            errors => Err(shown(&errors.join("\n")).to_string()),
+        }
+    }
+
+    fn on_branch(&self, reporter: &Reporter, test: &Case, text: &str) -> Result<Case, String> {
+        let variable = branch::VARIABLE;
+        let seed = self
+            .variables
+            .seed
+            .ok_or(format!("{variable} requires {SEED_VARIABLE}"))?;
+        let saved = reporter.address(seed, None).directory.unwrap_or_default();
+        let case = branch::follow(test, &reporter.test, text, &saved)
+            .map_err(|it| format!("invalid {variable}: {it}"))?;
+        for target in case.goals.iter().map(|it| &it.target) {
+            if !case
+                .programs()
+                .iter()
+                .any(|program| program.matches_name(target))
+            {
+                reporter.warn(&format!(
+                    "warning: {variable} names the unknown program {target:?}"
+                ));
+            }
+        }
+        Ok(case)
+    }
+
+    pub(super) fn run_regressions(&self, reporter: &Reporter) -> Result<(), String> {
+        for (file, case) in regressions::select(&reporter.test, &self.test)? {
+            let selection = Selection::chosen(case.seed..=case.seed);
+            let result = self.run_set(reporter, &case, &selection, Source::Regression(&file));
+            result.map_err(|it| format!("the regression {} fails\n{it}", file.display()))?;
+        }
+        Ok(())
+    }
+
+    /// Runs a set. If a run fails, the error lists the distinct failures, and has the first in full.
+    fn run_set(
+        &self,
+        reporter: &Reporter,
+        test: &Case,
+        selection: &Selection,
+        source: Source<'_>,
+    ) -> Result<Summary, String> {
+        let guide_seed = selection
+            .seeds
+            .iter()
+            .next()
+            .filter(|_| self.variables.is_guided());
+        let (mut lines, mut first, mut exercise) = (Vec::new(), None, Exercise::default());
+        let mut on_event = |event: Event<'_, Run>| match event {
+            Event::Run(result, run) => {
+                self.report_run(reporter, result, run, source);
+                if test.test_programs().is_none() && result.failure().is_none() {
+                    exercise.add(&run.case, &run.outcome);
+                }
+            }
+            Event::Failure(result, run) => {
+                let address = source.address(reporter, &run);
+                let known = address
+                    .directory
+                    .as_ref()
+                    .and_then(|it| store::shrunk_before(it, &run.outcome));
+                let reason = result
+                    .failure()
+                    .filter(|it| it.reason != Reason::Violation)
+                    .map(|it| &*it.summary);
+                let command = address.command.clone();
+                let failure = reporter.failure(&run.case, &run.outcome, address, reason);
+                if self.variables.is_search() {
+                    // The harness would hold the message back until the test ends, hours later.
+                    reporter.warn(&format!("{}\nreproduce with: {command}", failure.line));
+                }
+                lines.push((result.seed, failure.line.clone()));
+                if first.is_some() {
+                    return;
+                }
+                let mut message = failure.full.clone();
+                if failure.saved.is_some() && !matches!(source, Source::Regression(_)) {
+                    let command = reporter.verify_command(run.case.seed);
+                    message += &format!("\nverify a fix with: {command}");
+                }
+                let is_random = test.profile().is_some() || matches!(source, Source::Branch(_));
+                let (script, threads) = (known.map(|record| record.script), self.options().threads);
+                if is_random
+                    && reason.is_none()
+                    && let Some(record) = shrinking::shrunk(
+                        &reporter.test,
+                        &run,
+                        script,
+                        self.code,
+                        threads,
+                        selection.deadline,
+                    )
+                {
+                    message += &shrinking::report(&record, failure.saved.as_deref());
+                }
+                replace_repeated(reporter, result, failure);
+                first = Some(message);
+            }
+        };
+        // The closure shortens the lifetime of the code to that of `test`.
+        let summary = Runs::new(test, &|run| (self.code)(run), guide_seed)
+            .execute(selection, self.options(), &mut on_event)
+            .map_err(|it| it.to_string())?;
+        let is_regression = matches!(source, Source::Regression(_));
+        for warning in summary
+            .conclusion
+            .warnings
+            .iter()
+            .filter(|_| !is_regression)
+        {
+            reporter.warn(&format!("warning: {}", shown(warning)));
+        }
+        let Some(message) = first else {
+            if !is_regression {
+                reporter.report_exercise(&exercise)?;
+            }
+            return Ok(summary);
+        };
+        match self.variables.is_search() {
+            true => Err(format!("{}\n\n{message}", list_failures(&summary, &lines))),
+            false => Err(message),
+        }
+    }
+
+    fn report_run(&self, reporter: &Reporter, result: &RunResult, run: &Run, source: Source<'_>) {
+        for warning in &result.warnings {
+            let name = source.address(reporter, run).name;
+            reporter.warn(&format!("warning: {name}: {}", shown(&warning.message)));
+        }
+        if self.variables.seed.is_some()
+            && let Some(saved) = source.address(reporter, run).directory
+            && let Some(changes) = store::explain_divergence(&saved, &run.case, &run.outcome)
+        {
+            reporter.warn(changes.trim_end());
+        }
+        if self.test.test_programs().is_none() && result.failure().is_none() {
+            if !self.variables.is_search() {
+                reporter.print(&summary(&run.outcome));
+            }
+            reporter.warn_if_unchecked(&run.outcome);
+        }
+    }
+}
+
+impl Source<'_> {
+    fn address(self, reporter: &Reporter, run: &Run) -> Address {
+        let seed = run.case.seed;
+        match self {
+            Source::Seeds => reporter.address(seed, run.choice.map(|_| branch::text(&run.case))),
+            Source::Branch(text) => reporter.address(seed, Some(text.replace('\'', "\\u0027"))),
+            Source::Regression(file) => Address {
+                command: reporter.command(false),
+                directory: store::directory(
+                    &reporter.test,
+                    &format!(
+                        "regression-{}",
+                        file.file_stem().unwrap_or_default().display()
+                    ),
+                ),
+                ..reporter.address(seed, None)
+            },
+        }
+    }
+}
+
+/// If an earlier call at the same location has violated the same check, deletes its saved run, and
+/// tells the reporter that `failure` is a repetition.
+fn replace_repeated(reporter: &Reporter, result: &RunResult, failure: Failure) {
+    let check = result
+        .failure()
+        .map(|found| found.fingerprint.check.clone())
+        .unwrap_or_default();
+    let saved = SavedFailure {
+        check: check.clone(),
+        directory: failure.saved.clone(),
+    };
+    let Some(previous) =
+        call::replace_failure(&reporter.test, saved).filter(|earlier| earlier.check == check)
+    else {
+        return;
+    };
+    if let Some(directory) = previous
+        .directory
+        .filter(|old| Some(old) != failure.saved.as_ref())
+    {
+        // A run that cannot be deleted only takes space.
+        let _ = std::fs::remove_dir_all(directory);
+    }
+    reporter.has_repeated_failure.set(true);
+}
+
+/// Lists a search's distinct failures, given the seed and a line for each.
+fn list_failures(summary: &Summary, lines: &[(u64, String)]) -> String {
+    let plural = if lines.len() == 1 { "" } else { "s" };
+    let mut text = format!(
+        "{} distinct failure{plural} in {} runs:",
+        lines.len(),
+        summary.runs
+    );
+    for (seed, line) in lines {
+        let group = summary
+            .failures
+            .all()
+            .iter()
+            .find(|it| it.representative() == seed && it.runs > 1);
+        text += &format!("\n{line}");
+        text.extend(group.map(|it| format!(" ({} runs)", it.runs)));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,93 @@
+//! Runs variations of a failed case.
+
+use super::case::{Case, Code};
+use crate::pool::Job;
+use crate::subject::Subject;
+use crate::verify::{other_seeds, run_other_faults, run_variations};
+use std::sync::Arc;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::Trigger;
+use zabsim_engine::internal::verification::{
+    Original, Outcome, Situation, Variation, Verification, Verifier,
+};
+use zabsim_types::cause::Cause;
+
+/// The options of `zabsim verify`.
+#[derive(Clone, Copy)]
+pub struct Effort {
+    /// The number of variations that should reach the situation.
+    pub runs: u64,
+    /// The maximum number of concurrent runs.
+    pub threads: usize,
+    /// Whether faults may last longer.
+    pub may_stretch: bool,
+}
+
+/// Verifies the fix of a `case` that lists its faults, and failed with `cause` in `situation`. Then
+/// tries the test's other random faults, because a fix may cover only those of one run.
+pub fn verify(
+    case: &Case,
+    cause: Option<Cause>,
+    situation: Situation,
+    code: Code<'_>,
+    effort: Effort,
+) -> Verification<(Case, Arc<RunOutcome>)> {
+    let original = Original {
+        run: case.variation(),
+        programs: case.programs(),
+        keeps_scripted_faults: true,
+        may_stretch: effort.may_stretch,
+    };
+    let verifier = &Verifier {
+        original,
+        cause,
+        situation,
+    };
+    let earliest_us = case.earliest_us();
+    let job = |variation: Variation| -> Job<'_, _> {
+        let execute = code(variation.clone());
+        Box::new(move |_| {
+            let mut outcome = execute(None, false);
+            // A pass does not count if a property examined nothing.
+            let run = case.programs_run(&variation.plan, &outcome);
+            let has_met_goals =
+                (case.test_programs()).is_none_or(|programs| programs.has_met_declared_goals(run));
+            outcome.report.as_expected &= has_met_goals;
+            let outcome = Arc::new(outcome);
+            verifier.evaluate(&case.observed(&variation.plan, &outcome), || {
+                (case.with_variation(&variation), outcome.clone())
+            })
+        })
+    };
+    let prepare = |mut variation: Variation| {
+        for fault in &mut variation.plan.faults {
+            if let Trigger::At(at)
+            | Trigger::On {
+                not_before: at,
+                after: None,
+                ..
+            } = &mut fault.trigger
+            {
+                at.0 = at.0.max(earliest_us);
+            }
+        }
+        job(variation)
+    };
+    let mut result = run_variations(verifier, effort.runs, effort.threads, &prepare, &mut |_| {});
+    if let Some(test) = case.random_test().filter(|_| effort.may_stretch) {
+        let mut runs = other_seeds(case.seed, effort.runs).map(|seed| -> Job<'_, _> {
+            let run = job(test.generate(seed).variation());
+            Box::new(move |worker| {
+                let mut outcome = run(worker);
+                if let Outcome::Failed(failed) = &mut outcome {
+                    // A decisive circumstance is a cause of its own, and the record does not name it.
+                    failed.is_same &= failed.details.1.report.circumstances.decisive().is_none();
+                    failed.is_stretched = false;
+                }
+                outcome
+            })
+        });
+        run_other_faults(&mut result, effort.threads, &mut runs);
+    }
+    result
+}

@@ -1,0 +1,25 @@
+//! The simulated environment: network, disks, clocks, and server and client processes. These
+//! components fail only when a fault is injected.
+
+pub mod client_process;
+pub mod clock;
+pub(crate) mod disk;
+pub mod end_reason;
+pub mod event_queue;
+pub mod executor;
+pub mod external;
+pub mod host_event;
+pub(crate) mod membership;
+pub mod network;
+pub mod program;
+pub mod protocol;
+pub mod real_time;
+pub mod release;
+pub mod scripted_ops;
+pub mod server_process;
+pub mod server_status;
+pub mod setup_error;
+pub(crate) mod software;
+pub mod starting_tree;
+
+pub use zabsim_invariants::panics;

@@ -1,0 +1,95 @@
+//! Validates the rules that apply only to some actions.
+
+use super::rules::{AllowedTargets, CheckResult, Scope, require};
+use crate::spec::is_deletable;
+use crate::spec::{Action, HostTarget, Target};
+use zabsim_types::text::quoted;
+
+impl Scope<'_> {
+    /// Checks what `action` needs of the plan, apart from valid fields.
+    pub(super) fn check_requirements(
+        &self,
+        action: &Action,
+        context: AllowedTargets,
+    ) -> CheckResult {
+        let name = action.key();
+        if action.needs_servers() {
+            require(self.plan.ensemble.servers() > 0, || {
+                format!("`{name}` requires ZooKeeper servers")
+            })?;
+            require(action.host_targets().is_empty(), || {
+                format!("`{name}` does not apply to programs")
+            })?;
+        }
+        if let Action::Crash {
+            after_effects: 1.., ..
+        } = action
+        {
+            require(
+                action.host_targets().is_empty() || context.is_sender_a_program,
+                || {
+                    "`after_effects` applies to programs only after one of their disk operations\n\
+                 hint: add a trigger, as in when = { disk = \"sync\", server = \"db\" }"
+                        .into()
+                },
+            )?;
+        }
+        if let Action::Dns { .. } | Action::DnsMissing { .. } = action {
+            require(self.plan.deployment.has_dns(), || {
+                format!(
+                    "`{name}` has no effect, because all names are in /etc/hosts\n\
+                     hint: set platform = \"cloud\" or \"kubernetes\""
+                )
+            })?;
+        }
+        if let Action::Dns { mode, extra_us, .. } = action {
+            require((mode == "slow") == (extra_us.1 > 0), || {
+                "the mode `slow` needs `extra`, and the other modes do not accept it\n\
+                 hint: for example, mode = \"slow\", extra = \"2s\""
+                    .into()
+            })?;
+        }
+        match action {
+            Action::End { label } => self.check_ended(label.as_deref().unwrap_or_default()),
+            Action::DeleteNode { path } => check_deleted(path.as_deref().unwrap_or_default()),
+            Action::Overload { .. } | Action::Reconfig { .. } => {
+                let has_programs = action
+                    .host_targets()
+                    .iter()
+                    .any(|it| *it != HostTarget::Servers);
+                require(self.plan.ensemble.servers() > 0 && !has_programs, || {
+                    format!("`{name}` applies only to ZooKeeper servers")
+                })
+            }
+            Action::FailSend { target } | Action::ExpireCertificate { target } => {
+                let is_sender = *target == Target::Sender && context.is_sender_a_program;
+                require(
+                    target.is_programs() || *target == Target::All || is_sender,
+                    || format!("`{name}` applies only to programs\nhint: name a program"),
+                )
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_ended(&self, label: &str) -> CheckResult {
+        self.check_label(label)?;
+        let ended = &self.plan.faults[self.labels[label]].action;
+        require(ended.lasts(), || {
+            format!(
+                "`{label}` cannot be ended, because `{}` is instantaneous\n\
+                 hint: name a fault that accepts `for`",
+                ended.key()
+            )
+        })
+    }
+}
+
+fn check_deleted(path: &str) -> CheckResult {
+    require(is_deletable(path), || {
+        format!(
+            "an operator cannot delete {}\nhint: name a node of the application, as in \"/locks/*\"",
+            quoted(path)
+        )
+    })
+}

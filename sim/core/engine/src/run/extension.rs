@@ -1,0 +1,71 @@
+//! The trait through which another crate adds programs, real servers and their checks to a run.
+
+use super::outcome::RunOutcome;
+use crate::environment::host_event::HostOrder;
+use crate::simulator::{Finding, Simulator};
+use crate::spec::Plan;
+use crate::spec::limits::Capture;
+use std::collections::BTreeMap;
+use zabsim_guarantees::{CommittedLog, Options};
+use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::run::CheckReport;
+use zabsim_types::internal::run::Verdict;
+use zabsim_types::recording::ProgramLane;
+use zabsim_types::{ProgramId, Time};
+
+/// The additions to one execution of a run. The engine calls the methods in this order, and all but
+/// the first on the run's own thread. None is called while the event loop runs.
+pub trait Extension: Send {
+    /// Whether the run executes or replays unmodified programs.
+    fn has_programs(&self) -> bool;
+
+    /// Adds hosts, a codec or checkpoints to a simulation in which nothing has started.
+    fn attach(&mut self, simulator: &mut Simulator);
+
+    /// Stops the hosts at the end of the run. Returns the output of real servers, by file name.
+    fn stop_hosts(&self, simulator: &mut Simulator) -> BTreeMap<String, Vec<u8>>;
+
+    /// Searches for a log that explains the clients' history, if the servers do not use ZAB.
+    /// Appends each check's result to `checks`.
+    fn search_log(
+        &self,
+        simulator: &Simulator,
+        options: &Options,
+        checks: &mut Vec<CheckReport>,
+    ) -> SearchOutcome;
+
+    /// Takes the problem of the real machine that has disturbed the run, if any.
+    fn take_machine_problem(&self) -> Option<Diagnosis>;
+
+    /// Adds the checks of programs to the outcome.
+    fn evaluate(&self, outcome: &mut RunOutcome, facts: RunFacts<'_>);
+}
+
+/// The name of the check for overlapping claims.
+pub const ONE_HOLDER: &str = "one-holder";
+
+/// The facts about a finished run that its outcome does not keep.
+pub struct RunFacts<'a> {
+    /// The plan, with the faults that the run added.
+    pub plan: &'a Plan,
+    /// The name and the clients of each copy of a program.
+    pub lanes: &'a [ProgramLane],
+    /// The instructions that faults gave to the programs' hosts, with their times.
+    pub orders: &'a [(Time, ProgramId, HostOrder)],
+    /// The periods in which only an overload was active.
+    pub overloads: &'a [(Time, Time)],
+    /// All overlaps of claims and failures of programs, of which the report has only the first.
+    pub findings: Vec<(Verdict, Finding)>,
+    /// Receives further results of the run.
+    pub capture: &'a Capture,
+}
+
+/// The result of the search for a log.
+pub enum SearchOutcome {
+    /// This log explains the whole history.
+    Explained(CommittedLog),
+    /// No log can explain the history.
+    Violated(Finding),
+    /// The search was inconclusive. The best candidate log has this violation.
+    Undecided(Finding),
+}

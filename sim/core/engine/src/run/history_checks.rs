@@ -1,0 +1,206 @@
+//! Configures the history checks, which verify the clients' operations against a reference model of
+//! ZooKeeper, and applies them to a run's history or to a segment of it.
+
+use super::lost_ensembles;
+use crate::simulator::violation_of;
+use crate::simulator::{Ending, Finding, Simulator};
+use crate::spec::Plan;
+use zabsim_guarantees::checks::Pieces;
+use zabsim_guarantees::internal::name_changes;
+use zabsim_guarantees::internal::{Start, diagnose_run};
+use zabsim_guarantees::{CommittedLog, Options, Settings, Staleness};
+use zabsim_types::diagnosis;
+use zabsim_types::internal::api_log::ApiLog;
+use zabsim_types::internal::run::CheckReport;
+use zabsim_types::{Id, Time};
+
+/// Returns the maximum staleness of a response in the absence of faults, in microseconds.
+///
+/// A server serves for at most syncLimit ticks after it last received a message from its leader. A
+/// leader serves one tick longer, because it checks its quorum once per tick. The bound adds
+/// network, disk and pipeline latencies, two ticks of slack, and clock drift.
+fn staleness_bound_us(plan: &Plan) -> u64 {
+    let tick_us = u64::from(plan.ensemble.tick_ms) * 1_000;
+    let environment = &plan.environment;
+    let latencies = [
+        environment.link_us,
+        environment.client_link_us,
+        environment.fsync_us,
+        environment.read_us,
+        environment.stage_us,
+    ];
+    let latency_us: u64 = latencies.iter().map(|(_, max)| max).sum();
+    let bound_us = (u64::from(plan.ensemble.sync_limit) + 3) * tick_us + 4 * latency_us;
+    bound_us + bound_us * u64::from(environment.clock_drift_ppm_max) / 1_000_000
+}
+
+/// Converts the servers' settings to those of the reference model.
+fn model_settings(plan: &Plan) -> Settings {
+    let zabsim_server::Rules {
+        extended_types,
+        enforce_quota,
+        first_configuration,
+        super_digest,
+        guard_delete_container,
+        frame_bytes_max,
+        first_sequence,
+        first_version,
+        unused_container_ms,
+        connections_max: _,
+        outstanding_max: _,
+    } = plan.ensemble.rules.clone();
+    // Real servers cannot be configured with initial sequence and version numbers.
+    let (first_sequence, first_version) = match plan.ensemble.real_servers {
+        Some(_) => (0, 1),
+        None => (first_sequence, first_version),
+    };
+    // A real ensemble publishes its members even if reconfiguration is disabled.
+    let is_real_ensemble = plan.ensemble.real_servers.is_some() && plan.ensemble.servers() > 1;
+    let fixed_members = is_real_ensemble.then(|| plan.first_members().into());
+    Settings {
+        extended_types,
+        enforce_quota,
+        reconfig_enabled: first_configuration.is_some(),
+        first_configuration: first_configuration.or(fixed_members),
+        super_digest,
+        guard_delete_container,
+        max_frame: frame_bytes_max,
+        first_sequence,
+        first_version,
+        unused_container_ms,
+        local_sessions: plan.ensemble.local_sessions,
+        upgrade_local_sessions: plan.ensemble.upgrade_local_sessions,
+    }
+}
+
+/// Returns the facts about the run that the history checks need.
+pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
+    let ensemble = &simulator.plan.ensemble;
+    let mut options =
+        Options {
+            // A real leader responds to its own clients' syncs from its applied tree, which can lag
+            // a follower's tree. The checks allow this lag only for an ensemble of real servers.
+            leader_may_lag: ensemble.real_servers.is_some() && ensemble.servers() > 1,
+            // If the servers do not use ZAB, zabsim cannot tell whether every response and watch
+            // event has been delivered.
+            quiet_end: !ensemble.is_opaque()
+                && *ending == Ending::Finished { all_returned: true }
+                && !simulator.may_owe_events(),
+            staleness: Some(Staleness {
+                bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
+                unrest: simulator.disrupted_periods(),
+            }),
+            settings: model_settings(&simulator.plan),
+            identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
+            unaware: simulator.unaware(),
+            own_writes_first: simulator.plan.ensemble.real_servers.is_none(),
+            events_name_changes: simulator.plan.ensemble.real_servers.as_ref().is_none_or(
+                |servers| !servers.mixes_versions() && name_changes(simulator.recorder.history()),
+            ),
+            ..Options::default()
+        };
+    for (client, address) in simulator.client_addresses() {
+        options.set_client_address(client, address);
+    }
+    options
+}
+
+/// Checks the history of a run in progress from `since` onward. `pieces` holds the state that the
+/// checks reached in earlier calls. The returned flag is true if a self-contained segment of the
+/// history ends here, so that later calls can skip it.
+pub fn check_segment(
+    simulator: &mut Simulator,
+    pieces: &mut Pieces,
+    since: Time,
+) -> (Vec<zabsim_guarantees::checks::Report>, bool) {
+    // Requests may still be in flight, so pass an ending for which the checks do not expect
+    // everything to have been delivered.
+    let options = check_options(simulator, &Ending::Violated);
+    if !simulator.servers.log().lost.is_empty() {
+        let (history, log) = (simulator.recorder.history(), simulator.servers.log());
+        let all = lost_ensembles::check(
+            simulator,
+            history,
+            &log.lost,
+            log.committed_so_far(),
+            &options,
+            since,
+        );
+        return (all.into_iter().map(|item| item.report).collect(), false);
+    }
+    let ends_segment = simulator.is_quiescent();
+    let (history, log) = (
+        simulator.recorder.history(),
+        simulator.servers.log().committed_so_far(),
+    );
+    pieces.check(history, log, &options, since, ends_segment)
+}
+
+/// Takes the run's API log.
+fn api_log(simulator: &Simulator) -> ApiLog {
+    let built_in = (simulator.clients.iter()).filter(|client| client.external.is_none());
+    ApiLog {
+        clients: built_in.map(|client| client.id).collect(),
+        records: simulator.recorder.api_log().close(),
+    }
+}
+
+/// Checks the history against the committed log and the reference model, and returns the earliest
+/// violation. Appends each check's result to `checks` and stores the committed log in `log`.
+/// `cited_events` receives the indexes of the history events that the violation involves.
+pub(super) fn check_history(
+    simulator: &mut Simulator,
+    options: &Options,
+    checks: &mut Vec<CheckReport>,
+    log: &mut Option<CommittedLog>,
+    cited_events: &mut Vec<u32>,
+) -> Option<Finding> {
+    let mut committed = simulator.servers.take_log();
+    let lost = std::mem::take(&mut committed.lost);
+    let witness = match committed.into_committed_log() {
+        Ok(witness) => witness,
+        Err(reason) => {
+            let found = diagnosis!(
+                "unreadable-transaction",
+                "cannot decode a committed transaction: {reason}"
+            );
+            return Some(violation_of(
+                "committed-log",
+                simulator.now.as_ms(),
+                found.with_error(reason),
+            ));
+        }
+    };
+    let witness = log.insert(witness);
+    let all = match lost.is_empty() {
+        true => {
+            let tree = simulator.initial_tree().map(|tree| &**tree);
+            let access = simulator.plan.ensemble.access_control();
+            diagnose_run(
+                Start { tree, access },
+                simulator.recorder.history(),
+                &api_log(simulator),
+                Some(witness),
+                options,
+            )
+        }
+        false => lost_ensembles::check(
+            simulator,
+            simulator.recorder.history(),
+            &lost,
+            witness,
+            options,
+            Time::ZERO,
+        ),
+    };
+    let violated = all
+        .iter()
+        .filter_map(|item| Some((item, item.report.violation.as_ref()?)));
+    let first = violated.min_by_key(|(_, violation)| violation.at_ms);
+    let found = first.map(|(first, violation)| {
+        cited_events.clone_from(&first.report.about);
+        (violation.clone(), first.cause.clone().unwrap_or_default())
+    });
+    checks.extend(all.into_iter().map(|item| CheckReport::from(item.report)));
+    found
+}

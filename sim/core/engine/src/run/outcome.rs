@@ -1,0 +1,75 @@
+//! The results of a run.
+
+use crate::environment::external::RecordedInputs;
+use crate::record::redaction::Redaction;
+use crate::record::test_record::TestRecord;
+use crate::record::trace::TraceLine;
+use crate::spec::limits::Captured;
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use zabsim_guarantees::{CommittedLog, InitialTree, Options};
+use zabsim_types::HistoryEvent;
+use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::recording::Recording;
+
+/// The check name for a part of a scenario that a run did not exercise or could not evaluate.
+pub const NOT_EXERCISED: &str = "not-exercised";
+
+/// The code of the cause of a run that a problem of the real machine left undecided.
+pub const MACHINE_PROBLEM: &str = "machine-problem";
+
+/// The results of a run.
+#[derive(Clone, Debug)]
+pub struct RunOutcome {
+    /// The report, including the verdict.
+    pub report: RunReport,
+    /// The history of client-visible events.
+    pub history: Vec<HistoryEvent>,
+    /// The options of the history checks, which describe the servers and the end of the run.
+    pub options: Options,
+    /// The committed log against which the history was checked. `None` if there was no such check,
+    /// as after a panic or the use of a raw connection.
+    pub log: Option<CommittedLog>,
+    /// The trace, or `None` unless `keep_trace` was set.
+    pub trace: Option<Trace>,
+    /// The run's diagram, or `None` unless `record` was set.
+    pub recording: Option<Recording>,
+    /// The inputs of external clients, from which the run can be replayed. `None` if the run did
+    /// not accept external clients.
+    pub inputs: Option<RecordedInputs>,
+    /// The output of real servers, keyed by file name, such as `s1.log`.
+    pub server_logs: BTreeMap<String, Vec<u8>>,
+    /// The data that the context's capture left out or collected.
+    pub captured: Captured,
+    /// The tree that precedes `log`. `None` if the servers started empty. Servers that lose all
+    /// their data start from this tree again.
+    pub starting_tree: Option<Arc<InitialTree>>,
+    /// The data that the run's extension keeps for its later checks, if any.
+    pub evaluation: Option<Arc<dyn Any + Send + Sync>>,
+    /// The facts about a test's faults and processes.
+    pub test: TestRecord,
+    /// The secrets that were removed from `inputs`.
+    pub redaction: Redaction,
+}
+
+/// The simulator's events in readable form. `Display` prints one per line.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Trace {
+    /// The events in execution order.
+    pub lines: Vec<TraceLine>,
+}
+
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.lines.iter().try_for_each(|line| writeln!(f, "{line}"))
+    }
+}
+
+/// Returns the problem of the real machine that left a run undecided, if any.
+pub fn machine_problem_of(report: &RunReport) -> Option<&str> {
+    let violation = report.violation.as_ref()?;
+    (report.verdict == Verdict::Undecided && report.cause()?.code == MACHINE_PROBLEM)
+        .then_some(&violation.message)
+}

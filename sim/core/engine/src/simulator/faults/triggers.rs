@@ -1,0 +1,168 @@
+//! Passes server and client events to the *nemesis*, and fires the faults that they trigger.
+//! `server` and `client` are zero-based indexes.
+
+use crate::environment::event_queue::Event;
+use crate::environment::network::Node;
+use crate::faults::{
+    Ends, EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
+};
+use crate::simulator::Simulator;
+use crate::spec::{Aim, EventPattern, HostTarget, Target};
+use zabsim_server::Effect;
+use zabsim_types::ServerId;
+
+impl Simulator {
+    /// Whether protocol events must be passed to [`Self::fire_triggers`].
+    #[inline]
+    pub fn observes_events(&self) -> bool {
+        self.recorder.collects_landmarks() || self.faults.nemesis.has_event_triggers()
+    }
+
+    /// Fires the faults that wait for an input that a server is about to receive.
+    pub(in crate::simulator) fn fire_input_triggers(&mut self, server: usize, input: &zab::Input) {
+        match input {
+            zab::Input::Message { link, message } => {
+                let peer = self.net.other_end(link.0 as u32, server as Node);
+                let kind = EventKind::Receive(message.name());
+                self.fire_triggers(server, Some(ServerId(peer as u8 + 1)), kind);
+            }
+            zab::Input::Notification { from, .. } => {
+                let kind = EventKind::Receive("NOTIFICATION");
+                self.fire_triggers(server, Some(ServerId(from.0)), kind);
+            }
+            _ => {}
+        }
+    }
+
+    /// Fires the faults that wait for an effect that is about to be performed.
+    pub(in crate::simulator) fn fire_effect_triggers(&mut self, server: usize, effect: &Effect) {
+        let (peer, kind) = match effect {
+            Effect::Zab(zab::Effect::Send { link, message }) => {
+                let peer = self.net.other_end(link.0 as u32, server as Node);
+                let kind = EventKind::Send(message.name());
+                (Some(ServerId(peer as u8 + 1)), kind)
+            }
+            Effect::Zab(zab::Effect::Notify { to, .. }) => {
+                (Some(ServerId(to.0)), EventKind::Send("NOTIFICATION"))
+            }
+            Effect::Zab(zab::Effect::Disk(op)) => {
+                let (op, file) = disk_event(op);
+                (None, EventKind::Disk { op, file })
+            }
+            Effect::Zab(zab::Effect::Note(note)) => {
+                if let zab::Note::SyncChosen { kind, source, .. } = note {
+                    let (kind, from_disk) = sync_marks(*kind, *source);
+                    for mark in [Some(kind), from_disk].into_iter().flatten() {
+                        self.fire_triggers(server, note_peer(note), EventKind::Note(mark));
+                    }
+                }
+                (note_peer(note), EventKind::Note(note_name(note)))
+            }
+            Effect::Zab(zab::Effect::Fatal { .. }) => (None, EventKind::Note("fatal")),
+            Effect::Note(note) => {
+                if matches!(note, zabsim_server::Note::SessionExpiring { .. }) {
+                    self.fire_triggers(server, None, EventKind::Note("session-expired"));
+                }
+                (None, EventKind::Note(service_note_name(note)))
+            }
+            _ => return,
+        };
+        self.fire_triggers(server, peer, kind);
+    }
+
+    /// Fires the faults that wait for a client's response or watch notification. `kind` builds the
+    /// event from the client's one-based number.
+    pub(in crate::simulator) fn fire_client_triggers(
+        &mut self,
+        client: usize,
+        kind: fn(u32) -> EventKind<'static>,
+    ) {
+        if self.faults.nemesis.has_event_triggers()
+            && let Some(server) = self.clients[client].attached_to()
+        {
+            let kind = kind(client as u32 + 1);
+            self.fire_triggers(usize::from(server.0) - 1, None, kind);
+        }
+    }
+
+    /// Counts an event of the program at this index, and returns the faults that it triggers.
+    /// `matches` accepts the patterns that describe the event.
+    pub fn count_program_event(
+        &mut self,
+        program: usize,
+        matches: impl Fn(&EventPattern) -> bool,
+    ) -> Vec<usize> {
+        let program = &self.programs()[program];
+        let selects = |member: &Target| match member.as_hosts() {
+            Some(HostTarget::Program(name) | HostTarget::AnyCopy(name)) => {
+                program.matches_name(name)
+            }
+            Some(HostTarget::Holder(what)) => self.holds_claim(program.name(), what),
+            Some(HostTarget::Servers) => false,
+            Some(HostTarget::Programs) | None => true,
+        };
+        let mut waiting = self.faults.nemesis.program_triggers(self.now, matches);
+        waiting.retain(|(_, filter)| {
+            (filter.as_ref()).is_none_or(|it| it.members().into_iter().any(selects))
+        });
+        let faults = waiting.into_iter().map(|(fault, _)| fault);
+        (faults.filter(|fault| self.faults.nemesis.count_trigger(*fault))).collect()
+    }
+
+    /// Fires the fault with this label, which the program at this index has triggered.
+    pub(in crate::simulator) fn fire_program_trigger(&mut self, program: usize, label: &str) {
+        if let Some(fault) = self.plan.faults.iter().rposition(|it| it.label == label) {
+            let ends = Ends {
+                program: Some(program),
+                ..Ends::default()
+            };
+            self.fire_fault(fault, ends);
+        }
+    }
+
+    /// Adds the faults of `aim` to the plan, and starts them. If it has a site, the program at this
+    /// index has just reached it.
+    pub(in crate::simulator) fn add_aimed_faults(&mut self, program: usize, aim: &Aim) {
+        let first = self.plan.faults.len();
+        aim.add_to(&mut self.plan);
+        for fault in &self.plan.faults[first..] {
+            self.faults.nemesis.add(fault.clone(), self.seed);
+        }
+        if aim.site.is_some() {
+            self.fire_program_trigger(program, &aim.label());
+        } else if let Some(origin) = self.faults.origin()
+            && first < self.plan.faults.len()
+        {
+            let (at, fault) = (origin.plus(aim.at_us).max(self.now), first as u32);
+            self.queue.push(at, Event::FireFault { fault });
+        }
+    }
+
+    /// Fires the faults that wait for this protocol event. `peer` is the other server that the
+    /// event involves, if any.
+    #[inline]
+    pub fn fire_triggers(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
+        if self.recorder.collects_landmarks() {
+            self.observe_protocol_landmark(server, peer, kind);
+        }
+        if self.faults.nemesis.waits_for(&kind, self.now) {
+            self.notify_nemesis(server, peer, kind);
+        }
+    }
+
+    /// Passes the event to the nemesis and fires the faults that the nemesis returns.
+    #[inline(never)]
+    fn notify_nemesis(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
+        let event = ProtocolEvent {
+            at: self.now,
+            server: self.servers[server].id,
+            peer,
+            kind,
+        };
+        let faults = self.faults.nemesis.observe(&event, &self.servers);
+        let ends = event.ends();
+        for fault in faults {
+            self.fire_fault(fault, ends);
+        }
+    }
+}

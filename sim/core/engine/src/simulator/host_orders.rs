@@ -1,0 +1,65 @@
+//! Passes faults and timers from the other subsystems to the hosts. A run without real processes
+//! has no hosts, and ignores them.
+
+use super::Simulator;
+use super::host_interface::HostDriver;
+use crate::environment::host_event::{HostOrder, NetworkOrder};
+use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
+use zabsim_types::internal::seed_cycles;
+
+/// The preemptions of each second total at most a tick divided by this number. A client gives up on
+/// its connection a third of its session timeout early, and that timeout is at least two ticks.
+const TICK_DIVISOR: u64 = 5;
+
+impl Simulator {
+    /// Returns the handlers of the hosts' events, or `None` if the run has no hosts.
+    pub(super) fn host_driver(&self) -> Option<&'static dyn HostDriver> {
+        self.hosts.as_ref().map(|hosts| hosts.driver())
+    }
+
+    /// Schedules the hosts whose network state has changed, and any delivery to the programs.
+    #[inline(always)]
+    pub fn schedule_hosts(&mut self) {
+        if let Some(hosts) = &mut self.hosts {
+            hosts.schedule_changed(
+                &mut self.queue,
+                self.now,
+                self.clients.have_pending_output(),
+            );
+        }
+    }
+
+    /// Applies a pause, a clock fault or a disk fault.
+    pub fn order_host(&mut self, host: usize, order: HostOrder) {
+        if let Some(hosts) = &mut self.hosts {
+            hosts.order_host(&mut self.queue, self.now, host, order);
+        }
+    }
+
+    /// Applies a network fault, and returns the number of connections that it has reset.
+    pub fn order_network(&mut self, order: NetworkOrder<'_>) -> usize {
+        if self.has_test_processes() {
+            self.order_nodes(&order);
+        }
+        let hosts = self.hosts.as_mut();
+        let Some(resets) = hosts.and_then(|it| it.order_network(self.now, order, &self.servers))
+        else {
+            return 0;
+        };
+        self.schedule_hosts();
+        resets
+    }
+
+    /// Turns the random preemptions on or off, as the phase of the run and its seed require.
+    pub fn update_random_preemptions(&mut self) {
+        let are_on = self.plan.has_random_preemptions
+            && self.faults.origin().is_some()
+            && !self.faults.are_healed()
+            && seed_cycles::preempts(self.branches.seed);
+        let tick_us = u64::from(self.plan.ensemble.tick_ms) * 1_000;
+        let budget_us = (tick_us / TICK_DIVISOR).min(PREEMPTION_BUDGET_US_MAX);
+        if let Some(hosts) = &mut self.hosts {
+            hosts.set_preemption_budget(if are_on { budget_us * 1_000 } else { 0 });
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Translates the programs' options into policies of the supervisor.
+
+use crate::spec::programs::ProgramSpec;
+use crate::spec::{ProgramKind, Readiness, RestartPolicy};
+use std::collections::BTreeSet;
+use zabsim_engine::internal::spec::{KUBELET_BACKOFF_US, Platform, PodChange, STOP_TIMEOUT_US};
+use zabsim_machine::internal::supervisor::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
+
+/// The default of `start_timeout`, in microseconds.
+const START_TIMEOUT_US: u64 = 120_000_000;
+
+/// The constants of moby's `restartmanager.go`.
+const DOCKER_BACKOFF: Backoff = Backoff {
+    delay_us_max: 60_000_000,
+    reset_after_us: 10_000_000,
+};
+
+/// The kubelet forgets a failure after ten minutes.
+const KUBERNETES_BACKOFF: Backoff = Backoff {
+    delay_us_max: KUBELET_BACKOFF_US.1,
+    reset_after_us: 600_000_000,
+};
+
+/// Returns the policy of each copy of each program.
+pub(super) fn policies(specs: &[ProgramSpec], platform: Platform) -> Vec<Policy> {
+    let awaited = BTreeSet::from_iter(specs.iter().flat_map(|spec| &spec.host.after));
+    let machines = ProgramSpec::machines(specs);
+    let copies = specs
+        .iter()
+        .flat_map(|spec| std::iter::repeat_n(spec, spec.copies as usize));
+    let policies = copies.zip(&machines).map(|(spec, machine)| {
+        let shares_machine = machines.iter().filter(|it| *it == machine).count() > 1;
+        let is_awaited = awaited.contains(&spec.name);
+        policy(spec, platform, is_awaited, *machine, shares_machine)
+    });
+    policies.collect()
+}
+
+/// `is_awaited` is whether another program starts after this one. `machine` is the copy whose
+/// machine this one runs on.
+fn policy(
+    spec: &ProgramSpec,
+    platform: Platform,
+    is_awaited: bool,
+    machine: usize,
+    shares_machine: bool,
+) -> Policy {
+    use RestartPolicy::{Always, Failure, Fault, Success};
+    let (options, pod) = (&spec.host, spec.host.layers.common.pod.as_ref());
+    let must_serve = !options.ports.is_empty() || options.kind == Some(ProgramKind::Service);
+    Policy {
+        program: spec.name.clone(),
+        after: options.after.clone(),
+        goal: options.kind.map(|kind| match kind {
+            ProgramKind::Service => Goal::Service,
+            ProgramKind::Job => Goal::Job,
+            ProgramKind::Check => Goal::Check,
+            ProgramKind::Workload => Goal::Workload,
+        }),
+        has_setup: !options.setup.is_empty(),
+        ready_when: match (&options.ready, options.kind) {
+            (Some(Readiness::Exit), _) => ReadyWhen::Succeeded,
+            (Some(_), _) => ReadyWhen::Observed,
+            (None, Some(ProgramKind::Job)) if is_awaited => ReadyWhen::Succeeded,
+            (None, _) => ReadyWhen::Started,
+        },
+        health_retries: options.health_interval_us().map(|_| options.health_retries),
+        restart: spec.restart_us.map(|delay_us| Restart {
+            delay_us,
+            backoff: match pod {
+                Some(_) => Some(KUBERNETES_BACKOFF),
+                None => (platform == Platform::Docker).then_some(DOCKER_BACKOFF),
+            },
+            only_after_faults: options.restart_on == Fault,
+            after_success: match options.restart_on {
+                Fault => must_serve,
+                policy => matches!(policy, Always | Success),
+            },
+            after_error: matches!(options.restart_on, Always | Failure | Fault),
+            after_signal: options.restart_on != Success,
+        }),
+        start_timeout_us: options.start_timeout_us.unwrap_or(START_TIMEOUT_US),
+        stop_timeout_us: (options.stop_timeout_us.or(pod.map(|it| it.grace_us)))
+            .unwrap_or(STOP_TIMEOUT_US),
+        // Stopping a pod's first container replaces the pod.
+        shares_machine: shares_machine && (pod.is_none() || options.shared_with.is_some()),
+        pod: options.layers.has_pod().then_some(machine),
+        lifetime: match options.layers.common.pod_change() {
+            Some(PodChange::Adds) => Lifetime::FromUpgrade,
+            Some(PodChange::Removes) => Lifetime::UntilUpgrade,
+            _ => Lifetime::Whole,
+        },
+    }
+}

@@ -1,0 +1,150 @@
+//! Attaches hosts, checkpoints and the wire codec to a run of the engine.
+
+use super::acceptance::withdraw_accepted;
+use super::start_date_hint;
+use super::{log_search, machine};
+use crate::checkpoints::Execution;
+use crate::hosts::{Driver, HostResources, Hosts};
+use crate::record::circumstances::{RecordedRun, RunCircumstances};
+use crate::record::hints;
+use crate::spec::secrets::Mask;
+use crate::wire::WireCodec;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use zabsim_engine::internal::environment::program::Program;
+use zabsim_engine::internal::record::redaction::Redaction;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::run::extension::RunFacts;
+use zabsim_engine::internal::run::extension::{Extension, SearchOutcome};
+use zabsim_engine::internal::simulator::Simulator;
+use zabsim_engine::internal::spec::Date;
+use zabsim_engine::internal::spec::Plan;
+use zabsim_model::Options;
+use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::circumstances::Acceptance;
+use zabsim_types::internal::circumstances::Accepted;
+use zabsim_types::internal::run::{CheckReport, Topic};
+use zabsim_types::timeline::TimelineEvent;
+
+/// The parts of a run's context that the engine does not know. Attaching takes the optional ones.
+pub(super) struct HostExtension {
+    pub(super) has_programs: bool,
+    pub(super) resources: Option<HostResources>,
+    /// The execution's use of the cache of checkpoints, if any.
+    pub(super) execution: Option<Execution>,
+    pub(super) secrets: Option<Mask>,
+    /// A problem of the real machine that keeps the processes from starting, if there is one.
+    pub(super) machine_problem: Option<String>,
+    /// The violations that do not fail the run.
+    pub(super) accepted: Vec<Acceptance>,
+    /// Executes a training run. The classes that it loads form the JVM's class data sharing
+    /// archive, which makes real servers start faster.
+    pub(super) train: fn(&Plan, Program),
+}
+
+impl Extension for HostExtension {
+    fn has_programs(&self) -> bool {
+        self.has_programs
+    }
+
+    fn attach(&mut self, simulator: &mut Simulator) {
+        let plan = &simulator.plan;
+        if plan.client_options.wire && plan.ensemble.real_servers.is_none() {
+            simulator.clients.set_codec(Box::<WireCodec>::default());
+        }
+        if let Some(execution) = self.execution.take() {
+            simulator.use_checkpoints(Box::new(execution));
+        }
+        simulator.recorder.redaction = self.secrets.take().map(Redaction::new).unwrap_or_default();
+        let resources = self.resources.take().expect("a run has one simulation");
+        match self.machine_problem.take() {
+            Some(problem) => {
+                machine::report_problem(&problem);
+                simulator.control.halt_at_limitation("the run", &problem);
+            }
+            None => Driver::new(simulator).add_real_servers(&resources, self.train),
+        }
+    }
+
+    fn stop_hosts(&self, simulator: &mut Simulator) -> BTreeMap<String, Vec<u8>> {
+        let (now, seed) = (simulator.now, simulator.branches.run_seed);
+        let capture = simulator.recorder.trace().capture.clone();
+        let Some(hosts) = Hosts::of_mut(simulator) else {
+            return BTreeMap::new();
+        };
+        let server_logs = hosts.take_server_logs();
+        hosts.capture_fault_coverage(seed, &capture);
+        for summary in hosts.finish(now, &capture) {
+            simulator.log_event(
+                Topic::Process,
+                "zabsim",
+                &TimelineEvent::Warning { summary },
+            );
+        }
+        server_logs
+    }
+
+    fn search_log(
+        &self,
+        simulator: &Simulator,
+        options: &Options,
+        checks: &mut Vec<CheckReport>,
+    ) -> SearchOutcome {
+        log_search::search(simulator, options, checks)
+    }
+
+    fn take_machine_problem(&self) -> Option<Diagnosis> {
+        machine::diagnose()
+    }
+
+    fn evaluate(&self, outcome: &mut RunOutcome, facts: RunFacts<'_>) {
+        let RunOutcome {
+            report,
+            history,
+            inputs,
+            ..
+        } = outcome;
+        report.accepted = self
+            .accepted
+            .iter()
+            .cloned()
+            .map(Accepted::unused)
+            .collect();
+        let circumstances = inputs.as_ref().map_or_else(Default::default, |inputs| {
+            RunCircumstances::of(&RecordedRun {
+                report,
+                history,
+                inputs,
+                lanes: facts.lanes,
+                orders: facts.orders,
+            })
+        });
+        if withdraw_accepted(report, &circumstances, facts.findings)
+            && let Some(recording) = &mut outcome.recording
+        {
+            recording.violation.clone_from(&report.violation);
+            recording.evidence.clear();
+        }
+        if let (Some(log), Some(inputs)) = (&outcome.log, &*inputs) {
+            let nodes = (outcome.starting_tree.as_deref(), log);
+            let limit = hints::Capacity {
+                frame_bytes_max: facts.plan.ensemble.rules.frame_bytes_max,
+                overloads: facts.overloads,
+            };
+            let suspects = hints::add_to_report(
+                report,
+                history,
+                nodes,
+                inputs,
+                (facts.lanes, &circumstances),
+                limit,
+            );
+            facts
+                .capture
+                .update(|captured| captured.suspected_leaks = suspects);
+        }
+        let start = facts.plan.start_date.unwrap_or(Date::DEFAULT);
+        start_date_hint::add_to_report(report, start, inputs.as_ref(), &outcome.server_logs);
+        outcome.evaluation = Some(Arc::new(circumstances));
+    }
+}

@@ -1,0 +1,26 @@
+//! Runs a plan with hosts or external clients. The engine's `run` module describes the phases.
+
+mod acceptance;
+pub mod account;
+pub(crate) mod catalog;
+mod certain_failure;
+pub(crate) mod commands;
+pub(crate) mod context;
+mod debugging;
+mod execute;
+mod extension;
+pub(crate) mod fault_origin;
+mod inspect;
+pub(crate) mod live;
+mod log_search;
+pub mod machine;
+mod options;
+mod preloading;
+pub(crate) mod programs;
+mod progress;
+pub(crate) mod properties;
+pub mod recovery;
+mod start_date_hint;
+
+pub use execute::{run, run_test};
+pub use options::RunOptions;
