@@ -53,10 +53,11 @@
 //! reconfiguration adds. It counts as damaged until its blank disk is marked as fit to vote.
 
 use crate::environment::membership::{MembershipHistory, peers};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use zab::QuorumConfig;
 use zabsim_collections::CompactCollect;
+use zabsim_collections::SortedMap;
 pub(crate) use zabsim_invariants::Damage;
 use zabsim_types::{ServerId, Zxid};
 
@@ -103,7 +104,7 @@ impl fmt::Display for Refusal {
 /// Checks the two conditions from the module documentation for one configuration. `owed` is the
 /// zxid of the last owed transaction.
 pub(crate) fn survivable(
-    voters: &BTreeMap<ServerId, VoterState>,
+    voters: &SortedMap<ServerId, VoterState>,
     owed: Zxid,
     is_quorum: &dyn Fn(&BTreeSet<ServerId>) -> bool,
 ) -> Result<(), Refusal> {
@@ -113,7 +114,7 @@ pub(crate) fn survivable(
 
 /// Checks that the undamaged voters are a quorum.
 fn check_intact_quorum(
-    voters: &BTreeMap<ServerId, VoterState>,
+    voters: &SortedMap<ServerId, VoterState>,
     is_quorum: &dyn Fn(&BTreeSet<ServerId>) -> bool,
 ) -> Result<(), Refusal> {
     let ids = |intact: bool| -> BTreeSet<ServerId> {
@@ -144,7 +145,7 @@ type Vote = (u32, Zxid);
 
 /// Checks condition 2: no voter can be elected with a log that ends before `owed`.
 fn check_no_lossy_leader(
-    voters: &BTreeMap<ServerId, VoterState>,
+    voters: &SortedMap<ServerId, VoterState>,
     owed: Zxid,
     is_quorum: &dyn Fn(&BTreeSet<ServerId>) -> bool,
 ) -> Result<(), Refusal> {
@@ -219,7 +220,7 @@ pub(crate) enum Decision {
 pub(crate) struct DamageBudget {
     memberships: MembershipHistory,
     /// The state of every server, since a reconfiguration can make any of them a voter.
-    servers: BTreeMap<ServerId, VoterState>,
+    servers: SortedMap<ServerId, VoterState>,
     /// The highest committed zxid.
     committed: Zxid,
     /// The newest epoch that a quorum has acknowledged.
@@ -231,7 +232,7 @@ pub(crate) struct DamageBudget {
     /// Voters whose blank disk is not yet known to be marked as fit to vote.
     not_fit_to_vote: BTreeSet<ServerId>,
     /// For each server, the plan indexes of the damage faults that are deferred to its next crash.
-    deferred: BTreeMap<ServerId, Vec<usize>>,
+    deferred: SortedMap<ServerId, Vec<usize>>,
     /// Whether the scenario disables the budget with `[expect] data_loss = true`.
     data_loss_allowed: bool,
     /// Whether a fault has wiped any disk.
@@ -252,7 +253,7 @@ impl DamageBudget {
         };
         let joiners: BTreeSet<ServerId> = joiners.into_iter().compact_collect();
         let members = first.members().map(|id| ServerId(id.0));
-        let mut servers: BTreeMap<ServerId, VoterState> = members
+        let mut servers: SortedMap<ServerId, VoterState> = members
             .map(|id| (id, voter_state(Health::Intact)))
             .compact_collect();
         servers.extend(
@@ -268,7 +269,7 @@ impl DamageBudget {
             acknowledged: Zxid::ZERO,
             resynchronized: BTreeSet::new(),
             not_fit_to_vote: joiners,
-            deferred: BTreeMap::new(),
+            deferred: SortedMap::new(),
             data_loss_allowed,
             has_wiped: false,
         }
@@ -409,7 +410,7 @@ impl DamageBudget {
     /// them, however old.
     fn survivable(
         &self,
-        after: &BTreeMap<ServerId, VoterState>,
+        after: &SortedMap<ServerId, VoterState>,
         owed: Zxid,
     ) -> Result<(), Refusal> {
         // Condition 1 applies only if an election may need a quorum of the configuration.

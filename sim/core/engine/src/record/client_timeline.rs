@@ -11,7 +11,8 @@
 
 use crate::record::operation_text::{describe_op, describe_reply};
 use crate::spec::FIRST_SCRIPTED_CALL;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use zabsim_collections::SortedMap;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::ProgramLane;
@@ -196,7 +197,7 @@ struct Client {
     /// The number of requests that ended without a response at `unanswered_at`.
     unanswered_count: u32,
     /// The client's current locks and leadership terms, by path and fencing token.
-    holds: BTreeMap<(ZPath, Zxid), Hold>,
+    holds: SortedMap<(ZPath, Zxid), Hold>,
 }
 
 impl<'a> TimelineBuilder<'a> {

@@ -2,7 +2,7 @@
 //! report can show which ones a run reached. The marks here are visible only in the client history,
 //! so they are counted after the run.
 
-use std::collections::BTreeMap;
+use zabsim_collections::SortedMap;
 use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, RecipeStep, SessionChange};
 
 /// The name and one-sentence description of each mark.
@@ -58,8 +58,8 @@ pub(crate) const HISTORY_MARKS: &[(&str, &str)] = &[
 ];
 
 /// Counts how often a history reached each mark.
-pub(crate) fn history_marks(history: &[HistoryEvent]) -> BTreeMap<&'static str, u64> {
-    let mut reached = BTreeMap::new();
+pub(crate) fn history_marks(history: &[HistoryEvent]) -> SortedMap<&'static str, u64> {
+    let mut reached = SortedMap::new();
     for event in history {
         if let Some(mark) = mark_of(&event.kind) {
             assert!(

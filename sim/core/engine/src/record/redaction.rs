@@ -9,9 +9,9 @@ use crate::environment::host_event::HostEvent;
 use crate::spec::limits::HostActivity;
 use crate::spec::mask::Mask;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use zabsim_collections::SortedMap;
 use zabsim_types::authentication::VERIFIED_DIGEST;
 use zabsim_types::{ClientFrame, Op};
 
@@ -21,9 +21,9 @@ pub struct Redaction {
     is_enabled: bool,
     mask: Mask,
     /// The events that masking changed, by their positions among the recorded inputs.
-    originals: BTreeMap<usize, ProgramEvent>,
+    originals: SortedMap<usize, ProgramEvent>,
     /// The `user:password` of each `digest` identity.
-    logins: BTreeMap<Arc<str>, Arc<str>>,
+    logins: SortedMap<Arc<str>, Arc<str>>,
 }
 
 impl fmt::Debug for Redaction {

@@ -5,8 +5,8 @@
 
 use crate::record::client_timeline::{is_scripted, paths_of};
 use crate::record::operation_text::{describe_op, describe_reply};
-use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
+use zabsim_collections::SortedMap;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{
@@ -36,7 +36,7 @@ pub(crate) fn lines(
         return Vec::new();
     }
     let mut pending: Lookup<CallId, (Time, &Op)> = Lookup::new();
-    let mut writes: Lookup<&ZPath, BTreeMap<Zxid, Write<'_>>> = Lookup::new();
+    let mut writes: Lookup<&ZPath, SortedMap<Zxid, Write<'_>>> = Lookup::new();
     for event in history {
         let (id, zxid, response) = match &event.kind {
             HistoryKind::Invoke { id, request } if request.is_update() => {
@@ -73,7 +73,7 @@ pub(crate) fn lines(
     for object in held {
         writes.remove(object);
     }
-    let mut involved = BTreeMap::new();
+    let mut involved = SortedMap::new();
     for (_, node_writes) in writes.in_order() {
         let named = node_writes.keys().filter(|zxid| zxids.contains(zxid));
         for zxid in named {

@@ -24,7 +24,6 @@ use madsim::runtime::{Handle, NodeHandle, Runtime};
 use madsim::task::NodeId;
 use madsim::time::TimeHandle;
 use network::Network;
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::net::Ipv4Addr;
 use std::panic::AssertUnwindSafe;
@@ -33,6 +32,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
+use zabsim_collections::SortedMap;
 use zabsim_types::Time;
 
 /// The resolution of madsim's timers, in microseconds.
@@ -46,9 +46,9 @@ pub(crate) struct Madsim {
     /// because it adds 50 to 100 ns for each poll.
     now: Time,
     /// The madsim node of each client process, by process number.
-    nodes: BTreeMap<u32, NodeHandle>,
+    nodes: SortedMap<u32, NodeHandle>,
     /// The node of each named process. It keeps its ID and its address when the process restarts.
-    named: Arc<Mutex<BTreeMap<u32, NodeId>>>,
+    named: Arc<Mutex<SortedMap<u32, NodeId>>>,
     /// The addresses and links of the named processes, or `None` before the first one.
     network: Option<Network>,
     pauses: Pauses,
@@ -121,7 +121,7 @@ impl Madsim {
             clock: runtime.block_on(async { TimeHandle::current() }),
             runtime,
             now: Time::ZERO,
-            nodes: BTreeMap::new(),
+            nodes: SortedMap::new(),
             named: Arc::default(),
             network: None,
             pauses: Pauses::default(),

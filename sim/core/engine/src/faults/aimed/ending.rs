@@ -11,8 +11,8 @@ use super::odds::Odds;
 use super::site::{Site, hash};
 use super::usage::Usage;
 use crate::spec::{Aim, SiteOccurrence};
-use std::collections::BTreeMap;
 use zabsim_collections::LookupSet;
+use zabsim_collections::SortedMap;
 use zabsim_random::internal::Stream;
 
 /// The starting odds of the candidates. A successor takes about three steps before it does any work.
@@ -35,7 +35,7 @@ pub(super) struct OpenFault {
     overdue_us: u64,
     pub(super) until_us: u64,
     /// The occurrences of each copy's sites since the fault began.
-    occurrences: BTreeMap<(usize, String), u32>,
+    occurrences: SortedMap<(usize, String), u32>,
     /// The hashes of those sites, each with its copy and the preceding site.
     steps: LookupSet<u64>,
     /// `None` if only a goal can end the fault.
@@ -71,7 +71,7 @@ impl OpenFault {
                     timeout_us / 2
                 },
             until_us: now_us + aim.lasts_us,
-            occurrences: BTreeMap::new(),
+            occurrences: SortedMap::new(),
             steps: LookupSet::new(),
             odds: stream.per_mille(per_mille).then_some(ODDS),
         }

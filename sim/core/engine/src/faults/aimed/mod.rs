@@ -45,9 +45,10 @@ use ending::OpenFault;
 use kinds::{AimedKind, Length, Scope, Severity};
 use odds::Odds;
 use site::Class;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use steering::{Moment, Steering};
 use usage::{Novelty, SiteUsage};
+use zabsim_collections::SortedMap;
 use zabsim_random::internal::Stream;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
 
@@ -103,11 +104,11 @@ pub struct Aimer {
     /// The label of the episode's latest fault, if it has one.
     previous: Option<String>,
     /// The occurrences of each copy's sites since the episode's start or its latest fault.
-    occurrences: BTreeMap<(usize, String), u32>,
+    occurrences: SortedMap<(usize, String), u32>,
     /// The time at which [`Self::poll`] next acts. `None` before its first call.
     due_us: Option<u64>,
     /// The time until which each host is faulty.
-    faulty_until_us: BTreeMap<Victim, u64>,
+    faulty_until_us: SortedMap<Victim, u64>,
     steering: Steering,
     /// The kind that the fault that is being aimed must have, because of a goal or an ending.
     goal: Option<&'static AimedKind>,
@@ -138,9 +139,9 @@ impl Aimer {
             new_sites: NEW_SITE_ODDS,
             episode_us: 0,
             previous: None,
-            occurrences: BTreeMap::new(),
+            occurrences: SortedMap::new(),
             due_us: None,
-            faulty_until_us: BTreeMap::new(),
+            faulty_until_us: SortedMap::new(),
         }
     }
 
@@ -487,7 +488,7 @@ impl Aimer {
     /// Selects a recurring site to wait for. Returns `None` if there is none.
     fn await_site(&mut self, now_us: u64) -> Option<()> {
         // Sample a class first, so that hundreds of files do not outweigh a few requests.
-        let mut classes = BTreeMap::<_, Vec<_>>::new();
+        let mut classes = SortedMap::<_, Vec<_>>::new();
         for (program, (_, sites)) in self.usage.programs.iter().enumerate() {
             for (name, site) in sites {
                 let (previous_us, _) = site.times_us;

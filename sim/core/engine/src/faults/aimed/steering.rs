@@ -6,8 +6,8 @@ use super::site::{Class, Site, hash};
 use super::usage::Usage;
 use crate::spec::FaultGoal;
 use crate::spec::limits::opportunity::Opportunity;
-use std::collections::BTreeMap;
 use zabsim_collections::LookupSet;
+use zabsim_collections::SortedMap;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
 
 /// The maximum number of opportunities that a run reports.
@@ -62,7 +62,7 @@ pub(super) struct Steering {
     /// The hashes of the programs, sites and contexts in `opportunities`.
     seen: LookupSet<u64>,
     /// The kind of the latest fault that was aimed at each copy, and the end of its recovery.
-    latest_faults: BTreeMap<usize, (usize, u64)>,
+    latest_faults: SortedMap<usize, (usize, u64)>,
 }
 
 impl Steering {

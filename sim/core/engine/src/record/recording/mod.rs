@@ -19,8 +19,9 @@ use crate::record::trace::{Actor, Entry, ProcessEvent, describe_program_event};
 use crate::spec::limits::Capture;
 use labels::Label;
 pub use saved::{PICTURE, recording_of_saved_run};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use window::Window;
+use zabsim_collections::SortedMap;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::recording::{
     Cut, FaultSpan, Lane, Life, Liveness, Message, Place, Recording, RoleChange, ServerState,
@@ -111,7 +112,7 @@ pub(crate) struct Recorder {
     /// Election messages that have reached a server but are not processed yet.
     votes: Lookup<Lane, VecDeque<Place>>,
     /// In-flight disk operations that have a completion.
-    disk: BTreeMap<(Lane, zab::Ticket), Place>,
+    disk: SortedMap<(Lane, zab::Ticket), Place>,
     /// The appends to each file since its last sync.
     unsynced_appends: Lookup<(Lane, zab::FileName), Appends>,
     /// The step that closed each connection, by link number.
@@ -119,7 +120,7 @@ pub(crate) struct Recorder {
     /// The last recorded state of each server.
     states: Lookup<ServerId, ServerState>,
     /// The paths that are currently cut, with the start time of each cut.
-    cut_since: BTreeMap<(Node, Node), Time>,
+    cut_since: SortedMap<(Node, Node), Time>,
     /// The steps that started and completed each call.
     calls: Lookup<CallId, CallSteps>,
 }

@@ -8,8 +8,8 @@
 use crate::record::trace::{Actor, Entry};
 use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use zabsim_collections::SortedMap;
 use zabsim_types::text::quoted;
 use zabsim_types::{
     ClaimEnd, ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, ProcessId, SessionId, Time,
@@ -51,9 +51,9 @@ impl From<ClaimEnd> for Terms {
 pub(crate) struct Claims {
     /// The open claims by (holder, resource). If a claim ends with a session, the value is that
     /// session.
-    open: BTreeMap<(Claimant, Arc<str>), Option<SessionId>>,
+    open: SortedMap<(Claimant, Arc<str>), Option<SessionId>>,
     /// The expiry time of each claim that is a lease.
-    leases: BTreeMap<(Claimant, Arc<str>), Time>,
+    leases: SortedMap<(Claimant, Arc<str>), Time>,
     /// Number of open claims that end with a session.
     session_bound_count: usize,
     /// All unaware spans so far, in order of their start.

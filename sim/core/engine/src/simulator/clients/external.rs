@@ -13,9 +13,10 @@ use crate::environment::host_event::HostOrder;
 use crate::environment::protocol::SaslRelay;
 use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use zab::PeerState;
 use zabsim_collections::Lookup;
+use zabsim_collections::SortedMap;
 use zabsim_server::{ConnId, Monitor, Serves};
 use zabsim_types::internal::run::Topic;
 use zabsim_types::{
@@ -27,7 +28,7 @@ pub(crate) struct External {
     pub(super) settings: ExternalSettings,
     sasl: &'static dyn SaslRelay,
     /// The connections that are open at the client's end.
-    pub(super) connections: BTreeMap<ConnectionId, Connection>,
+    pub(super) connections: SortedMap<ConnectionId, Connection>,
     /// The ID of each open connection, by its link number.
     by_link: Lookup<u32, ConnectionId>,
     /// The client index of each session that may still be resumed.
@@ -114,7 +115,7 @@ impl External {
         External {
             settings,
             sasl,
-            connections: BTreeMap::new(),
+            connections: SortedMap::new(),
             by_link: Lookup::new(),
             by_session: Lookup::new(),
             unused: Vec::new(),

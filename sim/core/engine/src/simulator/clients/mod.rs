@@ -26,12 +26,12 @@ use crate::environment::scripted_ops::ScriptedOps;
 use claims::Claims;
 use external::External;
 use program_events::ProgramProcess;
-use std::collections::BTreeMap;
 use std::ops::Deref;
 use test_driver::TestDriver;
 use test_processes::TestProcesses;
 use test_requests::Mailbox;
 use zabsim_client::ReadyList;
+use zabsim_collections::SortedMap;
 use zabsim_types::SessionId;
 
 /// The state of all clients. Other subsystems can read the processes as a slice, but can change
@@ -62,7 +62,7 @@ pub struct Clients {
     /// The clients whose programs have pending commands.
     with_commands: ReadyList,
     /// A test's raw connections, by link.
-    raw_connections: BTreeMap<u32, Mailbox>,
+    raw_connections: SortedMap<u32, Mailbox>,
     /// The codec of the built-in clients' connections, or `None` if frames are not encoded.
     codec: Option<Box<dyn FrameCodec>>,
     /// The state of the async test, or `None` if no test drives the run.
@@ -100,7 +100,7 @@ impl Clients {
             effects: Vec::new(),
             commands: Vec::new(),
             with_commands: ReadyList::default(),
-            raw_connections: BTreeMap::new(),
+            raw_connections: SortedMap::new(),
             codec: None,
             test_driver: None,
             programs: Vec::new(),

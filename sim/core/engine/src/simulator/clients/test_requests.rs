@@ -3,7 +3,7 @@
 use crate::environment::executor::{BoxFuture, CurrentProcess, TEST_PROCESS};
 use crate::record::test_record::TestCheck;
 use crate::spec::{Action, ProgramFault};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::future::Future;
 use std::panic::Location;
@@ -11,6 +11,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use zabsim_client::{Client, Input};
+use zabsim_collections::SortedMap;
 use zabsim_types::{ClientFrame, ServerFrame, ServerId, Time};
 
 /// The place in a test's source code from which a request comes, if it is known.
@@ -124,11 +125,11 @@ struct Inner {
     /// The requests that the simulator has not taken yet, with their IDs.
     requests: Vec<(u32, TestRequest)>,
     /// The responses that the test has not taken yet, by request ID.
-    responses: BTreeMap<u32, TestResponse>,
+    responses: SortedMap<u32, TestResponse>,
     /// The IDs of the requests whose responses are discarded.
     unawaited: BTreeSet<u32>,
     /// The task that waits for each response, by request ID.
-    wakers: BTreeMap<u32, Waker>,
+    wakers: SortedMap<u32, Waker>,
     /// The seed with which the run starts.
     seed: u64,
     /// The names of the test's processes, in order of their creation.
@@ -136,7 +137,7 @@ struct Inner {
     /// The exits that the simulator has not taken yet.
     exits: Vec<ProcessExit>,
     /// The number of random streams that each executor process has created.
-    streams: BTreeMap<u32, u64>,
+    streams: SortedMap<u32, u64>,
     /// `None` until the run starts.
     current_process: Option<CurrentProcess>,
 }

@@ -13,8 +13,9 @@ use crate::environment::event_queue::Event;
 use crate::environment::network::{Arrival, Item, LinkKind};
 use crate::simulator::Simulator;
 use crate::spec::Target;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use zabsim_client::internal::reply_len;
+use zabsim_collections::SortedMap;
 use zabsim_types::text::rounded_duration;
 use zabsim_types::{ClientFrame, Op, ServerFrame, Time};
 
@@ -46,9 +47,9 @@ struct Backlog {
     /// The frames that it has read, and the closes that follow them.
     read: VecDeque<Arrival>,
     /// The number of items in `read` of each link that has any.
-    counts: BTreeMap<u32, u32>,
+    counts: SortedMap<u32, u32>,
     /// The frames of each throttled link.
-    unread: BTreeMap<u32, VecDeque<Arrival>>,
+    unread: SortedMap<u32, VecDeque<Arrival>>,
 }
 
 impl Backlog {
@@ -67,7 +68,7 @@ impl Backlog {
 
     /// Reads from the links that are not throttled, starting with the least busy.
     fn read_more(&mut self, outstanding_max: usize) {
-        let count = |counts: &BTreeMap<u32, u32>, link| counts.get(&link).copied().unwrap_or(0);
+        let count = |counts: &SortedMap<u32, u32>, link| counts.get(&link).copied().unwrap_or(0);
         while let Some(link) =
             (self.unread.keys().copied()).min_by_key(|it| count(&self.counts, *it))
             && (self.read.len() < outstanding_max || count(&self.counts, link) == 0)

@@ -10,8 +10,8 @@ use crate::faults::Nemesis;
 use crate::faults::damage_budget::DamageBudget;
 use crate::simulator::servers::Servers;
 use crate::spec::{Plan, quorum_config};
-use std::collections::BTreeMap;
 use zabsim_collections::LookupSet;
+use zabsim_collections::SortedMap;
 use zabsim_types::{ProgramId, ServerId, Time};
 
 /// The pending, active and past faults of a run.
@@ -25,7 +25,7 @@ pub struct Faults {
     pub(super) injections: Vec<Injection>,
     /// The plan indexes of the faults that are waiting for a target, with the time at which each
     /// was due.
-    pub(super) awaiting_target_since: BTreeMap<usize, Time>,
+    pub(super) awaiting_target_since: SortedMap<usize, Time>,
     /// The plan indexes of the faults that have taken effect.
     pub(super) applied: LookupSet<usize>,
     /// The active faults that also apply to clients that connect later, as (injection number,
@@ -35,13 +35,13 @@ pub struct Faults {
     /// The indexes of the hosts that get a new address when they next start.
     pub(super) replaced_pods: LookupSet<usize>,
     /// The next step of each fault that has several, by injection.
-    pub(super) next_steps: BTreeMap<usize, NextStep>,
+    pub(super) next_steps: SortedMap<usize, NextStep>,
     /// The flags that make an operator add the removed servers again, by injection.
-    pub(super) reconfigurations: BTreeMap<usize, crate::environment::program::Stopping>,
+    pub(super) reconfigurations: SortedMap<usize, crate::environment::program::Stopping>,
     /// The backups that wait for the end of their fault, by injection.
-    pub(super) backups: BTreeMap<usize, StartingTree>,
+    pub(super) backups: SortedMap<usize, StartingTree>,
     /// The queue of each overloaded server, by its index.
-    pub(super) overloads: BTreeMap<usize, super::overload::Overload>,
+    pub(super) overloads: SortedMap<usize, super::overload::Overload>,
     /// The periods in which an overload was the only active fault, up to its end.
     pub(crate) pure_overloads: Vec<(Time, Time)>,
     /// Whether a fault's trigger has fired it.
@@ -64,15 +64,15 @@ impl Faults {
             nemesis: Nemesis::new(plan, seed),
             damage_budget: new_damage_budget(plan),
             injections: Vec::new(),
-            awaiting_target_since: BTreeMap::new(),
+            awaiting_target_since: SortedMap::new(),
             applied: LookupSet::new(),
             new_client_faults: Vec::new(),
             periods: FaultPeriods::default(),
             replaced_pods: LookupSet::new(),
-            next_steps: BTreeMap::new(),
-            reconfigurations: BTreeMap::new(),
-            backups: BTreeMap::new(),
-            overloads: BTreeMap::new(),
+            next_steps: SortedMap::new(),
+            reconfigurations: SortedMap::new(),
+            backups: SortedMap::new(),
+            overloads: SortedMap::new(),
             pure_overloads: Vec::new(),
             has_planned_fired: false,
             last_end: Time::ZERO,

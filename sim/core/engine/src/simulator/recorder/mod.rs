@@ -13,8 +13,8 @@ use crate::record::redaction::Redaction;
 use crate::record::trace::{Actor, Entry, Trace, TraceLine};
 use crate::simulator::Simulator;
 use crate::spec::limits::Capture;
-use std::collections::BTreeMap;
 use zabsim_client::internal::SharedLog;
+use zabsim_collections::SortedMap;
 use zabsim_types::internal::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, ServerId, Time};
@@ -35,7 +35,7 @@ pub struct Records {
     /// The faults that were skipped, with the reasons.
     pub(crate) refused: Vec<RefusalRecord>,
     /// How often each coverage mark was reached. A mark names a rarely executed code path.
-    pub(crate) reached: BTreeMap<&'static str, u64>,
+    pub(crate) reached: SortedMap<&'static str, u64>,
     pub(crate) timeline: Vec<TimelineEntry>,
 }
 
