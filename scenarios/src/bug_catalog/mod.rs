@@ -15,7 +15,7 @@
 //!   changes and fail the recorded check.
 //! - **Gaps in the log.** In zabsim, unlike in ZooKeeper, each transaction names its predecessor. A
 //!   server therefore normally detects a gap in its log and stops. If a bug that leaves gaps is
-//!   injected (`LEAVING_GAPS` in `sim/zab/src/bugs.rs`), servers ignore gaps as real servers do.
+//!   injected (`LEAVING_GAPS` in `sim/core/zab/src/bugs.rs`), servers ignore gaps as real servers do.
 //!   The hunt then measures how soon the checks detect the damage.
 
 pub(crate) mod home_scenarios;

@@ -20,22 +20,22 @@ pub struct Mutant {
 
 /// The package name and source directory of each mutated crate.
 const CRATES: [(&str, &str); 4] = [
-    ("zab", "sim/zab/src"),
-    ("zabsim-server", "sim/server/src"),
-    ("zabsim-client", "sim/client/src"),
-    ("zabsim-wire", "sim/wire/src"),
+    ("zab", "sim/core/zab/src"),
+    ("zabsim-server", "sim/core/server/src"),
+    ("zabsim-client", "sim/core/client/src"),
+    ("zabsim-wire", "sim/programs/wire/src"),
 ];
 
 /// The files and directories that are not mutated, because no generated scenario executes them.
 /// `tests/results/coverage-exemptions.toml` gives the reasons.
 const UNUSED_IN_SIMULATION: [&str; 7] = [
-    "sim/zab/src/memory.rs",
-    "sim/server/src/database/initial_state.rs",
-    "sim/wire/src/quorum.rs",
-    "sim/wire/src/sasl",
-    "sim/wire/src/sasl.rs",
-    "sim/wire/src/tap.rs",
-    "sim/wire/src/txn.rs",
+    "sim/core/zab/src/memory.rs",
+    "sim/core/server/src/database/initial_state.rs",
+    "sim/programs/wire/src/quorum.rs",
+    "sim/programs/wire/src/sasl",
+    "sim/programs/wire/src/sasl.rs",
+    "sim/programs/wire/src/tap.rs",
+    "sim/programs/wire/src/txn.rs",
 ];
 
 /// Files with these names are not mutated, because they contain tests or define injected bugs.

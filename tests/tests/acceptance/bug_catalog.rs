@@ -18,7 +18,12 @@ use zabsim_types::internal::run::RunReport;
 #[test]
 fn every_bug_has_an_injection_point() {
     let mut sources = String::new();
-    for crate_dir in ["sim/zab", "sim/server", "sim/client", "scenarios/workloads"] {
+    for crate_dir in [
+        "sim/core/zab",
+        "sim/core/server",
+        "sim/core/client",
+        "scenarios/workloads",
+    ] {
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
         append_sources(&Path::new(root).join(crate_dir).join("src"), &mut sources);
     }

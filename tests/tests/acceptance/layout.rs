@@ -13,13 +13,13 @@ use std::path::{Path, PathBuf};
 /// The directories of the crates that must have no cycles.
 const ACYCLIC_CRATES: [&str; 38] = [
     "model",
-    "model/properties",
-    "model/collections",
+    "model/programs/properties",
+    "model/core/collections",
     "model/core/guarantees",
     "model/core/linearizability",
-    "model/histories",
-    "model/types",
-    "model/verdicts",
+    "model/tools/histories",
+    "model/core/types",
+    "model/tools/verdicts",
     "reports",
     "scenarios",
     "scenarios/campaign",
@@ -34,22 +34,22 @@ const ACYCLIC_CRATES: [&str; 38] = [
     "scenarios/support",
     "scenarios/workloads",
     "sim",
-    "sim/bugs",
-    "sim/client",
+    "sim/core/bugs",
+    "sim/core/client",
     "sim/core/api",
     "sim/core/driver",
     "sim/core/engine",
     "sim/core/random",
-    "sim/explore",
-    "sim/images",
-    "sim/invariants",
-    "sim/machine",
+    "sim/tools/explore",
+    "sim/programs/images",
+    "sim/core/invariants",
+    "sim/programs/machine",
     "sim/programs",
-    "sim/security",
-    "sim/server",
-    "sim/simulator",
-    "sim/wire",
-    "sim/zab",
+    "sim/programs/security",
+    "sim/core/server",
+    "sim/programs/simulator",
+    "sim/programs/wire",
+    "sim/core/zab",
 ];
 
 #[test]
@@ -113,8 +113,8 @@ fn directories_use_only_lower_layers() {
     for name in [
         "scenarios",
         "sim/core/engine",
-        "sim/server",
-        "sim/simulator",
+        "sim/core/server",
+        "sim/programs/simulator",
     ] {
         let text = std::fs::read_to_string(source_dir(name).join("lib.rs")).expect("a crate");
         let rows = text.lines().filter_map(|line| line.strip_prefix("//! | "));
@@ -169,7 +169,7 @@ fn the_shim_uses_only_lower_layers() {
 /// ("rules") that `bugs.rs` defines.
 #[test]
 fn only_one_file_of_a_crate_names_bugs() {
-    for name in ["sim/client", "sim/server", "sim/zab"] {
+    for name in ["sim/core/client", "sim/core/server", "sim/core/zab"] {
         for (module, file) in Imports::of(name).files {
             let names_bug = file.paths.iter().flatten().any(|part| part == "Bug");
             let is_allowed = ["", "bugs"].contains(&module.as_str());

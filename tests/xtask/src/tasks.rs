@@ -309,7 +309,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             ),
             task(
                 "bench-check",
-                "model/histories/benches/files",
+                "model/tools/histories/benches/files",
                 "Measure zabsim check on large history files",
             ),
             task(

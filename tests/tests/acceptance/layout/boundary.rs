@@ -89,7 +89,7 @@ fn no_run_parameter_is_a_thread_local() {
             // The number of times that the current test has started processes.
             "sim/src/testing/child_process",
             // The injected bugs whose code the current run has reached.
-            "sim/bugs/src/",
+            "sim/core/bugs/src/",
             // The simulations that the current test has started.
             "sim/core/api/src/testing/call",
             // The regressions that the current test has run.
@@ -103,13 +103,13 @@ fn no_run_parameter_is_a_thread_local() {
             // The latest change of seed, which the run itself sets for its clients' streams.
             "sim/core/random/src/stream",
             // Whether a panic is being caught.
-            "sim/invariants/src/panics",
+            "sim/core/invariants/src/panics",
             // The problem of the machine that has disturbed the current run.
             "sim/programs/src/machine_problem",
             // A cache of decoded transactions.
-            "sim/server/src/encoding/txn/recent",
+            "sim/core/server/src/encoding/txn/recent",
             // The released `during` methods.
-            "sim/simulator/src/compat/ambient",
+            "sim/programs/simulator/src/compat/ambient",
         ]
     );
 }
