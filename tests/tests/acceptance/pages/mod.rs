@@ -14,7 +14,7 @@ use zabsim_tests::zabsim;
 
 const README_BYTES_MAX: usize = 8 << 10;
 /// The maximum number of words in the manual, without generated text, code and the changelog.
-const MANUAL_WORDS_MAX: usize = 50_000;
+const MANUAL_WORDS_MAX: usize = 45_000;
 const LINE_COLUMNS_MAX: usize = 100;
 
 #[test]
