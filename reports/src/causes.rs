@@ -3,25 +3,22 @@
 use crate::violation::{cause, facts};
 use zabsim_types::Time;
 use zabsim_types::internal::facts::Facts;
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
-
-/// The checks that detect too many holders.
-pub(crate) const HOLDER_CHECKS: [&str; 2] = ["one-holder", "k-exclusion"];
 
 /// The timeline entries up to a violation, each with its decoded event.
 type Events<'a> = [(&'a TimelineEntry, TimelineEvent)];
 
 /// Describes the likely cause of a violation. Returns `None` if the timeline matches no known
 /// pattern.
-pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<String> {
+pub(crate) fn likely_cause(report: &RunReport, violation: &RunViolation) -> Option<String> {
     // A violation's time is rounded down to a millisecond, so include every event in that
     // millisecond.
     let until = Time::from_ms(violation.at_ms + 1);
     let before = report.timeline.iter().filter(|entry| entry.at < until);
     let events: Vec<_> = before.map(|entry| (entry, entry.event())).collect();
-    let is_stuck = report.verdict == Verdict::Stuck;
-    let has_two_holders = HOLDER_CHECKS.contains(&violation.check.as_str());
+    let is_stuck = report.verdict() == Verdict::Stuck;
+    let has_two_holders = violation.check.limits_holders();
     let facts = facts(report);
     (report.circumstances.remedy.clone())
         .or_else(|| deleted_other_clients_lock(&events))
@@ -177,17 +174,14 @@ mod tests {
 
     /// Returns the likely cause of a violation of `check` that concerns `/l` and occurs at 50 ms.
     fn cause(verdict: Verdict, check: &str, timeline: &[TimelineEntry]) -> Option<String> {
-        let violation = Violation {
+        let violation = RunViolation {
             check: check.into(),
             at_ms: 50,
             message: String::new(),
         };
-        let mut report = RunReport {
-            verdict,
-            timeline: timeline.to_vec(),
-            violation: Some(violation.clone()),
-            ..crate::text::tests::report()
-        };
+        let mut report = crate::text::tests::report();
+        crate::text::tests::load_with_verdict(&mut report, verdict, false);
+        (report.timeline, report.violation) = (timeline.to_vec(), Some(violation.clone()));
         report.set_cause(Cause::new("any").about("/l"));
         likely_cause(&report, &violation)
     }

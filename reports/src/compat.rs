@@ -151,3 +151,8 @@ fn upgraded(report: &RunReport) -> zabsim_types::internal::run::RunReport {
     engine::upgrade(&mut report);
     report
 }
+
+/// Describes a violation in one line.
+pub fn in_words(violation: &zabsim_types::run::Violation) -> String {
+    crate::violation::in_words(&violation.clone().into())
+}

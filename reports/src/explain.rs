@@ -2,13 +2,13 @@
 //! that led up to it, the state of the ensemble at that time, and the client operations that
 //! contradict each other.
 
-use crate::causes::{HOLDER_CHECKS, likely_cause, routine_reason};
+use crate::causes::{likely_cause, routine_reason};
 use crate::fault_names::named;
 use crate::hosts::lanes::client_name;
 use crate::lead_up::{ClientHistory, LeadUp, lead_up};
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
-use crate::text::{PROGRAM, unexercised_parts};
+use crate::text::unexercised_parts;
 use crate::timeline::PREEMPTIONS_MAX;
 use crate::violation::{
     cause, facts, failed_process, is_self_explanatory, sentence, timed_out, waits,
@@ -18,7 +18,8 @@ use std::fmt::Write;
 use zabsim_types::Time;
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::facts::{Facts, writes_at};
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::internal::run::CheckKind;
+use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
 use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::recording::{Evidence, FaultSpan, Lane, Operation, Recording};
 use zabsim_types::text::by_name;
@@ -65,7 +66,7 @@ pub fn explain_with_history(
     let mut out = String::new();
     describe_scenario(report, &mut out);
     match &report.violation {
-        Some(violation) if violation.check == PROGRAM => {
+        Some(violation) if violation.check.kind == CheckKind::Program => {
             let violation_time = Time::from_ms(violation.at_ms);
             let routine = routine_reason(report);
             let message = routine
@@ -97,7 +98,7 @@ pub fn explain_with_history(
             describe_circumstances(report, &mut out);
             describe_context(report, violation, recording, history, &mut out);
         }
-        None if report.as_expected => {
+        None if report.as_expected() => {
             out.push_str("All checks passed, and the run met the expectations of its scenario.\n");
             list_faults(recording, &mut out);
             list_leaders(report, recording, &mut out);
@@ -150,8 +151,8 @@ fn explain_first_zxid(text: &str) -> Option<String> {
 
 /// Appends the scenario's description, and notes if it is expected to fail.
 fn describe_scenario(report: &RunReport, out: &mut String) {
-    let expected = match report.verdict {
-        _ if !report.as_expected => None,
+    let expected = match report.verdict() {
+        _ if !report.as_expected() => None,
         Verdict::Fail => Some("fail"),
         Verdict::Stuck => Some("get stuck"),
         Verdict::Crashed => Some("crash"),
@@ -205,7 +206,7 @@ fn list_leaders(report: &RunReport, recording: &Recording, out: &mut String) {
 
 /// Appends a failed program's last output, which often shows why it exited. If a stack trace or
 /// shutdown messages fill those lines, also appends the last error message before them.
-fn list_last_output(report: &RunReport, violation: &Violation, out: &mut String) {
+fn list_last_output(report: &RunReport, violation: &RunViolation, out: &mut String) {
     let name = failed_process(report);
     let printed = report.timeline.iter().filter(|line| {
         let is_output = matches!(line.topic, Topic::Output | Topic::ErrorOutput);
@@ -234,11 +235,11 @@ fn push_line(out: &mut String, text: &str) {
 }
 
 /// Describes the violation. A stuck run gets one line per waiting client or server.
-fn describe_violation(report: &RunReport, violation: &Violation, out: &mut String) {
+fn describe_violation(report: &RunReport, violation: &RunViolation, out: &mut String) {
     let violation_time = Time::from_ms(violation.at_ms);
     let message = violation.message.trim_end_matches('.');
     let text = visible(sentence(report, violation).trim_end_matches('.'));
-    match report.verdict {
+    match report.verdict() {
         Verdict::Crashed if cause(report).code == "test-panicked" => {
             push_line(out, &format!("At {violation_time}, {text}."));
         }
@@ -270,7 +271,7 @@ fn describe_violation(report: &RunReport, violation: &Violation, out: &mut Strin
 /// holders and the client operations involved.
 fn describe_context(
     report: &RunReport,
-    violation: &Violation,
+    violation: &RunViolation,
     recording: &Recording,
     history: ClientHistory<'_>,
     out: &mut String,
@@ -315,7 +316,7 @@ fn describe_context(
     // holders and writes, so list those separately only if it is empty.
     if recording.evidence.is_empty() {
         let facts = facts(report);
-        if report.verdict != Verdict::Stuck {
+        if report.verdict() != Verdict::Stuck {
             list_holders(recording, &facts, at, out);
         }
         let writes = writes_at(recording, &facts.zxids);
@@ -330,7 +331,7 @@ fn describe_context(
             push_line(out, &visible(&line));
         }
     } else {
-        let what = match HOLDER_CHECKS.contains(&violation.check.as_str()) {
+        let what = match violation.check.limits_holders() {
             true => "These events must not overlap:",
             false => "These client observations contradict each other:",
         };
@@ -645,7 +646,7 @@ mod tests {
                       Skipped: too much (wipe) at 5.500s: s1: would leave no quorum.\n";
         assert!(text(&report).ends_with(missed), "{}", text(&report));
         report.violation = None;
-        report.as_expected = true;
+        crate::text::tests::load_with_verdict(&mut report, Verdict::Fail, true);
         assert!(text(&report).ends_with(missed), "{}", text(&report));
         report.untriggered.clear();
         report.refused.clear();
@@ -657,7 +658,7 @@ mod tests {
     fn a_passing_run_lists_its_faults() {
         let mut report = crate::text::tests::report();
         report.violation = None;
-        report.as_expected = true;
+        crate::text::tests::load_with_verdict(&mut report, Verdict::Fail, true);
         let mut recording = Recording::default();
         let fault = |ms, until, what: &str| zabsim_types::recording::FaultSpan {
             label: "fault-1".to_string(),
@@ -690,7 +691,7 @@ mod tests {
             assert!(text.starts_with(prefix), "{text}");
         };
         assert_starts_with(&report, "  The leader dies.\n\nAt ");
-        report.as_expected = true;
+        crate::text::tests::load_with_verdict(&mut report, Verdict::Fail, true);
         let expected = "  The leader dies.\n  This scenario is expected to fail.\n\nAt ";
         assert_starts_with(&report, expected);
     }
@@ -705,8 +706,8 @@ mod tests {
 
     #[test]
     fn a_stuck_run_has_one_line_per_waiter() {
-        let violation = Violation {
-            check: "liveness".to_string(),
+        let violation = RunViolation {
+            check: "liveness".into(),
             at_ms: 7_000,
             message: "no leader is established (2 of 3: s1 s2); s1 waits for votes (apply queue 0, clients 0); \
                       s2 waits for votes (apply queue 0, clients 3); s3 is down"
@@ -714,7 +715,7 @@ mod tests {
         };
         let mut out = String::new();
         let mut report = crate::text::tests::report();
-        report.verdict = Verdict::Stuck;
+        crate::text::tests::load_with_verdict(&mut report, Verdict::Stuck, false);
         describe_violation(&report, &violation, &mut out);
         let lines: Vec<&str> = out.lines().collect();
         assert_eq!(

@@ -53,14 +53,14 @@ mod timeline;
 mod violation;
 
 pub use compat::{
-    RunPage, Saved, explain, explain_with_history, partial_run_page, reason, render,
+    RunPage, Saved, explain, explain_with_history, in_words, partial_run_page, reason, render,
     render_without_hints, run_page, save, save_with, timeline_excerpt, trim_recording,
 };
 pub use internal::{
     Bar, CampaignPage, ClientHistory, Detail, ExtraFile, HistoryPage, RECORD, RUN_BYTES_MAX, RunId,
     RunRow, SHIVIZ_PARSER, SaveError, Scene, Tables, Tone, ViolationRow, campaign_page,
-    chrome_trace, history_page, in_words, junit, overwrite_error, render_campaign, render_failover,
-    seed, shiviz, sqlite, typed, write_error_message,
+    chrome_trace, history_page, junit, overwrite_error, render_campaign, render_failover, seed,
+    shiviz, sqlite, typed, write_error_message,
 };
 
 pub use zabsim_types::visible::{shown, visible};

@@ -7,6 +7,7 @@ use crate::violation::{cause, failed_check_command, failed_process, sentence, ti
 use crate::{downtime, timeline, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
+use zabsim_types::internal::run::CheckKind;
 use zabsim_types::internal::run::{
     CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict, checks_holders,
 };
@@ -14,17 +15,6 @@ use zabsim_types::internal::run::{
 /// The value of `Violation::check` for a `zabsim serve` run with an incomplete recording. Only part
 /// of such a run was checked.
 pub const RECORD: &str = "record";
-
-/// The value of `Violation::check` for a run in which a user's program failed.
-pub(crate) const PROGRAM: &str = "program";
-
-/// The value of `Violation::check` for a run whose outcome contradicts an expectation of its
-/// scenario.
-const EXPECTATION: &str = "expectation";
-
-/// The name of a check on the scenario itself. It reports the parts that the run did not exercise
-/// or could not evaluate.
-const NOT_EXERCISED: &str = "not-exercised";
 
 /// Maximum number of a failed program's output lines shown with the verdict.
 const LAST_LINES_MAX: usize = 8;
@@ -161,9 +151,10 @@ fn write_summary(report: &RunReport, detail: Detail<'_>, shows_hints: bool, out:
     for refused in skipped_faults(report) {
         line!(out, "Skipped    {refused}");
     }
-    let queues = report.checks.iter();
-    let mut queues = queues.filter(|check| check.name == "at-least-once" && check.ok);
-    if let Some(queues) = queues.find(|check| report.noteworthy_checks.contains(&check.name)) {
+    let queues = report
+        .check(CheckKind::AtLeastOnce)
+        .filter(|check| check.ok);
+    if let Some(queues) = queues.filter(|check| report.noteworthy_checks.contains(&check.name)) {
         line!(out, "Queues     {} {}", queues.examined, queues.detail);
     }
     if matches!(detail, Detail::Full(_)) {
@@ -214,7 +205,7 @@ fn check_summary(report: &RunReport, shows_hints: bool) -> String {
 fn write_outcome(report: &RunReport, out: &mut String) {
     line!(out, "Verdict    {}", describe_verdict(report));
     match &report.violation {
-        Some(violation) if report.verdict == Verdict::Stuck => {
+        Some(violation) if report.verdict() == Verdict::Stuck => {
             if let Some(timed_out) = timed_out(report) {
                 line!(out, "Timed out  {timed_out}");
             }
@@ -284,20 +275,24 @@ pub(crate) fn accepted(report: &RunReport) -> impl Iterator<Item = String> {
 
 /// Whether the run failed only because it missed expectations, which `report.unmet` lists.
 fn fails_by_expectation(report: &RunReport) -> bool {
-    let check = report.violation.as_ref().map(|violation| &*violation.check);
-    matches!(check, Some(EXPECTATION | NOT_EXERCISED)) && unmet(report).next().is_some()
+    (report.violates(CheckKind::Expectation) || report.violates(CheckKind::NotExercised))
+        && unmet(report).next().is_some()
 }
 
 /// Describes the parts of the scenario that the run did not exercise.
 fn notes(report: &RunReport) -> impl Iterator<Item = &String> {
     let checks = report.checks.iter();
-    let notes = checks.filter(|check| check.name == NOT_EXERCISED && check.ok);
+    let notes = checks.filter(|check| check.name.kind == CheckKind::NotExercised && check.ok);
     notes.map(|check| &check.detail)
 }
 
 /// Returns the last lines that a failed program printed.
 fn failed_program_output(report: &RunReport) -> Vec<&TimelineEntry> {
-    let Some(violation) = report.violation.as_ref().filter(|v| v.check == PROGRAM) else {
+    let Some(violation) = report
+        .violation
+        .as_ref()
+        .filter(|_| report.violates(CheckKind::Program))
+    else {
         return Vec::new();
     };
     let name = failed_process(report);
@@ -385,18 +380,15 @@ fn unmet(report: &RunReport) -> impl Iterator<Item = &String> {
 
 /// Returns the text of the `Verdict` line, including whether the scenario expects that verdict.
 fn describe_verdict(report: &RunReport) -> String {
-    let liveness = report.checks.iter().find(|check| check.name == "liveness");
+    let liveness = report.check(CheckKind::Liveness);
     let unchecked_liveness =
-        liveness.filter(|check| report.verdict == Verdict::Pass && check.examined == 0);
-    let is_program_failure =
-        (report.violation.as_ref()).is_some_and(|violation| violation.check == PROGRAM);
+        liveness.filter(|check| report.verdict() == Verdict::Pass && check.examined == 0);
+    let is_program_failure = report.violates(CheckKind::Program);
     let is_vacant = cause(report).code == "vacant";
-    let is_recording_incomplete =
-        (report.violation.as_ref()).is_some_and(|violation| violation.check == RECORD);
     if fails_by_expectation(report) {
         return "FAIL: the run is not what this scenario expects".to_string();
     }
-    let headline = match report.verdict {
+    let headline = match report.verdict() {
         Verdict::Crashed if failed_check_command(report).is_some() => {
             "FAIL: a check command failed"
         }
@@ -410,26 +402,18 @@ fn describe_verdict(report: &RunReport) -> String {
         Verdict::Stuck => "STUCK: the run did not finish",
         Verdict::Diverged => "DIVERGED: the same seed produced a different run",
         Verdict::Crashed => "CRASHED: the system under test panicked",
-        Verdict::Undecided if is_recording_incomplete => {
+        Verdict::Undecided if report.violates(CheckKind::Record) => {
             "undecided: the recorded part passed, and the rest was not checked"
         }
-        Verdict::Undecided
-            if report
-                .cause()
-                .is_some_and(|it| it.code == "machine-problem") =>
-        {
+        Verdict::Undecided if report.machine_problem().is_some() => {
             "undecided: a problem of this machine stopped the run"
         }
-        Verdict::Undecided
-            if (report.violation.as_ref()).is_some_and(|violation| {
-                violation.check == zabsim_types::internal::run::LIMITATION
-            }) =>
-        {
+        Verdict::Undecided if report.violates(CheckKind::Limitation) => {
             "undecided: a limitation of zabsim stopped the run"
         }
         Verdict::Undecided => "undecided: a check reached its effort limit",
     };
-    let mut text = if report.as_expected && report.verdict != Verdict::Pass {
+    let mut text = if report.as_expected() && report.verdict() != Verdict::Pass {
         format!("{headline} (as this scenario expects)")
     } else if unmet(report).next().is_some() {
         format!("{headline}; but that is not what this scenario expects")
@@ -470,103 +454,112 @@ pub(crate) mod tests {
     /// Returns the report of a failed run with 60 timeline entries, one skipped fault and one
     /// untriggered fault.
     pub(crate) fn report() -> RunReport {
-        RunReport {
-            schema: RUN_SCHEMA,
-            version: "0.1.0".into(),
-            scenario: "leader-crash".into(),
-            about: "The leader dies.".into(),
-            seed: "0x0000000000000007".into(),
-            verdict: Verdict::Fail,
-            as_expected: false,
-            unmet: vec!["the verdict is fail, expected pass".into()],
-            trace_hash: "00000000deadbeef".into(),
-            events: 1_234_567,
-            virtual_ms: 31_250,
-            wall_ms: 20.0,
-            checks_share: 0.25,
-            history_share: 0.05,
-            servers: 3,
-            clients: 1,
-            client_ops: ClientOps {
-                ok: 1_000,
-                failed: 3,
-                unknown: 1,
-            },
-            elections: 2,
-            faults: vec![FaultRecord {
-                at_ms: 5_000,
-                kind: "crash".into(),
-                what: "s3 (leader)".into(),
-            }],
-            refused: vec![RefusalRecord {
-                at_ms: 5_500,
-                fault: "too much".into(),
-                kind: "wipe".into(),
-                reason: "s1: would leave no quorum".into(),
-                generated: false,
-            }],
-            untriggered: vec!["late".into()],
-            reached: vec![Reached {
-                mark: "sync-snap".into(),
-                count: 2,
-            }],
-            timeline: (0..60)
-                .map(|i| {
-                    TimelineEntry::from_stored_text(
-                        Time::from_ms(i * 500),
-                        "s1".into(),
-                        match i % 6 {
-                            0 => Topic::Fault,
-                            1 => Topic::Leader,
-                            _ => Topic::Recovery,
-                        },
-                        format!("event {i}"),
-                    )
-                })
-                .collect(),
-            checks: vec![
-                CheckReport {
-                    name: "agreement".into(),
-                    ok: false,
-                    examined: 12,
-                    detail: "s1 and s2 differ".into(),
-                    cause: None,
-                },
-                CheckReport {
-                    name: "multi-atomicity".into(),
-                    ok: true,
-                    examined: 0,
-                    detail: String::new(),
-                    cause: None,
-                },
-            ]
-            .into_iter()
-            .chain((1..=12).map(|n| CheckReport {
-                name: format!("check-{n}"),
-                ok: true,
-                examined: n * 1_000,
-                detail: "things".into(),
+        let mut report = RunReport::default();
+        report.schema = RUN_SCHEMA;
+        report.version = "0.1.0".into();
+        report.scenario = "leader-crash".into();
+        report.about = "The leader dies.".into();
+        report.seed = "0x0000000000000007".into();
+        report.unmet = vec!["the verdict is fail, expected pass".into()];
+        report.trace_hash = "00000000deadbeef".into();
+        report.events = 1_234_567;
+        report.virtual_ms = 31_250;
+        report.wall_ms = 20.0;
+        report.checks_share = 0.25;
+        report.history_share = 0.05;
+        report.servers = 3;
+        report.clients = 1;
+        report.client_ops = ClientOps {
+            ok: 1_000,
+            failed: 3,
+            unknown: 1,
+        };
+        report.elections = 2;
+        report.faults = vec![FaultRecord {
+            at_ms: 5_000,
+            kind: "crash".into(),
+            what: "s3 (leader)".into(),
+        }];
+        report.refused = vec![RefusalRecord {
+            at_ms: 5_500,
+            fault: "too much".into(),
+            kind: "wipe".into(),
+            reason: "s1: would leave no quorum".into(),
+            generated: false,
+        }];
+        report.untriggered = vec!["late".into()];
+        report.reached = vec![Reached {
+            mark: "sync-snap".into(),
+            count: 2,
+        }];
+        report.timeline = (0..60)
+            .map(|i| {
+                TimelineEntry::from_stored_text(
+                    Time::from_ms(i * 500),
+                    "s1".into(),
+                    match i % 6 {
+                        0 => Topic::Fault,
+                        1 => Topic::Leader,
+                        _ => Topic::Recovery,
+                    },
+                    format!("event {i}"),
+                )
+            })
+            .collect();
+        report.checks = vec![
+            CheckReport {
+                name: "agreement".into(),
+                ok: false,
+                examined: 12,
+                detail: "s1 and s2 differ".into(),
                 cause: None,
-            }))
-            .collect(),
-            violation: Some(Violation {
-                check: "agreement".into(),
-                at_ms: 6_100,
-                message: "s1 and s2 differ".into(),
-            }),
-            injected_bugs: Vec::new(),
-            reached_bugs: Vec::new(),
-            reproduce: "cargo run --release -- run leader-crash --seed 0x0000000000000007".into(),
-            inputs: None,
-            scenario_toml: String::new(),
-            about_parts: None,
-            noteworthy_checks: Vec::new(),
-            downtime: Default::default(),
-            circumstances: Default::default(),
-            accepted: Vec::new(),
-            scenario_file: None,
-            inferred_cause: None,
-        }
+            },
+            CheckReport {
+                name: "multi-atomicity".into(),
+                ok: true,
+                examined: 0,
+                detail: String::new(),
+                cause: None,
+            },
+        ]
+        .into_iter()
+        .chain((1..=12).map(|n| CheckReport {
+            name: format!("check-{n}").into(),
+            ok: true,
+            examined: n * 1_000,
+            detail: "things".into(),
+            cause: None,
+        }))
+        .collect();
+        report.violation = Some(RunViolation {
+            check: "agreement".into(),
+            at_ms: 6_100,
+            message: "s1 and s2 differ".into(),
+        });
+        report.reproduce =
+            "cargo run --release -- run leader-crash --seed 0x0000000000000007".into();
+        load_with_verdict(&mut report, Verdict::Fail, false);
+        report
+    }
+
+    /// Returns [`report`] with this verdict, and without its timeline and checks.
+    pub(crate) fn without_events(verdict: Verdict) -> RunReport {
+        let mut report = report();
+        load_with_verdict(&mut report, verdict, false);
+        report.timeline.clear();
+        report.checks.clear();
+        report.violation.take_if(|_| verdict == Verdict::Pass);
+        report
+    }
+
+    /// Replaces `report` as if it had been saved with this verdict.
+    pub(crate) fn load_with_verdict(report: &mut RunReport, verdict: Verdict, as_expected: bool) {
+        let timeline = std::mem::take(&mut report.timeline);
+        let mut stored = serde_json::json!(report);
+        stored["verdict"] = serde_json::json!(verdict);
+        stored["as_expected"] = as_expected.into();
+        *report = serde_json::from_value(stored).unwrap();
+        report.timeline = timeline;
     }
 
     #[test]

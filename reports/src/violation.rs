@@ -6,7 +6,8 @@ use crate::stored;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::facts::{Facts, facts_of};
-use zabsim_types::internal::run::{RunReport, Topic, Verdict, Violation};
+use zabsim_types::internal::run::CheckKind;
+use zabsim_types::internal::run::{RunReport, RunViolation, Topic, Verdict};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::timeline::TimelineEvent;
 
@@ -22,7 +23,7 @@ pub fn facts(report: &RunReport) -> Facts {
 }
 
 /// Describes the run's violation in a sentence.
-pub(crate) fn sentence(report: &RunReport, violation: &Violation) -> String {
+pub(crate) fn sentence(report: &RunReport, violation: &RunViolation) -> String {
     let summary = cause(report).presentation().summary;
     summary.unwrap_or_else(|| simplify(&violation.message))
 }
@@ -41,8 +42,8 @@ pub(crate) fn failed_process(report: &RunReport) -> Option<String> {
 /// Returns the name of the violated property, if the run failed because a check command did.
 pub fn failed_check_command(report: &RunReport) -> Option<&str> {
     let mut failed = report.checks.iter().filter(|it| !it.ok);
-    let check = failed.find(|it| it.name.starts_with("check:"))?;
-    (report.verdict == Verdict::Crashed).then_some(&check.name)
+    let check = failed.find(|check| check.name.kind == CheckKind::Command)?;
+    (report.verdict() == Verdict::Crashed).then_some(&check.name)
 }
 
 /// Returns the lines that explain a stuck run.
@@ -73,9 +74,10 @@ pub(crate) fn format_message(message: &str) -> String {
 }
 
 /// Describes a violation in one line.
-pub fn in_words(violation: &Violation) -> String {
+pub fn in_words(violation: &RunViolation) -> String {
     let message = &violation.message;
-    match violation.check == "liveness" && stored::stuck::has_stored_wording(message) {
+    match violation.check.kind == CheckKind::Liveness && stored::stuck::has_stored_wording(message)
+    {
         true => stored::stuck::waits(message).join(CLAUSE_SEPARATOR),
         false => format_message(message),
     }
@@ -84,7 +86,7 @@ pub fn in_words(violation: &Violation) -> String {
 /// Describes in one line why a run did not meet its expectations.
 pub fn reason(report: &RunReport) -> String {
     match &report.violation {
-        Some(violation) if report.verdict == Verdict::Stuck => {
+        Some(violation) if report.verdict() == Verdict::Stuck => {
             let cause = cause(report);
             let waiting = cause.presentation().waiting;
             let Some(first) = waiting
@@ -117,7 +119,7 @@ mod tests {
     #[test]
     fn a_stuck_run_is_summarized_in_one_line() {
         let mut report = crate::text::tests::report();
-        report.verdict = Verdict::Stuck;
+        crate::text::tests::load_with_verdict(&mut report, Verdict::Stuck, false);
         let violation = report.violation.as_mut().expect("a violation");
         violation.message = "c5 has not come to its end since the world healed at 20.000s: it has waited to hold /l since 8.547s; \
                              c1 has had it since 7.295s; it is connected to s3; c6 has not come to its end since the world healed at 20.000s: \
@@ -139,15 +141,15 @@ mod tests {
     #[test]
     fn a_stuck_run_reports_its_timeout() {
         let mut report = crate::text::tests::report();
-        report.verdict = Verdict::Stuck;
+        crate::text::tests::load_with_verdict(&mut report, Verdict::Stuck, false);
         report.timeline = vec![TimelineEntry::new(
             Time::from_ms(20_000),
             String::new(),
             Topic::Phase,
             &TimelineEvent::FaultsEnded,
         )];
-        report.violation = Some(Violation {
-            check: "liveness".to_string(),
+        report.violation = Some(RunViolation {
+            check: "liveness".into(),
             at_ms: 65_000,
             message: "c5 has not come to its end since the world healed at 20.000s".to_string(),
         });

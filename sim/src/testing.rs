@@ -20,7 +20,7 @@
 //! | `ZABSIM_FOR=8h` | Search for that much wall-clock time |
 //! | `ZABSIM_VERIFY=7` | Run variations of that seed's saved failure; select only its test |
 //!
-//! A search uses all CPUs, continues after a failure, and reports each distinct failure once. With
+//! A search uses all CPUs, continues after a failure, and groups similar failures. With
 //! `ZABSIM_FOR`, a test with random faults is guided like a campaign, unless its seeds have an end.
 //! The command of a guided failure also sets `ZABSIM_BRANCH`.
 //!

@@ -8,6 +8,7 @@ use super::nodes::add_call;
 use super::run::{Run, is_failure};
 use super::subjects::Subject;
 use std::collections::BTreeSet;
+use zabsim_types::internal::run::CheckKind;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 
 /// The maximum numbers of listed requests, lines and power losses.
@@ -32,7 +33,7 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     }
     let has_peers = |it: &Subject<'_>| !run.hosts[it.host].links.is_empty();
     // A program can keep failing on a damaged file long after the loss.
-    let has_failed = run.violation.check == crate::text::PROGRAM;
+    let has_failed = run.violation.check.kind == CheckKind::Program;
     if run.is_about_data() || has_failed || subjects.first().is_some_and(has_peers) {
         add_power_losses(run, subjects, facts);
     }

@@ -10,11 +10,11 @@ use super::run::{Run, distance, is_failure, program_lane};
 use super::subjects::Subject;
 use crate::fault_names::named;
 use crate::hosts::focus::AFTERMATH_US;
-use crate::text::PROGRAM;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
 use zabsim_types::internal::committed_log::TxnKind;
+use zabsim_types::internal::run::CheckKind;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::recording::Lane;
@@ -265,7 +265,9 @@ fn add_refusal(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
 fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     // If the violation is this program's failure, `explain` already prints the output.
     let process = run.cause.context.get("process");
-    if run.violation.check == PROGRAM && process.is_some_and(|name| name == subject.name) {
+    if run.violation.check.kind == CheckKind::Program
+        && process.is_some_and(|name| name == subject.name)
+    {
         return;
     }
     // The output after a lost item is about other items.

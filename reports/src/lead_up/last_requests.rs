@@ -7,14 +7,15 @@ use super::host_events::add_fault;
 use super::nodes::{add_call, last_request};
 use super::run::Run;
 use super::subjects::Subject;
-use crate::text::PROGRAM;
+use zabsim_types::internal::run::CheckKind;
 
 /// The maximum number of requests that are listed for a program.
 const CALLS_MAX: usize = 3;
 
 /// Adds the last requests of the first subject, unless the violation is a missed deadline.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
-    let is_reported = run.violation.check == PROGRAM || run.cause.code == "forbidden-line";
+    let is_reported =
+        run.violation.check.kind == CheckKind::Program || run.cause.code == "forbidden-line";
     let Some(subject) = subjects.first().filter(|_| is_reported) else {
         return;
     };

@@ -25,7 +25,7 @@ pub use calls::ClientHistory;
 
 use facts::Facts;
 use run::Run;
-use zabsim_types::internal::run::{RunReport, Violation};
+use zabsim_types::internal::run::{RunReport, RunViolation};
 use zabsim_types::recording::{FaultSpan, Recording};
 
 /// The facts that led up to a violation.
@@ -41,7 +41,7 @@ pub(crate) struct LeadUp {
 /// Selects the facts that led up to `violation`.
 pub(crate) fn lead_up(
     report: &RunReport,
-    violation: &Violation,
+    violation: &RunViolation,
     recording: &Recording,
     history: ClientHistory<'_>,
 ) -> LeadUp {

@@ -7,7 +7,8 @@ use crate::violation::{cause, failed_check_command};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::committed_log::TxnKind;
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Verdict, Violation};
+use zabsim_types::internal::run::CheckKind;
+use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Verdict};
 use zabsim_types::presentation::Presentation;
 use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
 use zabsim_types::timeline::TimelineEvent;
@@ -29,7 +30,7 @@ const OVERDUE_CODES: [&str; 8] = [
 /// A failed run up to its violation.
 pub(super) struct Run<'a> {
     pub(super) report: &'a RunReport,
-    pub(super) violation: &'a Violation,
+    pub(super) violation: &'a RunViolation,
     pub(super) recording: &'a Recording,
     pub(super) history: ClientHistory<'a>,
     /// The violation's code and fields.
@@ -57,7 +58,7 @@ impl<'a> Run<'a> {
     /// Indexes the run of `report`, which failed with `violation`.
     pub(super) fn new(
         report: &'a RunReport,
-        violation: &'a Violation,
+        violation: &'a RunViolation,
         recording: &'a Recording,
         history: ClientHistory<'a>,
     ) -> Run<'a> {
@@ -112,7 +113,7 @@ impl<'a> Run<'a> {
 
     /// Whether the violation is that something did not happen in time.
     pub(super) fn is_overdue(&self) -> bool {
-        self.report.verdict == Verdict::Stuck
+        self.report.verdict() == Verdict::Stuck
             || self.cause.last_progress().is_some()
             || OVERDUE_CODES.contains(&self.cause.code.as_str())
     }
@@ -135,7 +136,7 @@ impl<'a> Run<'a> {
     /// Whether the violation is about data, which any host may have lost long before.
     pub(super) fn is_about_data(&self) -> bool {
         self.has_lost_item()
-            || self.violation.check.starts_with("history:")
+            || self.violation.check.kind == CheckKind::History
             || failed_check_command(self.report).is_some()
     }
 

@@ -95,7 +95,7 @@ fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
     hosts.extend(all().filter(|host| creators.contains(&programs[*host].name)));
     if hosts.is_empty() {
         // The check of a program's property is named `property:program`.
-        let program = run.violation.check.split(':').nth(1);
+        let program = run.violation.check.subject();
         let is_checked = |name: &str| match program {
             Some(program) => without_copy_number(name) == program,
             None => run.is_overdue(),

@@ -5,7 +5,7 @@ use super::run::program_lane;
 use super::{ClientHistory, lead_up};
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Violation};
+use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
 use zabsim_types::recording::{Connection, FaultSpan, Lane, Life, Liveness, ProgramLane};
 use zabsim_types::recording::{Recording, RoleChange, Znode};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
@@ -52,11 +52,7 @@ struct Run {
 impl Run {
     fn new() -> Run {
         let mut run = Run {
-            report: RunReport {
-                timeline: Vec::new(),
-                checks: Vec::new(),
-                ..crate::text::tests::report()
-            },
+            report: crate::text::tests::without_events(Verdict::Fail),
             recording: Recording {
                 end: Time::from_ms(100_000),
                 ..Recording::default()
@@ -164,7 +160,7 @@ impl Run {
     /// Ends the run with a violation, and returns the explanation's lines without indentation.
     /// The violation's message has names that must not affect the selection.
     fn fail(&mut self, at_ms: u64, cause: Cause) -> Vec<String> {
-        let violation = Violation {
+        let violation = RunViolation {
             check: "check".into(),
             at_ms,
             message: "app-1 s1 /lock ⟨1,1⟩".into(),

@@ -193,7 +193,7 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     });
     // For a stuck run, include the explanation and each waiting client.
     let stuck = report.violation.as_ref();
-    let stuck = stuck.filter(|_| report.verdict == Verdict::Stuck);
+    let stuck = stuck.filter(|_| report.verdict() == Verdict::Stuck);
     let waits = stuck.map_or_else(Vec::new, |stuck| waits(report, &stuck.message));
     let waiting = cause(report).presentation().waiting.into_iter();
     let waiting = waiting.map(|client| json!([client.who, client.since, client.what]));
@@ -207,8 +207,8 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
         "planted": injected,
         "seed": seed(&report.seed),
         "version": report.version,
-        "verdict": report.verdict,
-        "as_expected": report.as_expected,
+        "verdict": report.verdict(),
+        "as_expected": report.as_expected(),
         "unmet": report.unmet,
         "trace_hash": report.trace_hash,
         "events": report.events,

@@ -11,12 +11,9 @@ fn lines(
     detail: Detail<'_>,
     violation: Option<&Violation>,
 ) -> Vec<String> {
-    let mut report = RunReport {
-        timeline: timeline.to_vec(),
-        violation: violation.cloned(),
-        clients: 6,
-        ..crate::text::tests::report()
-    };
+    let mut report = crate::text::tests::report();
+    (report.timeline, report.clients) = (timeline.to_vec(), 6);
+    report.violation = violation.cloned().map(Into::into);
     crate::stored::upgrade(&mut report);
     super::lines(&report, detail, true)
 }
@@ -96,12 +93,8 @@ fn a_line_for_many_clients_still_identifies_them() {
         let what = "loses its session to expiry; 0x1";
         let entries = who.iter();
         let entries = entries.map(|n| entry(*n, &format!("c{n}"), Topic::Expiry, what));
-        let report = RunReport {
-            timeline: entries.collect(),
-            violation: None,
-            clients,
-            ..crate::text::tests::report()
-        };
+        let mut report = crate::text::tests::report();
+        (report.timeline, report.violation, report.clients) = (entries.collect(), None, clients);
         let line = super::lines(&report, Detail::Short, true).remove(0);
         line.split_once("s  ")
             .expect("the line starts with a time")

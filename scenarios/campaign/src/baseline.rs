@@ -102,7 +102,7 @@ impl Baseline {
     fn add(&mut self, failure: Failure, other_symptoms: &[String], saved: &SavedRuns) {
         let line = FailureRecord {
             fingerprint: failure.fingerprint.clone(),
-            check: failure.check.clone(),
+            check: failure.check.clone().into(),
             shape: failure.shape.clone(),
             phase: failure.phase.clone(),
             message: failure.message.clone(),

@@ -22,7 +22,7 @@ pub(super) fn record(
     let report = &finished.report;
     let mut record = RunRecord {
         seed: result.seed,
-        verdict: report.verdict.word().into(),
+        verdict: report.verdict().word().into(),
         hash: report.trace_hash.clone(),
         events: report.events,
         virtual_ms: report.virtual_ms,
@@ -36,7 +36,7 @@ pub(super) fn record(
             (record.verdict, record.skip) = (SKIPPED.into(), Some(shortened(&skip.reason)));
             return record;
         }
-        Outcome::Failed(it) if !report.as_expected => Some(violation(it, finished)),
+        Outcome::Failed(it) if !report.as_expected() => Some(violation(it, finished)),
         Outcome::Failed(it) => {
             record.verdict = Verdict::Fail.word().into();
             Some(FailureRecord::new(

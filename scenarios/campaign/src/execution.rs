@@ -138,7 +138,7 @@ impl Campaign {
     /// Returns `None` if the run has not failed.
     fn describe_failure(&self, record: &RunRecord, dir: &Path) -> Option<NewFailure> {
         let failure = record.failure.as_ref()?;
-        let check = failure.property.as_ref().unwrap_or(&failure.check);
+        let check = failure.property.as_deref().unwrap_or(&failure.check);
         let mut summary = format!("{check}: {}", failure.message);
         // The new failure may be one of these.
         summary.extend(

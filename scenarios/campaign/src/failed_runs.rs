@@ -203,7 +203,7 @@ impl FailedRuns {
             let (saved, minimal, is_minimal) = group.representative().files(campaign_dir);
             Failure {
                 fingerprint: failure.fingerprint,
-                check: failure.check,
+                check: failure.check.into(),
                 shape: failure.shape,
                 phase: failure.phase,
                 verdict,

@@ -168,7 +168,7 @@ impl State {
         let catch = Catch {
             seed: line.seed,
             after: offset + 1,
-            check: failure.check.clone(),
+            check: failure.check.to_string(),
             verdict: line.verdict.clone(),
             events: line.events,
         };
@@ -213,7 +213,7 @@ mod tests {
 
     fn line(seed: u64, verdict: &str) -> RunRecord {
         let failure = FailureRecord {
-            check: format!("check-{}", seed % 2),
+            check: format!("check-{}", seed % 2).into(),
             ..FailureRecord::default()
         };
         RunRecord {

@@ -15,3 +15,4 @@ pub use crate::resume::stored_scenarios;
 pub use crate::run_metrics::{Metrics, measure};
 pub use crate::search::engine::{remove_passed_search, search_campaign};
 pub use crate::spec::parse_scenario;
+pub use crate::worker::serve_sharing;

@@ -15,6 +15,7 @@ use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::downtime::Downtime;
 use zabsim_types::internal::insights::PropertyStatus;
+use zabsim_types::internal::run::CheckId;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// The subdirectory with the scenarios of derived runs that failed or had a new warning.
@@ -110,7 +111,7 @@ pub struct FailureRecord {
     /// The fingerprint ID, which is equal for failures of the same kind.
     pub fingerprint: String,
     /// The name of the check that failed.
-    pub check: String,
+    pub check: CheckId,
     /// The code and fields of the violation. Before schema 3, the message without names and
     /// numbers.
     pub shape: String,
@@ -155,7 +156,7 @@ impl FailureRecord {
         FailureRecord {
             fingerprint: fingerprint.id(),
             phase: fingerprint.phase.word().into(),
-            check: fingerprint.check,
+            check: fingerprint.check.into(),
             shape: fingerprint.shape,
             ..self
         }
@@ -163,7 +164,7 @@ impl FailureRecord {
 
     pub(super) fn symptoms(&self) -> Symptoms<'_> {
         let fingerprint = Fingerprint {
-            check: self.check.clone(),
+            check: self.check.to_string(),
             shape: self.shape.clone(),
             phase: EnsemblePhase::from_word(&self.phase),
         };

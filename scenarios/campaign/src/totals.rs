@@ -397,7 +397,7 @@ mod tests {
     fn failed_run(seed: u64, events: u64, fingerprint: &str) -> RunRecord {
         let failure = FailureRecord {
             fingerprint: fingerprint.to_string(),
-            check: "agreement".to_string(),
+            check: "agreement".into(),
             shape: "s differs".to_string(),
             phase: "broadcast".to_string(),
             message: format!("of seed {seed}"),

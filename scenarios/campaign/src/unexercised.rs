@@ -18,6 +18,7 @@ use zabsim_types::campaign::{FailedRun, Failure};
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::internal::run::Verdict;
+use zabsim_types::internal::run::{CheckId, CheckKind};
 
 /// Maximum number of failures, and of warnings, reported for one scenario.
 const REPORTED_MAX: usize = 20;
@@ -145,7 +146,10 @@ impl ScenarioRuns {
         let is_undecided = !has_report || run.verdict == Verdict::Undecided.word();
         self.checked += 1;
         self.wasted += u64::from(run.failure.as_ref().is_some_and(|it| {
-            it.at_startup || lacks_service || is_undecided || it.check == NOT_EXERCISED
+            it.at_startup
+                || lacks_service
+                || is_undecided
+                || it.check.kind == CheckKind::NotExercised
         }));
         let gaps = run.missed.iter().flat_map(|at| self.subjects.gaps.get(*at));
         let account = has_report.then(|| Account::of_gaps(gaps.cloned().collect()));
@@ -205,7 +209,7 @@ impl ScenarioRuns {
         let mut gaps = gaps.filter(|gap| PROPERTY_GAPS.contains(&&*gap.cause.code));
         let first = gaps.clone().find(|gap| {
             let property = gap.cause.fields.get("property");
-            property.is_none_or(|it| it.starts_with("history:"))
+            property.is_none_or(|name| CheckId::from(&**name).kind == CheckKind::History)
         })?;
         let has_missed_all = gaps.all(|gap| summary.account.gaps().contains(gap));
         (summary.outcome == SetOutcome::Failed && has_missed_all).then_some(first)

@@ -220,7 +220,7 @@ fn each_test_has_its_own_verdict_while_a_client_stays_connected() {
         },
     );
     let ((), finished) = run.expect("the ensemble starts");
-    assert_eq!(finished.report.verdict.word(), "fail");
+    assert_eq!(finished.report.verdict().word(), "fail");
 }
 
 /// The injected bug makes servers ignore the version in `setData`.
@@ -313,7 +313,7 @@ fn external_clients_can_be_cut_off_delayed_and_stalled() {
         },
     );
     let ((), finished) = run.expect("the ensemble starts");
-    assert_eq!(finished.report.verdict.word(), "pass");
+    assert_eq!(finished.report.verdict().word(), "pass");
 }
 
 #[test]

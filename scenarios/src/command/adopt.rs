@@ -220,7 +220,7 @@ fn name_is_taken(target: &Path) -> String {
 /// because the run may abort its process.
 fn attempt(scenario: &Scenario, seed: u64, output: &Output<'_>) -> Result<Attempt, String> {
     if !output.is_binary {
-        return Ok(Threads(1).attempt(0, scenario, seed, None));
+        return Ok(Threads(1, Default::default()).attempt(0, scenario, seed, None));
     }
     let stop = Stop::on_signals()?;
     let shrink_runs = ShrinkRuns::with_workers(1, address_space_mib(), &stop);

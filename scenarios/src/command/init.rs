@@ -16,8 +16,8 @@ use starter::{COPIES, DURATION};
 use std::path::{Path, PathBuf};
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
+use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::recovery::Basis;
-use zabsim_simulator::internal::{ProgramSpec, machine};
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::quoted;
 
@@ -164,7 +164,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     // The trial has the templates inline, but the scenario only names them.
     finished.generated.programs[0].host.files.clear();
     warn_of_credentials(&finished.generated, &file, output);
-    if finished.report.verdict == Verdict::Pass {
+    if finished.report.verdict() == Verdict::Pass {
         output.print(&format!(
             "Next       review it, then: zabsim run {file} --seeds 1..20\n"
         ));
@@ -175,7 +175,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
              {{here}}/FILE for local files in {file}; see its output with: zabsim run {file} -v"
         ));
     }
-    Ok(finished.report.verdict.exit_code())
+    Ok(finished.report.verdict().exit_code())
 }
 
 /// Returns those of `all` files that the program read in `trial`. Runs are deterministic, so the
@@ -211,7 +211,7 @@ fn run_trial(name: &str, program: &str, files: &[Configuration]) -> Result<Finis
         ..RunSettings::default()
     };
     let finished = run_as(&trial, name, 1, settings);
-    match machine::problem_of(&finished.report) {
+    match finished.report.machine_problem() {
         Some(problem) => Err(problem.into()),
         None => Ok(finished),
     }

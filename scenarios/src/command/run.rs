@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use zabsim_driver::internal::{Outcome, Purpose, Reason, Selection};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_reports::internal::{Detail, overwrite_error, render};
+use zabsim_runner::internal::run::leak_confirmation::confirmed_leaks;
 use zabsim_runner::internal::run::shell_word;
 use zabsim_runner::internal::saving::{Kept, save};
 use zabsim_simulator::internal::account::Conclusion;
@@ -161,7 +162,7 @@ fn run_one(
         Some(file) => account_file::append(&result, file).map(|()| Conclusion::default())?,
         None => result.with_remarks(test.checklist.conclude_account(&finished, &result.account)),
     };
-    let leaks = test.leaks.warnings(scenario, &finished);
+    let leaks = confirmed_leaks(&test.extra_runs, scenario, &finished);
     warnings.extend(leaks.into_iter().map(|it| it.message));
     if arguments.json {
         output.print_json(&json(&finished)?);
@@ -178,7 +179,7 @@ fn run_one(
         if let Some(node) = unchecked_lock(&finished.report, &finished.history)
             && scenario.workloads.is_empty()
             && !declares_claims(&scenario.programs)
-            && finished.report.verdict == Verdict::Pass
+            && finished.report.verdict() == Verdict::Pass
         {
             output.print(&format!(
                 "Unchecked  mutual exclusion on {node}, which clients compete for; add `claims` \
@@ -199,7 +200,7 @@ fn run_one(
         }
         output.print(&match &arguments.out {
             Some(dir) => saved_in(dir),
-            None if finished.report.violation.is_some() || !finished.report.as_expected => {
+            None if finished.report.violation.is_some() || !finished.report.as_expected() => {
                 "Next       rerun with --out saved, then: zabsim explain saved\n".to_string()
             }
             None => String::new(),

@@ -28,11 +28,12 @@ use zabsim_simulator::internal::PICTURE;
 use zabsim_simulator::internal::RunContext;
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::limits::{
-    Capture, Captured, HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, StepWindow,
+    Capture, Captured, HISTORY_LIMIT_VARIABLE, StepWindow,
 };
 use zabsim_simulator::internal::spec::{prepare_new_runs, prepare_replay};
 use zabsim_simulator::internal::{RecordedInputs, parse_seed, recording_of_saved_run, short_seed};
 use zabsim_support::internal::require_contained;
+use zabsim_types::internal::run::CheckKind;
 use zabsim_types::internal::run::{RUN_SCHEMA, RunReport};
 use zabsim_types::recording::Recording;
 use zabsim_types::{ProcessId, SessionId, Time, Zxid};
@@ -313,10 +314,7 @@ impl SavedRun {
         if saved.trace_hash == current.trace_hash {
             return Ok(Evidence::TraceHash);
         }
-        let is_cut_short = |report: &RunReport| {
-            let violation = report.violation.as_ref();
-            violation.is_some_and(|violation| violation.check == HISTORY_LIMIT_CHECK)
-        };
+        let is_cut_short = |report: &RunReport| report.violates(CheckKind::HistoryLimit);
         if is_cut_short(saved) || is_cut_short(current) {
             return Err(format!(
                 "the history limit ends the run at a different point now; set \
@@ -559,8 +557,7 @@ pub(super) fn recording_of(finished: &Finished) -> Result<&Recording, String> {
 pub(super) fn violated_guarantee(report: &RunReport) -> Option<&'static str> {
     let violation = report.violation.as_ref()?;
     let mut checks = zabsim_simulator::internal::checks().into_iter();
-    let violated = violation.check.split(':').next()?;
-    checks.find_map(|(name, about)| (name == violated).then_some(about))
+    checks.find_map(|(name, about)| (name == violation.check.family()).then_some(about))
 }
 
 /// The maximum number of transactions described for a violation.

@@ -6,10 +6,10 @@ use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::checkpoints::execute_on;
 use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_runner::internal::run::leak_confirmation::LeakConfirmation;
+use zabsim_runner::internal::run::leak_confirmation::confirmed_leaks;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as};
 use zabsim_runner::internal::saving;
-use zabsim_simulator::internal::{RunContext, on_one_cpu};
+use zabsim_simulator::internal::{ExtraRuns, RunContext, on_one_cpu};
 use zabsim_types::Time;
 
 /// A scenario and the settings of its runs.
@@ -19,7 +19,7 @@ pub(super) struct ScenarioTest {
     /// The library name or path that the user gave.
     pub(super) name: String,
     pub(super) checklist: Checklist,
-    pub(super) leaks: LeakConfirmation,
+    pub(super) extra_runs: ExtraRuns,
     pub(super) corpus: Option<Corpus>,
     /// The maximum number of concurrent runs.
     pub(super) threads: usize,
@@ -34,7 +34,7 @@ impl ScenarioTest {
     pub(super) fn new(scenario: Scenario, name: String, threads: usize) -> ScenarioTest {
         ScenarioTest {
             checklist: Checklist::of(&scenario),
-            leaks: LeakConfirmation::default(),
+            extra_runs: ExtraRuns::default(),
             scenario,
             name,
             corpus: None,
@@ -68,7 +68,8 @@ impl ScenarioTest {
         })
     }
 
-    fn run(&self, seed: u64, record: bool, context: RunContext) -> Finished {
+    fn run(&self, seed: u64, record: bool, mut context: RunContext) -> Finished {
+        context.extra_runs = self.extra_runs.clone();
         let settings = RunSettings {
             context,
             keep_trace: self.keeps_trace,
@@ -99,7 +100,7 @@ impl Test for ScenarioTest {
                 .result(seed, &finished, self.hosts_report_progress);
             result
                 .warnings
-                .extend(self.leaks.warnings(&self.scenario, &finished));
+                .extend(confirmed_leaks(&self.extra_runs, &self.scenario, &finished));
             (result, finished)
         })
     }

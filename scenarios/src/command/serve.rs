@@ -17,7 +17,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 use zabsim_campaign::stop::Stop;
 use zabsim_format::internal::format::Scenario;
-use zabsim_reports::internal::{Detail, RECORD, in_words, overwrite_error, render};
+use zabsim_reports::internal::{Detail, in_words, overwrite_error, render};
 use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, shell_word};
 use zabsim_security::{Requirement, Security, Settings};
 use zabsim_serve::internal::setup::{self, Overrides, Setup};
@@ -28,8 +28,9 @@ use zabsim_serve::{RECORD_BYTES_MAX, Ready, tree};
 use zabsim_simulator::internal::{ExternalSettings, Live, RecordedInputs, seed_text};
 use zabsim_support::clock;
 use zabsim_types::Time;
-use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::{RunReport, Verdict, Violation};
+use zabsim_types::diagnosis;
+use zabsim_types::internal::run::{CheckKind, Class, Finding};
+use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// The default for `--out`.
 const DEFAULT_OUT_DIR: &str = "zabsim-serve";
@@ -288,7 +289,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
                         Ok(mut finished) => {
                             output.note(&format!(
                                 "checked the recorded part ({}) and saved it to {}",
-                                finished.report.verdict.word(),
+                                finished.report.verdict().word(),
                                 dir.display()
                             ));
                             mark_undecided(&mut finished.report, end);
@@ -312,7 +313,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     }
     let finished = match checked {
         Some(checked) => {
-            if finished.report.verdict == Verdict::Crashed
+            if finished.report.verdict() == Verdict::Crashed
                 && let Some(violation) = &finished.report.violation
             {
                 output.warning(&format!(
@@ -357,17 +358,14 @@ fn read_tree(
 /// Turns a pass into an undecided verdict, because only the part before `end` was checked. The
 /// saved run covers only that part and keeps its own verdict.
 fn mark_undecided(report: &mut RunReport, end: Time) {
-    if report.verdict == Verdict::Pass {
-        report.verdict = Verdict::Undecided;
-        report.as_expected = false;
-        report.violation = Some(Violation {
-            check: RECORD.to_string(),
-            at_ms: end.as_ms(),
-            message: "the recording reached its size limit, so later operations were not checked; \
-                raise the limit with --record-limit MIB"
-                .to_string(),
-        });
-        report.set_cause(Cause::new("record-full"));
+    let found = diagnosis!(
+        "record-full",
+        "the recording reached its size limit, so later operations were not checked; raise the \
+         limit with --record-limit MIB"
+    );
+    if report.verdict() == Verdict::Pass {
+        let finding = Finding::new(CheckKind::Record, Class::Incomplete, end, found);
+        report.decide(vec![finding], Verdict::Pass);
     }
 }
 

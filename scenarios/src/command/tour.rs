@@ -42,9 +42,9 @@ pub(super) fn tour(output: &mut Output<'_>) -> Result<u8, String> {
     output.print(&render_without_hints(&finished.report));
     output.print(EXPLANATION);
     output.print(NEXT_STEPS);
-    Ok(if finished.report.as_expected {
+    Ok(if finished.report.as_expected() {
         0
     } else {
-        finished.report.verdict.exit_code().max(1)
+        finished.report.verdict().exit_code().max(1)
     })
 }

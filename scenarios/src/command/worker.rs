@@ -3,8 +3,8 @@
 use super::Output;
 use std::io::BufReader;
 use std::path::PathBuf;
-use zabsim_campaign::{TestFailure, serve};
-use zabsim_simulator::internal::recovery::share_controls;
+use zabsim_campaign::TestFailure;
+use zabsim_campaign::internal::serve_sharing;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -23,13 +23,13 @@ pub(super) fn worker(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     if let Some(mib) = arguments.memory_mib {
         limit_memory(mib)?;
     }
-    arguments
-        .controls
-        .clone()
-        .into_iter()
-        .for_each(share_controls);
     let requests = BufReader::new(std::io::stdin());
-    serve(requests, output.out, &arguments.plant)?;
+    serve_sharing(
+        requests,
+        output.out,
+        &arguments.plant,
+        arguments.controls.clone(),
+    )?;
     Ok(0)
 }
 

@@ -3,7 +3,6 @@
 use super::child_process::{
     CALL_COUNT, HOLDS, NAME, PROCESS, Process, RELEASES, SERVERS, run_process, this_test,
 };
-use zabsim_simulator::internal::RunCircumstances;
 mod attachment;
 mod hosts;
 mod properties;
@@ -21,19 +20,17 @@ use zabsim_core::internal::{Session, SetupInternals, or_fail};
 use zabsim_driver::internal::Variables;
 use zabsim_driver::internal::cargo::Execution;
 use zabsim_driver::internal::cargo::{Case, TestPrograms};
-use zabsim_simulator::internal::account::check_restarts;
-use zabsim_simulator::internal::recovery::{Basis, Clients, check_recovery, run_for_comparison};
+use zabsim_simulator::internal::recovery::{Basis, Clients, run_for_comparison};
 use zabsim_simulator::internal::spec::PatternBudget;
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, RESTART_US_MIN};
 use zabsim_simulator::internal::spec::secrets::Secrets;
 use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{
-    COPIES_MAX, ClaimSpec, Lapse, ProgramRun, ProgramSpec, RunContext, RunOptions, RunOutcome,
-    ambient, check_properties, check_required_holders, validate_host_targets, validate_programs,
+    COPIES_MAX, ClaimSpec, ExtraRuns, Lapse, ProgramRun, ProgramSpec, Requirements, RunContext,
+    RunOptions, RunOutcome, ambient, conclude, validate_host_targets, validate_programs,
 };
 use zabsim_types::Time;
 use zabsim_types::internal::circumstances::Acceptance;
-use zabsim_types::internal::run::Verdict;
 
 /// Starts configuring a test of unmodified programs.
 ///
@@ -70,6 +67,7 @@ impl Setup {
             seeds: (1..=100).collect(),
             is_strict: false,
             accepted: Vec::new(),
+            extra_runs: ExtraRuns::default(),
         }
     }
 }
@@ -84,6 +82,7 @@ pub struct Programs {
     setup: Setup,
     specs: Vec<ProgramSpec>,
     accepted: Vec<Acceptance>,
+    extra_runs: ExtraRuns,
     /// Tracks the total size of this test's regular expressions, which is limited.
     patterns: PatternBudget,
     seeds: Vec<u64>,
@@ -398,6 +397,7 @@ impl Programs {
         let servers = plan.ensemble.real_servers.as_ref();
         context.secrets = Some(Secrets::default().into_mask(&self.specs, servers));
         context.accepted.clone_from(&self.accepted);
+        context.extra_runs = self.extra_runs.clone();
         let options = RunOptions {
             context,
             ..RunOptions::default()
@@ -411,13 +411,14 @@ impl Programs {
         let clients = (Vec::new(), Clients::NONE);
         let (mut outcome, comparison) =
             run_for_comparison(&plan, seed, clients, options, run, Basis::Control);
-        check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);
-        check_properties(&self.specs, &mut outcome);
-        check_required_holders(&self.specs, self.setup.0.required_holders(), &mut outcome);
-        let has_passed = outcome.report.verdict == Verdict::Pass;
-        check_recovery(comparison.filter(|_| has_passed), &mut outcome);
-        outcome.report.as_expected &= outcome.report.verdict == Verdict::Pass;
-        RunCircumstances::of_outcome(&outcome).add_to_report(&mut outcome.report);
+        let required = Requirements {
+            programs: &self.specs,
+            plan: Some(&plan),
+            held: self.setup.0.required_holders(),
+            is_strict: self.is_strict,
+            ..Requirements::default()
+        };
+        conclude(&required, comparison, &mut outcome, |_| {});
         outcome
     }
 }

@@ -150,15 +150,15 @@ fn the_manuals_example_scenarios_pass() {
 /// The manual's page on locks shows exactly the code in `lease.rs`.
 #[test]
 fn the_manuals_lease_example_matches_the_tested_code() {
-    let page = include_str!("../../../docs/guides/custom-locks.md");
+    let page = include_str!("../../../docs/guides/cargo.md");
     let shown = page
         .split("```rust\n")
-        .nth(1)
+        .nth(2)
         .and_then(|rest| rest.split("```").next());
     assert_eq!(
         shown,
         Some(include_str!("lease.rs")),
-        "copy tests/tests/acceptance/lease.rs into docs/guides/custom-locks.md"
+        "copy tests/tests/acceptance/lease.rs into docs/guides/cargo.md"
     );
 }
 

@@ -7,7 +7,7 @@
 
 use crate::cause::{Cause, PHASE};
 use crate::report::timeline::TimelineEvent;
-use crate::report::{RunReport, TimelineEntry, Topic, Verdict};
+use crate::report::{CheckId, CheckKind, RunReport, TimelineEntry, Topic, Verdict};
 use crate::text_shape;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -64,13 +64,13 @@ impl RunReport {
     /// A report that was stored before violations had codes keeps its original fingerprint, which
     /// is made from its message.
     pub fn fingerprint(&self) -> Option<Fingerprint> {
-        let violation = match self.verdict {
+        let violation = match self.verdict() {
             Verdict::Pass => return None,
             _ => self.violation.as_ref()?,
         };
         let Some(cause) = self.cause() else {
             return Some(Fingerprint {
-                check: violation.check.clone(),
+                check: violation.check.to_string(),
                 shape: text_shape::shape(&violation.check, &violation.message),
                 phase: phase_at(&self.timeline, violation.at_ms),
             });
@@ -87,7 +87,7 @@ impl Fingerprint {
         Fingerprint {
             check: check.to_string(),
             shape: cause.shape(),
-            phase: if is_applications(check, cause) {
+            phase: if cause.is_applications(&check.into()) {
                 EnsemblePhase::Unknown
             } else {
                 phase
@@ -116,11 +116,18 @@ impl Fingerprint {
         crate::cause::digest([&self.check, &self.shape, phase.word()])
     }
 
+    /// The kind of the failed check.
+    #[doc(hidden)]
+    pub fn kind(&self) -> CheckKind {
+        CheckId::from(&*self.check).kind
+    }
+
     /// Whether the failure is an application's, and is the same in each phase of the ensemble.
     #[doc(hidden)]
     pub fn ignores_phase(&self) -> bool {
         self.phase == EnsemblePhase::Unknown
-            && Cause::parse(&self.shape).is_some_and(|it| is_applications(&self.check, &it))
+            && Cause::parse(&self.shape)
+                .is_some_and(|cause| cause.is_applications(&self.check.clone().into()))
     }
 }
 
@@ -131,23 +138,6 @@ impl fmt::Display for Fingerprint {
             false => write!(f, "{} ({}): {}", self.check, self.phase.word(), self.shape),
         }
     }
-}
-
-/// Whether a violation is an application's. A program's property has the name `property:program`.
-/// Hints and inferred properties have their own codes.
-fn is_applications(check: &str, cause: &Cause) -> bool {
-    let names = [
-        "program",
-        "one-holder",
-        "no-holder",
-        "holders",
-        "fencing-tokens",
-        "assertions",
-        "sanitizers",
-    ];
-    names.contains(&check)
-        || check.contains(':')
-        || ["misuse", "not-recovered"].contains(&&*cause.code)
 }
 
 /// The ensemble's phase at `at_ms`, according to the timeline.

@@ -1,10 +1,15 @@
 //! The schema of a run's report, as in `run.json` and the output of `--json`. It is versioned, and
 //! a reader rejects versions that it does not know.
 
+mod check_id;
 pub mod circumstances;
+mod decision;
 pub mod downtime;
 pub(crate) mod stored;
 pub mod timeline;
+
+pub use check_id::{CheckId, CheckKind};
+pub use decision::{Class, Finding, MACHINE_PROBLEM, ONLY_ACCEPTED, Role};
 
 use crate::Time;
 use crate::cause::Cause;
@@ -21,10 +26,13 @@ pub const RUN_SCHEMA: u32 = 3;
 pub const LIMITATION: &str = "limitation";
 
 /// How a run ended.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     /// Every check held and everything finished.
+    #[default]
     Pass,
     /// A safety or consistency check failed.
     Fail,
@@ -64,8 +72,8 @@ impl Verdict {
     }
 }
 
-/// The result of one run.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+/// The result of one run. Only [`RunReport::decide`] sets its verdict.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct RunReport {
     /// `RUN_SCHEMA` of the writer.
     pub schema: u32,
@@ -84,10 +92,11 @@ pub struct RunReport {
     /// The injected bugs whose code path the run reached. The others cannot have had any effect.
     #[serde(rename = "consulted", default, skip_serializing_if = "Vec::is_empty")]
     pub reached_bugs: Vec<String>,
-    /// How the run ended.
-    pub verdict: Verdict,
-    /// Whether the outcome matches the scenario's expectations.
-    pub as_expected: bool,
+    verdict: Verdict,
+    as_expected: bool,
+    /// Everything that the checks have found, except for accepted violations.
+    #[serde(skip)]
+    findings: Vec<Finding>,
     /// Descriptions of the scenario's expectations that the run did not meet.
     #[serde(default)]
     pub unmet: Vec<String>,
@@ -127,7 +136,7 @@ pub struct RunReport {
     /// Each check's verdict.
     pub checks: Vec<CheckReport>,
     /// The first violation or the reason why the run is stuck, if any.
-    pub violation: Option<Violation>,
+    pub violation: Option<RunViolation>,
     /// The command that reproduces this run.
     pub reproduce: String,
     /// The number of inputs from external clients, or `None` if the run accepted none. They are
@@ -142,7 +151,7 @@ pub struct RunReport {
     pub about_parts: Option<AboutParts>,
     /// The names of the passed checks whose detail is a finding, such as a hint's warning.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub noteworthy_checks: Vec<String>,
+    pub noteworthy_checks: Vec<CheckId>,
     /// The time in which the ensemble, the claims and the services were unavailable.
     #[serde(default, skip_serializing_if = "Downtime::is_empty")]
     pub downtime: Downtime,
@@ -171,6 +180,28 @@ pub struct AboutParts {
 }
 
 impl RunReport {
+    /// Whether the run's violation belongs to a check of this kind.
+    pub fn violates(&self, kind: CheckKind) -> bool {
+        (self.violation.as_ref()).is_some_and(|violation| violation.check.kind == kind)
+    }
+
+    /// Returns the entry of the first check of this kind, if there is one.
+    pub fn check(&self, kind: CheckKind) -> Option<&CheckReport> {
+        self.checks.iter().find(|check| check.name.kind == kind)
+    }
+
+    /// Makes `detail` the noteworthy result of a check, unless that has failed or has one.
+    pub fn note(&mut self, check: CheckId, detail: &str) {
+        match self.checks.iter_mut().find(|known| known.name == check) {
+            Some(known) if !known.ok || self.noteworthy_checks.contains(&check) => return,
+            Some(known) => known.detail = detail.into(),
+            None => self
+                .checks
+                .push(CheckReport::passed(check.clone(), 1, detail)),
+        }
+        self.noteworthy_checks.push(check);
+    }
+
     /// Whether the check with this name examined anything, such as an output line or an operation.
     pub fn has_examined(&self, name: &str) -> bool {
         self.checks
@@ -178,32 +209,13 @@ impl RunReport {
             .any(|check| check.name == name && check.examined > 0)
     }
 
-    /// Records a violation that was found after the run ended, and sets the verdict.
-    pub fn record_violation(&mut self, check: &str, at: Time, message: String, verdict: Verdict) {
-        if let Some(known) = self.checks.iter_mut().find(|known| known.name == check) {
-            known.ok = false;
-            known.examined = known.examined.max(1);
-            known.detail.clone_from(&message);
-            known.cause = None;
+    /// Returns a report that has only the verdict of a released one, which its owner can set.
+    pub(crate) fn of_released(verdict: Verdict, as_expected: bool) -> RunReport {
+        RunReport {
+            verdict,
+            as_expected,
+            ..RunReport::default()
         }
-        let line = self.timeline.partition_point(|line| line.at <= at);
-        self.timeline.insert(
-            line,
-            TimelineEntry::new(
-                at,
-                String::new(),
-                Topic::Violation,
-                &TimelineEvent::Violated {
-                    check: check.into(),
-                },
-            ),
-        );
-        self.verdict = verdict;
-        self.violation = Some(Violation {
-            check: check.to_string(),
-            at_ms: at.as_ms(),
-            message,
-        });
     }
 }
 
@@ -433,8 +445,8 @@ pub enum Topic {
 /// A check's verdict.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CheckReport {
-    /// The check's name.
-    pub name: String,
+    /// The check.
+    pub name: CheckId,
     /// Whether the check found no violation.
     pub ok: bool,
     /// The number of items that the check examined. A pass with 0 proves nothing.
@@ -444,6 +456,19 @@ pub struct CheckReport {
     /// The cause of the run's violation, if this check reported it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Cause>,
+}
+
+impl CheckReport {
+    /// Returns the entry of a check that has found nothing so far.
+    pub fn passed(name: impl Into<CheckId>, examined: u64, detail: impl Into<String>) -> Self {
+        CheckReport {
+            name: name.into(),
+            ok: true,
+            examined,
+            detail: detail.into(),
+            cause: None,
+        }
+    }
 }
 
 /// Whether any check verified who held a lock or leadership. Each item is a check's name and its
@@ -471,4 +496,35 @@ pub struct Violation {
     pub at_ms: u64,
     /// A description of the observed and the allowed behavior.
     pub message: String,
+}
+
+/// The engine's form of a [`Violation`].
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct RunViolation {
+    /// The check.
+    pub check: CheckId,
+    /// When the violation was detected, in milliseconds of virtual time.
+    pub at_ms: u64,
+    /// A description of the observed and the allowed behavior.
+    pub message: String,
+}
+
+impl From<Violation> for RunViolation {
+    fn from(violation: Violation) -> RunViolation {
+        RunViolation {
+            check: violation.check.into(),
+            at_ms: violation.at_ms,
+            message: violation.message,
+        }
+    }
+}
+
+impl From<RunViolation> for Violation {
+    fn from(violation: RunViolation) -> Violation {
+        Violation {
+            check: violation.check.into(),
+            at_ms: violation.at_ms,
+            message: violation.message,
+        }
+    }
 }

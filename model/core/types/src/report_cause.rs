@@ -1,13 +1,21 @@
 //! Records the cause of a violation in a run's report, and reads it back.
 
-use crate::Time;
-use crate::cause::{Cause, Diagnosis, PHASE};
+use crate::cause::{Cause, PHASE};
 use crate::fingerprint::phase_at;
 use crate::presentation::Presentation;
-use crate::report::{CheckReport, RunReport, Verdict};
+use crate::report::{CheckId, CheckReport, RunReport, Verdict};
 
 /// Separates a check's detail from the displayed cause that follows it.
 pub(crate) const SEPARATOR: &str = "; cause: ";
+
+impl Cause {
+    /// Whether a violation of `check` with this cause is an application's. Hints and inferred
+    /// properties have their own codes.
+    #[doc(hidden)]
+    pub fn is_applications(&self, check: &CheckId) -> bool {
+        check.is_applications() || ["misuse", "not-recovered"].contains(&&*self.code)
+    }
+}
 
 impl CheckReport {
     /// The detail for display, followed by the cause without its [`Presentation`].
@@ -43,23 +51,11 @@ impl RunReport {
             Some(check) => check.cause = Some(cause),
             None => self.checks.push(CheckReport {
                 name: violation.check.clone(),
-                ok: self.verdict == Verdict::Undecided,
+                ok: self.verdict() == Verdict::Undecided,
                 examined: 0,
                 detail: violation.message.clone(),
                 cause: Some(cause),
             }),
         }
-    }
-
-    /// Like [`RunReport::record_violation`], and also records the cause.
-    pub fn record_violation_with(
-        &mut self,
-        check: &str,
-        at: Time,
-        found: Diagnosis,
-        verdict: Verdict,
-    ) {
-        self.record_violation(check, at, found.message, verdict);
-        self.set_cause(found.cause);
     }
 }

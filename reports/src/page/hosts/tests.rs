@@ -8,7 +8,7 @@ use crate::hosts::lanes::{Period, ServerCut};
 use serde_json::json;
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
 use zabsim_types::recording::{Connection, Cut, FaultSpan, Lane, ProgramLane, Recording};
 use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
@@ -37,13 +37,7 @@ impl Run {
             clients: clients.iter().map(|id| ProcessId(*id)).collect(),
         };
         Run {
-            report: RunReport {
-                verdict: Verdict::Pass,
-                violation: None,
-                timeline: Vec::new(),
-                checks: Vec::new(),
-                ..crate::text::tests::report()
-            },
+            report: crate::text::tests::without_events(Verdict::Pass),
             recording: Recording {
                 end: time(100),
                 programs: vec![program("a", &[1, 3]), program("b", &[2])],
@@ -116,8 +110,8 @@ impl Run {
 
     /// Gives the run a violation at the time `at`.
     fn fail(&mut self, at: u64, verdict: Verdict, cause: Cause) {
-        self.report.verdict = verdict;
-        self.report.violation = Some(Violation {
+        crate::text::tests::load_with_verdict(&mut self.report, verdict, false);
+        self.report.violation = Some(RunViolation {
             check: "check".into(),
             at_ms: time(at).as_ms(),
             message: String::new(),
@@ -364,6 +358,6 @@ fn only_a_stuck_run_opens_on_a_fault_that_ended_long_ago() {
     run.fault(period(40, 45));
     run.fail(90, Verdict::Stuck, Cause::new("stuck"));
     assert_eq!(run.window(), [35, 95]);
-    run.report.verdict = Verdict::Fail;
+    crate::text::tests::load_with_verdict(&mut run.report, Verdict::Fail, false);
     assert_eq!(run.window(), [0, 99]);
 }

@@ -173,7 +173,7 @@ fn run_line(mut run: RunRecord, first_subject: usize) -> RunLine {
 fn failure_line(failure: FailureRecord) -> FailureLine {
     FailureLine {
         fingerprint: failure.fingerprint,
-        check: failure.check,
+        check: failure.check.into(),
         shape: failure.shape,
         phase: failure.phase,
         message: failure.message,

@@ -95,7 +95,7 @@ pub fn analyze(
     let engine = engine::analyze(&request, on_progress)?;
     let example = &engine.example;
     Ok(Analysis {
-        violation: engine.violation.clone(),
+        violation: engine.violation.clone().into(),
         curve: engine.curve.clone(),
         example: Example {
             scenario: expect_exactly(&example.scenario),

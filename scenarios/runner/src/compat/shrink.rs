@@ -3,10 +3,10 @@
 pub(super) mod runner;
 
 pub use crate::engine::shrink::{
-    BUDGET, CAUSE_REMARK, NotShrunk, Origin, SEEDS, State, Threads, comment, header_fingerprint,
-    is_final, is_minimal, remarks,
+    BUDGET, CAUSE_REMARK, NotShrunk, Origin, SEEDS, State, comment, header_fingerprint, is_final,
+    is_minimal, remarks,
 };
-pub use runner::{Attempt, FailingRun, Runner, attempt};
+pub use runner::{Attempt, FailingRun, Runner, Threads, attempt};
 
 use crate::engine::shrink as engine;
 use engine::output_file::ExistingFile;
@@ -59,7 +59,7 @@ impl Released for Shrunk {
             scenario: self.scenario.to_engine(),
             seed: self.seed,
             fingerprint: self.fingerprint.clone(),
-            violation: self.violation.clone(),
+            violation: self.violation.clone().into(),
             origin: self.origin.clone(),
             runs: self.runs,
             situation: Default::default(),
@@ -72,7 +72,7 @@ impl Released for Shrunk {
             scenario: expect_exactly(&engine.scenario),
             seed: engine.seed,
             fingerprint: engine.fingerprint.clone(),
-            violation: engine.violation.clone(),
+            violation: engine.violation.clone().into(),
             origin: engine.origin.clone(),
             runs: engine.runs,
             state: engine.state,

@@ -12,7 +12,6 @@ mod fingerprint_tests;
 pub mod inputs;
 pub mod leak_confirmation;
 pub(crate) mod queue_duplicates;
-mod recovery;
 pub mod subjects;
 pub(crate) mod unmet_expectations;
 pub mod znodes;
@@ -23,7 +22,7 @@ pub mod fingerprint {
 }
 
 use crate::engine::version::build;
-use expectations::EXPECTATION;
+use expectations::Expectations;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::Write;
@@ -35,18 +34,17 @@ use zabsim_model::CommittedLog;
 use zabsim_model::Options;
 use zabsim_model::internal::{Start, write_history};
 use zabsim_reports::internal::{SaveError, Saved, save_with};
-use zabsim_simulator::internal::account::check_restarts;
 use zabsim_simulator::internal::recovery::{Basis, Clients, run_for_comparison};
 use zabsim_simulator::internal::seed_text;
 use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
 use zabsim_simulator::internal::{
-    ExternalSettings, Live, NOT_EXERCISED, Program, RecordedInputs, RunCircumstances, RunContext,
-    RunOptions, Runtime, Trace, machine,
+    ExternalSettings, Live, Program, RecordedInputs, Requirements, RunCircumstances, RunContext,
+    RunOptions, Runtime, Trace, conclude,
 };
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::AboutParts;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{CheckKind, RunReport, Verdict};
 use zabsim_types::recording::Recording;
 use zabsim_workloads::internal as workload;
 use znodes::znodes_after;
@@ -74,7 +72,7 @@ pub struct Finished {
     /// The data that the context's capture left out or collected.
     pub captured: Captured,
     /// The events from which the circumstances of a violation are derived.
-    pub circumstances: RunCircumstances,
+    pub circumstances: Arc<RunCircumstances>,
 }
 
 impl Finished {
@@ -89,7 +87,7 @@ impl Finished {
         {
             self.report = original.clone();
             if let Some(recording) = &mut self.recording {
-                recording.violation.clone_from(&original.violation);
+                recording.violation = original.violation.clone().map(Into::into);
             }
         }
     }
@@ -288,20 +286,19 @@ pub fn run_as(
             zabsim_simulator::internal::run_live(plan, seed, clients, options, settings, drive)
         }
     };
-    if !recovery::is_continuation(&outcome) {
-        check_restarts(&generated.programs, plan, scenario.strict, &mut outcome);
-        if machine::problem_of(&outcome.report).is_none() {
-            expectations::evaluate(scenario, resolved, &script, &mut outcome);
-        }
-    }
-    recovery::evaluate(scenario.expect.verdict, comparison, &mut outcome);
-    if recovery::is_continuation(&outcome) {
-        expectations::measure_downtime(scenario, resolved, &mut outcome);
-    }
-    let circumstances = RunCircumstances::of_outcome(&outcome);
-    outcome.evaluation = None;
+    let required = Requirements {
+        programs: &resolved.programs,
+        plan: Some(plan),
+        held: &[],
+        is_strict: scenario.strict,
+        verdict: scenario.expect.verdict,
+        measured: Vec::from_iter(scenario.expect.downtime_us.keys().map(String::as_str)),
+    };
+    let expectations = Expectations::new(scenario, resolved, &script, &outcome);
+    let circumstances = conclude(&required, comparison, &mut outcome, |outcome| {
+        expectations.check(outcome)
+    });
     let mut report = outcome.report;
-    circumstances.add_to_report(&mut report);
     let is_applications = !report.circumstances.is_empty();
     report.scenario_file = is_applications.then(|| named.into());
     report.seed = seed_text(seed);
@@ -329,18 +326,15 @@ pub fn run_as(
     };
     let mut recording = outcome.recording;
     if let Some(recording) = &mut recording {
-        recording.violation.clone_from(&report.violation);
         let znodes = |log| znodes_after(outcome.starting_tree.as_deref(), log, |_| false);
         recording.znodes = outcome.log.as_ref().map(znodes).unwrap_or_default();
     }
-    let mut violations = report.violation.iter();
-    let is_unmet_expectation =
-        violations.any(|found| [EXPECTATION, NOT_EXERCISED].contains(&&*found.check));
-    if let (Some(recording), Verdict::Fail, false) = (
-        &mut recording,
-        report.verdict,
-        is_unmet_expectation || is_applications,
-    ) {
+    let is_unmet =
+        report.violates(CheckKind::Expectation) || report.violates(CheckKind::NotExercised);
+    if let (Some(recording), Verdict::Fail) = (&mut recording, report.verdict())
+        && !is_unmet
+        && !is_applications
+    {
         let (history, log) = (&outcome.history, outcome.log.as_ref());
         contradiction::add_evidence(recording, &|out| {
             let tree = loaded.as_ref().map(|loaded| &**loaded.start.tree());
@@ -364,7 +358,7 @@ pub fn run_as(
         inputs: outcome.inputs,
         generated,
         captured: outcome.captured,
-        circumstances: Arc::unwrap_or_clone(circumstances),
+        circumstances,
     }
 }
 

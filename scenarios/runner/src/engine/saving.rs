@@ -5,8 +5,8 @@ use super::{divergence, host_files, saved_recording};
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::Error;
 use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::RunContext;
 use zabsim_simulator::internal::spec::limits::Capture;
-use zabsim_simulator::internal::{RunContext, machine};
 
 /// Executes a run of `scenario` that captures what [`save`] needs, in addition to `capture`. `run`
 /// receives whether it must keep a recording.
@@ -36,7 +36,7 @@ pub struct Kept {
 /// Saves a run from [`record`] to `dir`, with the files and stacks of its hosts.
 pub fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, String> {
     // A saved run is checked again when it is opened, and would then get a verdict.
-    if let Some(problem) = machine::problem_of(&finished.report) {
+    if let Some(problem) = finished.report.machine_problem() {
         return Err(Error::Machine(problem.into()).to_string());
     }
     saved_recording::add(finished);

@@ -11,6 +11,7 @@ use zabsim_driver::internal::{
 };
 use zabsim_format::internal::format::Scenario;
 use zabsim_reports::internal::reason;
+use zabsim_simulator::internal::ExtraRuns;
 use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::RecordedInputs;
 use zabsim_simulator::internal::verification::{
@@ -46,6 +47,7 @@ pub struct KnownFailure {
     pub original: Option<Scenario>,
     /// The decisive circumstance of the violation, if it has one.
     pub decisive: Option<String>,
+    extra_runs: ExtraRuns,
 }
 
 impl KnownFailure {
@@ -58,6 +60,7 @@ impl KnownFailure {
             may_stretch: true,
             original: None,
             decisive: None,
+            extra_runs: ExtraRuns::default(),
         }
     }
 
@@ -85,6 +88,7 @@ impl KnownFailure {
             may_stretch: true,
             original: None,
             decisive: None,
+            extra_runs: ExtraRuns::default(),
         })
     }
 
@@ -145,7 +149,8 @@ impl KnownFailure {
         worker: &Worker,
     ) -> (Outcome<FailedScenario>, Circumstances) {
         scenario.expect.verdict = Verdict::Pass;
-        let mut finished = execute_on(worker, |context| {
+        let mut finished = execute_on(worker, |mut context| {
+            context.extra_runs = self.extra_runs.clone();
             let settings = RunSettings {
                 context,
                 ..RunSettings::default()
@@ -154,7 +159,11 @@ impl KnownFailure {
         });
         // A host that skips its test or exits early shows nothing about the fix.
         let result = RunResult::of(seed, &finished.report, finished.inputs.as_ref(), false);
-        finished.report.as_expected &= matches!(result.outcome, driver::Outcome::Passed);
+        if finished.report.as_expected() && !matches!(result.outcome, driver::Outcome::Passed) {
+            finished
+                .report
+                .add_unmet("the test did not complete".into());
+        }
         let run = observed(&finished);
         let outcome = verifier.evaluate(&run, || FailedScenario {
             scenario: Scenario {

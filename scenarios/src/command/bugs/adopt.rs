@@ -200,7 +200,7 @@ fn first_exposing_run(
                 named: name.to_string(),
                 seed,
             };
-            Some((exposing, failure.violation.check))
+            Some((exposing, failure.violation.check.into()))
         }
         _ => None,
     })

@@ -70,7 +70,7 @@ pub(super) fn explain(
     let stop = output.stop()?;
     let (workers, threads) = (
         ShrinkRuns::with_workers(jobs, address_space_mib(), &stop),
-        Threads(jobs),
+        Threads(jobs, Default::default()),
     );
     // A library caller has no `zabsim` binary to spawn as a worker, and a worker would not
     // receive the relocation.

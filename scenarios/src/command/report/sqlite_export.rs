@@ -128,15 +128,15 @@ fn row_of_run(finished: &Finished) -> RunRow {
         scenario: report.scenario.clone(),
         seed: report.seed.clone(),
         source: source_of(&report.version),
-        verdict: report.verdict.word().to_string(),
-        as_expected: report.as_expected,
+        verdict: report.verdict().word().to_string(),
+        as_expected: report.as_expected(),
         trace_hash: report.trace_hash.clone(),
         events: report.events,
         virtual_ms: report.virtual_ms,
         wall_ms: report.wall_ms,
         ops: measures.ops,
         reproduce: report.reproduce.clone(),
-        violation: (report.violation.is_some() || !report.as_expected)
+        violation: (report.violation.is_some() || !report.as_expected())
             .then(|| violation_row(FailureRecord::of(report))),
         probes: probes
             .map(|reached| (reached.mark.clone(), reached.count))
@@ -200,7 +200,7 @@ fn probe_rows(
 
 fn violation_row(failure: FailureRecord) -> ViolationRow {
     ViolationRow {
-        check: failure.check,
+        check: failure.check.into(),
         fingerprint: failure.fingerprint,
         phase: failure.phase,
         message: failure.message,

@@ -48,11 +48,11 @@ pub(super) fn run_range(
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
     let mut add = |result: &RunResult, finished: &Finished| {
-        if finished.report.as_expected {
+        if finished.report.as_expected() {
             append(result, file)?;
         }
         output.print_json(&json(finished)?);
-        Ok((!finished.report.as_expected).then(|| exit_code(finished)))
+        Ok((!finished.report.as_expected()).then(|| exit_code(finished)))
     };
     let mut end = None;
     let summary = run_set(test, selection, test.options(), &mut |event| {

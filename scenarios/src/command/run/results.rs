@@ -10,9 +10,9 @@ use zabsim_types::internal::run::Verdict;
 /// Returns 0 if the run met the scenario's expectations, even an expected failure. Otherwise
 /// returns the verdict's exit code, and at least 1.
 pub(in crate::command) fn exit_code(finished: &Finished) -> u8 {
-    match finished.report.as_expected {
+    match finished.report.as_expected() {
         true => 0,
-        false => finished.report.verdict.exit_code().max(1),
+        false => finished.report.verdict().exit_code().max(1),
     }
 }
 

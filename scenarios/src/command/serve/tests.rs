@@ -68,7 +68,7 @@ fn with_server_and_control(
     test(address, control);
     is_over.store(true, Ordering::Relaxed);
     let report = run.join().expect("the server thread does not panic").report;
-    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.violation);
+    assert_eq!(report.verdict(), Verdict::Pass, "{:?}", report.violation);
     too_many.try_recv().ok()
 }
 

@@ -6,9 +6,7 @@ use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::{RunSettings, run_as};
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::ProgramKind;
-use zabsim_simulator::internal::{
-    ExternalInput, HostEvent, ProgramEnd, ProgramEvent, ProgramSpec, machine,
-};
+use zabsim_simulator::internal::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent, ProgramSpec};
 use zabsim_types::internal::run::Verdict;
 
 /// The seed of the trial. It is fixed, so that every command completes a scenario in the same way.
@@ -65,7 +63,7 @@ impl Trial {
             ..RunSettings::default()
         };
         let finished = run_as(scenario, &scenario.plan.name, SEED, settings);
-        if let Some(problem) = machine::problem_of(&finished.report) {
+        if let Some(problem) = finished.report.machine_problem() {
             return Err(problem.into());
         }
         let names = ProgramSpec::all_names(&scenario.programs);

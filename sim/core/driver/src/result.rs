@@ -5,7 +5,6 @@ use crate::symptoms::{Symptoms, fingerprint_of, other_failures, unmet};
 use std::collections::BTreeMap;
 use zabsim_engine::internal::account::{Account, Warning};
 use zabsim_engine::internal::environment::external::{ProgramEnd, RecordedInputs};
-use zabsim_engine::internal::run::machine_problem_of;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::internal::run::{RunReport, Verdict};
@@ -125,22 +124,22 @@ impl RunResult {
 }
 
 fn decide(report: &RunReport, processes: &[Process<'_>], expects_progress: bool) -> Outcome {
-    if let Some(problem) = machine_problem_of(report) {
+    if let Some(problem) = report.machine_problem() {
         return Outcome::Disturbed(problem.into());
     }
     // A scenario that expects a failure also expects the hosts' reports of it.
-    if report.as_expected && report.verdict != Verdict::Pass {
+    if report.as_expected() && report.verdict() != Verdict::Pass {
         return Outcome::Passed;
     }
     let tracebacks = Vec::from_iter(processes.iter().filter(|it| it.traceback.is_some()));
     let skip = processes.iter().find_map(|it| it.skip.as_ref());
     let skip = skip.filter(|_| tracebacks.is_empty() && has_failed_only_by_skips(report));
-    let has_violation = !report.as_expected && skip.is_none();
+    let has_violation = !report.as_expected() && skip.is_none();
     let mut others = processes.iter().filter(|it| it.skip.is_none());
     let culprit = others.find(|it| match it.end {
         _ if it.has_failed => true,
         Some(ProgramEnd::Exited(0)) => (expects_progress || it.has_started) && !it.has_returned,
-        Some(_) => !report.as_expected,
+        Some(_) => !report.as_expected(),
         None => false,
     });
     let (reason, summary) = match culprit {
@@ -164,7 +163,7 @@ fn decide(report: &RunReport, processes: &[Process<'_>], expects_progress: bool)
     };
     Outcome::Failed(Failure {
         reason,
-        fingerprint: match report.as_expected {
+        fingerprint: match report.as_expected() {
             true => unmet(reason.code()),
             false => fingerprint_of(report),
         },
@@ -177,13 +176,13 @@ fn decide(report: &RunReport, processes: &[Process<'_>], expects_progress: bool)
 /// Whether the run has no violation other than the exit of a host that skipped the test.
 fn has_failed_only_by_skips(report: &RunReport) -> bool {
     let is_skip = |it: &Cause| it.fields.get("status").is_some_and(|it| it == SKIP_STATUS);
-    matches!(report.verdict, Verdict::Pass | Verdict::Crashed)
+    matches!(report.verdict(), Verdict::Pass | Verdict::Crashed)
         && (report.checks.iter()).all(|it| it.ok || it.cause.as_ref().is_some_and(is_skip))
 }
 
 fn describe(report: &RunReport) -> String {
     match &report.violation {
         Some(violation) => format!("{}: {}", violation.check, violation.message),
-        None => format!("{}: {}", report.verdict.word(), report.unmet.join("; ")),
+        None => format!("{}: {}", report.verdict().word(), report.unmet.join("; ")),
     }
 }

@@ -81,9 +81,12 @@ pub(crate) fn unmet(code: &str) -> Fingerprint {
 /// Returns the messages of a run's failures other than the one that it reports, by symptom.
 pub(crate) fn other_failures(report: &RunReport) -> BTreeMap<String, String> {
     let mut others = BTreeMap::new();
-    let mut failures = report.failures().into_iter().filter_map(|(check, found)| {
-        let phase = EnsemblePhase::Unknown.word();
-        Some((symptom(&check, &found.cause.shape(), phase)?, found.message))
+    let mut failures = report.failures().into_iter().filter_map(|finding| {
+        let (phase, found) = (EnsemblePhase::Unknown.word(), finding.diagnosis);
+        Some((
+            symptom(&finding.check, &found.cause.shape(), phase)?,
+            found.message,
+        ))
     });
     let first = failures.next().map(|(symptom, _)| symptom);
     for (symptom, message) in failures.filter(|(it, _)| Some(it) != first.as_ref()) {

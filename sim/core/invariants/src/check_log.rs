@@ -144,7 +144,7 @@ impl CheckLog {
             .iter()
             .zip(&self.results)
             .map(|((name, about), result)| CheckReport {
-                name: (*name).to_owned(),
+                name: (*name).into(),
                 ok: result.violations == 0,
                 examined: result.examined,
                 detail: match result.violations {

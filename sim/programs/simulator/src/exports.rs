@@ -6,9 +6,13 @@ pub mod spec {
     pub use zabsim_engine::internal::spec::*;
 }
 
-pub use crate::record::circumstances::RunCircumstances;
-pub use crate::record::downtime::add_application_downtime;
-pub use crate::record::unclaimed::Unclaimed;
+pub use crate::evaluation::check::Requirements;
+pub use crate::evaluation::checks::holders::fault_free_period;
+pub use crate::evaluation::circumstances::RunCircumstances;
+pub use crate::evaluation::remove_accepted;
+pub use crate::evaluation::unclaimed::Unclaimed;
+pub use crate::run::conclusion::conclude;
+pub use crate::run::extra_runs::ExtraRuns;
 pub use crate::spec::programs::declares_claims;
 pub use zabsim_engine::internal::directed::error::{Error as TestError, Result as TestResult};
 pub use zabsim_engine::internal::directed::process::ProcessHandle;
@@ -40,12 +44,14 @@ pub use zabsim_engine::internal::record::stored_waits::longest_first;
 pub use zabsim_engine::internal::record::test_record::{TestCheck, TestFinding, TestRecord};
 pub use zabsim_engine::internal::record::trace::TraceLine;
 pub use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
+pub use zabsim_engine::internal::record::vacancy::first_vacancy;
 /// What a set of runs exercised.
 pub mod account {
     pub use crate::run::account::*;
     pub use zabsim_engine::internal::account::*;
 }
 pub use crate::checkpoints::Checkpoints;
+pub use crate::evaluation::checks::properties::{PropertyCheck, property_checks};
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use crate::hosts::directory::{remove_abandoned_run_directories, remove_own_run_directories};
 pub use crate::hosts::zookeeper::find_servers;
@@ -54,10 +60,7 @@ pub use crate::run::commands::{ResolvedCommand, ResolvedCommands, pin_commands, 
 pub use crate::run::context::RunContext;
 pub use crate::run::fault_origin::faults_begin;
 pub use crate::run::live::{Live, run_live, run_recorded};
-pub use crate::run::programs::{
-    ProgramRun, check_required_holders, fault_free_period, run_with_programs,
-};
-pub use crate::run::properties::{PropertyCheck, check_properties, property_checks};
+pub use crate::run::programs::{ProgramRun, run_with_programs};
 pub use crate::run::recovery;
 pub use crate::run::run_test;
 pub use crate::run::{RunOptions, run};

@@ -19,7 +19,7 @@
 //! | `debugger.rs` | the interface through which `zabsim debug` stops a run |
 //! | `origin` | where a run was saved, to replay it in another checkout |
 //! | `divergence` | what hosts read and did, to explain a replay that diverges |
-//! | `record` | hints, circumstances and other summaries of what programs did |
+//! | `evaluation` | the checks of programs, and the acceptance of their findings |
 //! | `spec` | the description of programs and their secrets |
 
 #![cfg_attr(
@@ -37,6 +37,7 @@ mod compat;
 pub mod debugger;
 #[doc(hidden)]
 pub mod divergence;
+mod evaluation;
 mod exports;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod hosts;
@@ -45,7 +46,6 @@ mod hosts;
 mod hosts;
 #[doc(hidden)]
 pub mod origin;
-mod record;
 mod run;
 mod spec;
 

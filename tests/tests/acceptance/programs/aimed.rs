@@ -236,7 +236,7 @@ fn a_failure_shrinks_to_its_cause_in_few_runs() {
         client("leader", 6_000, LEADERS)
     ));
     let failed = runs(&scenario, 20)
-        .find(|run| !run.report.as_expected)
+        .find(|run| !run.report.as_expected())
         .unwrap();
     assert!(failed.report.faults.len() > 10);
     let [saved, shrunk] = ["saved", "shrunk.toml"].map(|name| temp.path().join(name));

@@ -211,7 +211,7 @@ impl Report {
 impl From<Report> for CheckReport {
     fn from(report: Report) -> CheckReport {
         CheckReport {
-            name: report.name.to_owned(),
+            name: report.name.into(),
             ok: report.ok(),
             examined: report.examined,
             detail: report.detail,

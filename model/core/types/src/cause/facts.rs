@@ -1,6 +1,5 @@
 //! The znodes, transactions, processes and sessions that a violation concerns, as typed values.
 
-use super::Diagnosis;
 use crate::{Op, ProcessId, Reply, ServerId, SessionId, Zxid};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -31,9 +30,6 @@ pub struct Facts {
     /// The sessions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sessions: Vec<SessionId>,
-    /// All failures of the run's programs and properties, each with its check. They are not stored.
-    #[serde(skip)]
-    pub failures: Vec<(String, Diagnosis)>,
 }
 
 impl Facts {

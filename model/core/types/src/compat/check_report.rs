@@ -54,7 +54,7 @@ impl Released for CheckReport {
     fn to_engine(&self) -> engine::CheckReport {
         let (detail, cause) = self.split_detail();
         engine::CheckReport {
-            name: self.name.clone(),
+            name: self.name.clone().into(),
             ok: self.ok,
             examined: self.examined,
             detail: detail.to_owned(),
@@ -64,7 +64,7 @@ impl Released for CheckReport {
 
     fn from_engine(check: &engine::CheckReport) -> CheckReport {
         CheckReport {
-            name: check.name.clone(),
+            name: check.name.to_string(),
             ok: check.ok,
             examined: check.examined,
             detail: match &check.cause {

@@ -95,45 +95,36 @@ impl Released for RunReport {
     type Engine = engine::RunReport;
 
     fn to_engine(&self) -> engine::RunReport {
-        engine::RunReport {
-            schema: self.schema,
-            version: self.version.clone(),
-            scenario: self.scenario.clone(),
-            about: self.about.clone(),
-            seed: self.seed.clone(),
-            injected_bugs: self.planted.clone(),
-            reached_bugs: self.consulted.clone(),
-            verdict: self.verdict,
-            as_expected: self.as_expected,
-            unmet: self.unmet.clone(),
-            trace_hash: self.trace_hash.clone(),
-            events: self.events,
-            virtual_ms: self.virtual_ms,
-            wall_ms: self.wall_ms,
-            checks_share: self.checks_share,
-            history_share: self.history_share,
-            servers: self.servers,
-            clients: self.clients,
-            client_ops: self.client_ops,
-            elections: self.elections,
-            faults: self.faults.clone(),
-            refused: self.refused.to_engine(),
-            untriggered: self.untriggered.clone(),
-            reached: self.reached.clone(),
-            timeline: self.timeline.to_engine(),
-            checks: self.checks.to_engine(),
-            violation: self.violation.clone(),
-            reproduce: self.reproduce.clone(),
-            inputs: self.inputs,
-            scenario_toml: self.scenario_toml.clone(),
-            about_parts: None,
-            noteworthy_checks: Vec::new(),
-            downtime: Default::default(),
-            circumstances: Default::default(),
-            accepted: Vec::new(),
-            scenario_file: None,
-            inferred_cause: None,
-        }
+        let mut report = engine::RunReport::of_released(self.verdict, self.as_expected);
+        report.schema = self.schema;
+        report.version = self.version.clone();
+        report.scenario = self.scenario.clone();
+        report.about = self.about.clone();
+        report.seed = self.seed.clone();
+        report.injected_bugs = self.planted.clone();
+        report.reached_bugs = self.consulted.clone();
+        report.unmet = self.unmet.clone();
+        report.trace_hash = self.trace_hash.clone();
+        report.events = self.events;
+        report.virtual_ms = self.virtual_ms;
+        report.wall_ms = self.wall_ms;
+        report.checks_share = self.checks_share;
+        report.history_share = self.history_share;
+        report.servers = self.servers;
+        report.clients = self.clients;
+        report.client_ops = self.client_ops;
+        report.elections = self.elections;
+        report.faults = self.faults.clone();
+        report.refused = self.refused.to_engine();
+        report.untriggered = self.untriggered.clone();
+        report.reached = self.reached.clone();
+        report.timeline = self.timeline.to_engine();
+        report.checks = self.checks.to_engine();
+        report.violation = self.violation.clone().map(Into::into);
+        report.reproduce = self.reproduce.clone();
+        report.inputs = self.inputs;
+        report.scenario_toml = self.scenario_toml.clone();
+        report
     }
 
     fn from_engine(engine: &engine::RunReport) -> RunReport {
@@ -145,8 +136,8 @@ impl Released for RunReport {
             seed: engine.seed.clone(),
             planted: engine.injected_bugs.clone(),
             consulted: engine.reached_bugs.clone(),
-            verdict: engine.verdict,
-            as_expected: engine.as_expected,
+            verdict: engine.verdict(),
+            as_expected: engine.as_expected(),
             unmet: engine.unmet.clone(),
             trace_hash: engine.trace_hash.clone(),
             events: engine.events,
@@ -164,7 +155,7 @@ impl Released for RunReport {
             reached: engine.reached.clone(),
             timeline: Released::from_engine(&engine.timeline),
             checks: Released::from_engine(&engine.checks),
-            violation: engine.violation.clone(),
+            violation: engine.violation.clone().map(Into::into),
             reproduce: engine.reproduce.clone(),
             inputs: engine.inputs,
             scenario_toml: engine.scenario_toml.clone(),
@@ -175,7 +166,19 @@ impl Released for RunReport {
 impl RunReport {
     /// Records a violation that was found after the run ended, and sets the verdict.
     pub fn record_violation(&mut self, check: &str, at: Time, message: String, verdict: Verdict) {
-        self.edit(|report| report.record_violation(check, at, message, verdict));
+        self.edit(|report| {
+            if let Some(known) = report.checks.iter_mut().find(|known| known.name == check) {
+                (known.ok, known.cause) = (true, None);
+            }
+            report.mark_violated(&check.into(), &message);
+            report.add_violation_entry(check, at);
+        });
+        self.verdict = verdict;
+        self.violation = Some(Violation {
+            check: check.into(),
+            at_ms: at.as_ms(),
+            message,
+        });
     }
 
     /// Like [`RunReport::record_violation`], and also records the cause.
@@ -187,7 +190,8 @@ impl RunReport {
         found: Diagnosis,
         verdict: Verdict,
     ) {
-        self.edit(|report| report.record_violation_with(check, at, found, verdict));
+        self.record_violation(check, at, found.message, verdict);
+        self.set_cause(found.cause);
     }
 
     /// The cause of the run's violation. Returns `None` if there is no violation, or if the report

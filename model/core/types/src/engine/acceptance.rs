@@ -20,11 +20,17 @@ impl Acceptance {
         }
     }
 
-    /// Whether the entry is about this violation of `check`, apart from its circumstances.
-    pub fn describes(&self, check: &str, cause: &Cause) -> bool {
+    /// Whether the entry covers this violation of `check`. `circumstances` is called only if needed.
+    pub fn covers<'a>(
+        &self,
+        check: &str,
+        cause: &Cause,
+        circumstances: impl FnOnce() -> &'a Circumstances,
+    ) -> bool {
         self.property == check && {
             let found = Acceptance::suggested(check, cause.clone(), None).violation;
             (self.violation.iter()).all(|(key, value)| found.get(key) == Some(value))
+                && self.applies_in(circumstances())
         }
     }
 
@@ -48,14 +54,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_describes_only_violations_with_all_of_its_fields() {
+    fn an_entry_covers_only_violations_with_all_of_its_fields() {
         let exit = |error: &str| Cause::new("exited").with("error", error);
+        let circumstances = Circumstances {
+            texts: vec![NO_FAULT.into()],
+            ..Circumstances::default()
+        };
+        let covers = |entry: &Acceptance, check, cause: &Cause| {
+            entry.covers(check, cause, || &circumstances)
+        };
         let mut entry = Acceptance::suggested("program", exit("A"), None);
-        assert!(entry.describes("program", &exit("A").with("status", 1)));
-        assert!(!entry.describes("program", &exit("B")));
-        assert!(!entry.describes("program", &Cause::new("killed").with("error", "A")));
-        assert!(!entry.describes("holders", &exit("A")));
+        assert!(covers(&entry, "program", &exit("A").with("status", 1)));
+        assert!(!covers(&entry, "program", &exit("B")));
+        assert!(!covers(
+            &entry,
+            "program",
+            &Cause::new("killed").with("error", "A")
+        ));
+        assert!(!covers(&entry, "holders", &exit("A")));
         entry.violation.remove("error");
-        assert!(entry.describes("program", &exit("B")));
+        assert!(covers(&entry, "program", &exit("B")));
     }
 }

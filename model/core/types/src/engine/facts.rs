@@ -14,7 +14,6 @@ use crate::recording::{Place, Recording};
 /// The facts of `cause`. They are empty if it was stored without facts and has not been upgraded.
 pub fn facts_of(cause: &Cause) -> &Facts {
     static NONE: Facts = Facts {
-        failures: Vec::new(),
         paths: Vec::new(),
         claims: Vec::new(),
         zxids: Vec::new(),

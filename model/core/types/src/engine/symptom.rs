@@ -3,9 +3,8 @@
 //! A fingerprint also covers a run's other failures, and details that keep the shrinker from
 //! drifting to a different failure. Both vary between the runs of one bug. A *symptom* omits them.
 
-use crate::cause::{Cause, Diagnosis, OTHERS};
+use crate::cause::{Cause, OTHERS};
 use crate::fingerprint::Fingerprint;
-use crate::report::{RunReport, Violation};
 
 /// The fields that depend on when a fault fired, by the code of their cause.
 const INCIDENTAL_FIELDS: [(&str, &str); 3] = [
@@ -61,32 +60,6 @@ pub fn has_same_first_failure(one: &Fingerprint, other: &Fingerprint) -> bool {
         Some((it.check.clone(), cause))
     };
     one == other || first(one).is_some_and(|it| Some(it) == first(other))
-}
-
-/// Converts a violation and its cause to the name of its check and a diagnosis.
-pub fn diagnosed(
-    (Violation { check, message, .. }, cause): (Violation, Cause),
-) -> (String, Diagnosis) {
-    (check, Diagnosis { cause, message })
-}
-
-impl RunReport {
-    /// Returns the run's violation, followed by what else failed. The list can have duplicates. A
-    /// report that was read from a file has only its violation.
-    pub fn failures(&self) -> Vec<(String, Diagnosis)> {
-        let mut first = self.violation.clone().zip(self.cause());
-        let facts = first.as_mut().and_then(|(_, cause)| cause.facts.as_mut());
-        let others = facts.map_or(Vec::new(), |it| std::mem::take(&mut it.failures));
-        first.map(diagnosed).into_iter().chain(others).collect()
-    }
-
-    /// Records what else failed. Does nothing if the run has no violation.
-    pub fn set_failures(&mut self, failures: Vec<(String, Diagnosis)>) {
-        if let Some(mut cause) = self.cause().filter(|_| !failures.is_empty()) {
-            cause.facts.get_or_insert_default().failures = failures;
-            self.set_cause(cause);
-        }
-    }
 }
 
 #[cfg(test)]

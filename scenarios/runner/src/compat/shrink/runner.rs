@@ -1,6 +1,6 @@
 //! The released [`Runner`], and its adapter to the engine's trait.
 
-use crate::engine::shrink::{self as engine, Threads};
+use crate::engine::shrink::{self as engine};
 use serde::{Deserialize, Serialize};
 use zabsim_format::format::Scenario;
 use zabsim_format::internal::format::Scenario as EngineScenario;
@@ -43,7 +43,7 @@ impl Released for Attempt {
         match self.clone() {
             Attempt::Shows(run) => engine::Attempt::Shows(Box::new(engine::FailingRun {
                 fingerprint: run.fingerprint,
-                violation: run.violation,
+                violation: run.violation.into(),
                 history: run.history,
                 preemptions: Vec::new(),
                 aims: Vec::new(),
@@ -60,7 +60,7 @@ impl Released for Attempt {
         match engine.clone() {
             engine::Attempt::Shows(run) => Attempt::Shows(Box::new(FailingRun {
                 fingerprint: run.fingerprint,
-                violation: run.violation,
+                violation: run.violation.into(),
                 history: run.history,
             })),
             engine::Attempt::Otherwise(unmet) => Attempt::Otherwise(unmet),
@@ -110,6 +110,10 @@ pub fn attempt(candidate: &Scenario, seed: u64, target: Option<&Fingerprint>) ->
     let attempt = engine::attempt(&candidate.to_engine(), seed, target, ambient::context());
     Attempt::from_engine(&attempt)
 }
+
+/// A [`Runner`] with the given number of threads in the current process.
+#[derive(Clone, Copy, Debug)]
+pub struct Threads(pub usize);
 
 impl Runner for Threads {
     fn count(&self) -> usize {

@@ -21,16 +21,16 @@ pub use search::{Curve, Rise, Trend};
 pub use statistics::{Counts, Moment};
 
 use crate::engine::run::Finished;
-use crate::engine::run::expectations::EXPECTATION;
 use crate::engine::run::fingerprint::Fingerprint;
 use crate::engine::shrink::{Attempt, Runner};
 use branches::Branches;
 use fault_times::{FiredFault, fired_faults};
 use search::Period;
 use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::{NOT_EXERCISED, faults_begin};
+use zabsim_simulator::internal::faults_begin;
 use zabsim_types::Time;
-use zabsim_types::internal::run::{TimelineEntry, Violation};
+use zabsim_types::internal::run::CheckKind;
+use zabsim_types::internal::run::{RunViolation, TimelineEntry};
 
 /// The smallest budget that suffices to sample evenly spaced moments and to test one rise.
 pub const BUDGET_MIN: u64 = 40;
@@ -66,7 +66,7 @@ pub struct Request<'a> {
 #[non_exhaustive]
 pub struct Analysis {
     /// The run's violation.
-    pub violation: Violation,
+    pub violation: RunViolation,
     /// The outcomes of the branches, and the conclusions from them.
     pub curve: Curve,
     /// A branch at the end of the largest confirmed rise. Without such a rise, it is the earliest
@@ -190,9 +190,12 @@ pub fn analyze(
 fn verify_reproduction(
     request: &Request<'_>,
     fingerprint: &Fingerprint,
-    violation: &Violation,
+    violation: &RunViolation,
 ) -> Result<(), NotAnalyzed> {
-    let may_be_absence = [NOT_EXERCISED, EXPECTATION].contains(&violation.check.as_str());
+    let may_be_absence = matches!(
+        violation.check.kind,
+        CheckKind::NotExercised | CheckKind::Expectation
+    );
     match (request.runner).attempt(0, request.scenario, request.seed, None) {
         Attempt::Shows(run)
             if run.fingerprint == *fingerprint && run.violation.at_ms == violation.at_ms =>

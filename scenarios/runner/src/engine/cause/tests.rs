@@ -26,7 +26,7 @@ fn analyze_run(scenario: &Scenario, run: &Finished, jobs: usize) -> Result<Analy
         seed: SEED,
         run,
         budget: 100,
-        runner: &Threads(jobs),
+        runner: &Threads(jobs, Default::default()),
     };
     analyze(&request, &mut |_| {})
 }

@@ -73,7 +73,7 @@ pub fn save(
 ) -> Result<Option<Summary>, String> {
     let target = dir.join(DIRECTORY);
     remove_earlier(&target)?;
-    let has_failed = report.verdict != Verdict::Pass || !report.as_expected;
+    let has_failed = report.verdict() != Verdict::Pass || !report.as_expected();
     match hosts {
         Some(hosts) if has_failed => keep(hosts.root(), hosts.names(), &target, LIMITS),
         _ => Ok(None),

@@ -7,7 +7,7 @@ use zabsim_simulator::internal::debugger::{HostState, StoppedRun};
 use zabsim_simulator::internal::spec::limits::HostDirectories;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::Time;
-use zabsim_types::internal::run::{LIMITATION, RunReport};
+use zabsim_types::internal::run::{CheckKind, RunReport};
 use zabsim_types::visible::{expand_tabs, shown};
 
 /// The file name in [`DIRECTORY`]. No hostname contains an underscore, so this name cannot collide
@@ -65,10 +65,7 @@ fn host_stacks(_: &mut dyn StoppedRun, _: &str) -> Option<String> {
 
 /// Whether a run has a violation that its programs or servers may have caused.
 pub(crate) fn needs_stacks(report: &RunReport) -> bool {
-    report
-        .violation
-        .as_ref()
-        .is_some_and(|it| it.check != LIMITATION)
+    report.violation.is_some() && !report.violates(CheckKind::Limitation)
 }
 
 /// Adds the stacks at the end of a failed run to its directory `dir`. Call [`save`](super::save)

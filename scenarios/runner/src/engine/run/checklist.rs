@@ -90,7 +90,7 @@ impl Checklist {
     pub fn conclude_account(&self, finished: &Finished, account: &Account) -> Conclusion {
         let mut conclusion = Conclusion::default();
         for gap in &self.gaps[self.subjects.len()..] {
-            if finished.report.as_expected && account.gaps().contains(gap) {
+            if finished.report.as_expected() && account.gaps().contains(gap) {
                 conclusion.add(gap, self.rule(false), 1);
             }
         }

@@ -5,53 +5,18 @@
 //! operation is issued by the current holder (`as_holder_of`). This module also explains the
 //! deadlock of a client that waits behind its own lock node.
 
-use zabsim_format::internal::format::{RequiredHolder, Scenario};
+use zabsim_format::internal::format::Scenario;
 use zabsim_model::CommittedLog;
-use zabsim_model::holders::{Vacancy, calm, terms, vacancy};
+use zabsim_model::holders::{calm, terms};
+use zabsim_simulator::internal::first_vacancy;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::internal::facts::ClaimName;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::internal::run::{CheckKind, Class, Finding, Verdict};
 use zabsim_types::presentation::WaitingClient;
 use zabsim_types::text::{self, quoted};
-use zabsim_types::timeline::deadline_after;
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Reply, SessionId, Time};
 use zabsim_workloads::Waiting;
-
-/// Returns the first period in which the resource lacked a holder for longer than `held` allows.
-/// Returns an error if every period in `fault_free` is shorter than the allowed time, so that the
-/// check is impossible.
-fn first_vacancy(
-    held: &RequiredHolder,
-    history: &[HistoryEvent],
-    fault_free: &[(Time, Time)],
-    preemptions: &[(Time, u64)],
-) -> Result<Option<Vacancy>, Diagnosis> {
-    let within_us = held.within_us;
-    if fault_free
-        .iter()
-        .all(|(from, until)| until.since(*from) < within_us)
-    {
-        let (what, within) = (quoted(&held.what), text::duration(within_us));
-        return Err(diagnosis!(
-            "no-fault-free-period",
-            "cannot check that {what} has a holder within {within}: the run has no fault-free \
-             period of {within}; increase `duration` or decrease `within`"
-        )
-        .about(ClaimName(&held.what))
-        .with("claim", &held.what));
-    }
-    // The time for which threads were preempted does not count.
-    let mut limit_us = within_us;
-    while let Some(found) = vacancy(history, &held.what, limit_us, fault_free) {
-        let due = deadline_after(preemptions, found.from, found.from.plus(within_us));
-        if due <= found.due {
-            return Ok(Some(found));
-        }
-        limit_us = due.since(found.from);
-    }
-    Ok(None)
-}
 
 /// Returns a violation and its time if the scripted operation with index `op` succeeded after
 /// another client had taken over the resource `what`. Returns an error if the operation's client
@@ -117,14 +82,6 @@ fn stale_write(
     }))
 }
 
-/// A violation of `held` or `as_holder_of`.
-pub(crate) struct ClaimViolation {
-    pub(crate) at: Time,
-    pub(crate) diagnosis: Diagnosis,
-    /// `Fail` for a write by a former holder, and `Stuck` for a resource without a holder.
-    pub(crate) verdict: Verdict,
-}
-
 /// The times that determine when a resource must have a holder.
 pub(crate) struct RunTiming<'a> {
     /// The start and end of each period in which faults were active.
@@ -144,18 +101,16 @@ pub(crate) fn check_claims(
     generated: &Scenario,
     history: &[HistoryEvent],
     timing: Option<RunTiming<'_>>,
-) -> (Vec<ClaimViolation>, Vec<Diagnosis>) {
+) -> (Vec<Finding>, Vec<Diagnosis>) {
     let mut unchecked = Vec::new();
-    let mut found: Vec<ClaimViolation> = Vec::new();
+    let mut found = Vec::new();
     for (op, claim) in &generated.op_claims {
         let Some(what) = &claim.as_holder_of else {
             continue;
         };
         match stale_write(generated, *op, what, history) {
-            Ok(stale) => found.extend(stale.map(|(at, diagnosis)| ClaimViolation {
-                at,
-                diagnosis,
-                verdict: Verdict::Fail,
+            Ok(stale) => found.extend(stale.map(|(at, diagnosis)| {
+                Finding::new(CheckKind::OneHolder, Class::Claim, at, diagnosis)
             })),
             Err(reason) => unchecked.push(reason),
         }
@@ -179,10 +134,9 @@ pub(crate) fn check_claims(
             false => start.plus(generated.plan.safety_us),
         };
         match first_vacancy(held, history, &calm(&disruptions, end), timing.preemptions) {
-            Ok(gap) => found.extend(gap.map(|gap| ClaimViolation {
-                at: gap.due,
-                diagnosis: gap.diagnosis(),
+            Ok(gap) => found.extend(gap.map(|gap| Finding {
                 verdict: Verdict::Stuck,
+                ..Finding::new(CheckKind::Liveness, Class::Claim, gap.due, gap.diagnosis())
             })),
             Err(reason) => unchecked.push(reason),
         }
@@ -261,21 +215,4 @@ fn create_without_response(
             .find(|event| matches!(&event.kind, HistoryKind::Invoke { id, .. } if *id == call))?;
         is_lost.then_some(invoked.time)
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_fault_free_period_that_is_too_short_is_reported() {
-        let held = RequiredHolder {
-            what: "office".to_string(),
-            within_us: 10_000_000,
-        };
-        let fault_free = [(Time(0), Time(9_999_999))];
-        let reason =
-            first_vacancy(&held, &[], &fault_free, &[]).expect_err("no fault-free period of 10 s");
-        assert!(reason.message.contains("increase `duration`"), "{reason:?}");
-    }
 }

@@ -5,7 +5,7 @@ use super::fingerprint::EnsemblePhase;
 use super::run_scenario;
 use zabsim_format::internal::library;
 use zabsim_types::Time;
-use zabsim_types::internal::run::{TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{Class, Finding, TimelineEntry, Topic, Verdict};
 
 #[test]
 fn the_most_advanced_server_determines_the_phase() {
@@ -24,12 +24,9 @@ fn the_most_advanced_server_determines_the_phase() {
     );
     let phase = |at_ms| {
         let mut failed = report.clone();
-        failed.record_violation(
-            "a-check",
-            Time::from_ms(at_ms),
-            String::new(),
-            Verdict::Fail,
-        );
+        let found = zabsim_types::diagnosis!("a-code", "");
+        let finding = Finding::new("a-check", Class::Safety, Time::from_ms(at_ms), found);
+        failed.decide(vec![finding], Verdict::Pass);
         failed.fingerprint().map(|of| of.phase)
     };
     assert_eq!(phase(elected - 1), Some(EnsemblePhase::Election));

@@ -5,9 +5,8 @@
 //! because the run that raised the suspicion could not reproduce it.
 
 use super::{Finished, RunSettings, run_as};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_format::internal::format::{Expect, Scenario};
+use zabsim_simulator::internal::ExtraRuns;
 use zabsim_simulator::internal::account::Warning;
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::{
@@ -25,23 +24,21 @@ const REPEATS: u64 = 8;
 /// reconnects.
 const INTERVAL_US: u64 = 8_000_000;
 
-/// The results of the confirming runs of one scenario. Clones share them.
-#[derive(Clone, Default)]
-pub struct LeakConfirmation(Arc<Mutex<BTreeMap<SuspectedLeak, Option<Warning>>>>);
-
-impl LeakConfirmation {
-    /// Returns a warning for each suspicion of `finished`, a run of `scenario`, that is confirmed.
-    pub fn warnings(&self, scenario: &Scenario, finished: &Finished) -> Vec<Warning> {
-        let suspects = finished.captured.suspected_leaks.iter();
-        let confirmed = suspects
-            .filter(|_| finished.report.as_expected)
-            .filter_map(|suspect| {
-                let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-                let result = known.entry(suspect.clone());
-                result.or_insert_with(|| confirm(scenario, suspect)).clone()
-            });
-        confirmed.collect()
-    }
+/// Returns a warning for each suspicion of `finished`, a run of `scenario`, that is confirmed.
+pub fn confirmed_leaks(
+    cache: &ExtraRuns,
+    scenario: &Scenario,
+    finished: &Finished,
+) -> Vec<Warning> {
+    let suspects = finished.captured.suspected_leaks.iter();
+    let suspects = suspects.filter(|_| finished.report.as_expected());
+    Vec::from_iter(suspects.filter_map(|suspect| {
+        cache.with_result(ExtraRuns::key(&(scenario.to_toml(), suspect)), |known| {
+            known
+                .get_or_insert_with(|| confirm(scenario, suspect))
+                .clone()
+        })
+    }))
 }
 
 fn confirm(scenario: &Scenario, suspect: &SuspectedLeak) -> Option<Warning> {

@@ -76,9 +76,9 @@ pub fn text(shrunk: &Shrunk) -> String {
     scenario.plan.about = about_text(shrunk);
     let is_listed = zabsim_simulator::internal::checks()
         .iter()
-        .any(|(name, _)| name == check);
+        .any(|(name, _)| check == name);
     scenario.expect = Expect {
-        examine: is_listed.then(|| check.clone()).into_iter().collect(),
+        examine: is_listed.then(|| check.to_string()).into_iter().collect(),
         ..scenario.expect
     };
     out.push_str(&scenario.to_toml());

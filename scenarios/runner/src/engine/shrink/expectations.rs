@@ -1,9 +1,9 @@
 //! Selects and removes the expectations of a scenario that is being shrunk.
 
-use crate::engine::run::expectations::EXPECTATION;
 use crate::engine::run::fingerprint::Fingerprint;
 use std::ops::Range;
 use zabsim_format::internal::format::{Expect, FaultOutcome, Scenario};
+use zabsim_types::internal::run::CheckKind;
 
 /// Returns the scenario `generated` without the expectations that a smaller scenario need not meet.
 ///
@@ -17,7 +17,7 @@ pub(super) fn keep_relevant(generated: &Scenario, failure: &Fingerprint) -> Scen
         held: generated.expect.held.clone(),
         ..Expect::default()
     };
-    if failure.check == EXPECTATION {
+    if failure.kind() == CheckKind::Expectation {
         expect = Expect {
             reach: Vec::new(),
             examine: Vec::new(),

@@ -1,14 +1,15 @@
 //! Executes the shrinker's runs. Threads suffice if every run is known to terminate. Otherwise a
 //! campaign's worker processes isolate runs that hang or abort.
 
-use crate::engine::run::expectations::EXPECTATION;
 use crate::engine::run::fingerprint::Fingerprint;
 use crate::engine::run::{RunSettings, run_as};
 use crate::engine::verify::observed;
 use serde::{Deserialize, Serialize};
 use zabsim_driver::internal::shrink::FailingRun;
 use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::ExtraRuns;
 use zabsim_simulator::internal::RunContext;
+use zabsim_types::internal::run::CheckKind;
 use zabsim_types::internal::run::Verdict;
 
 /// Executes candidate scenarios in parallel.
@@ -78,7 +79,8 @@ pub fn attempt(
     // result would show nothing.
     let failure = FailingRun::of(&observed(&finished), finished.inputs.as_ref());
     let failure = failure.filter(|it| {
-        it.fingerprint.check != EXPECTATION || candidate.expect.verdict == Verdict::Pass
+        it.violation.check.kind != CheckKind::Expectation
+            || candidate.expect.verdict == Verdict::Pass
     });
     let Some(failure) = failure else {
         let unmet = (!report.unmet.is_empty()).then(|| report.unmet.join("; "));
@@ -100,8 +102,7 @@ pub fn attempt(
 }
 
 /// A [`Runner`] with the given number of threads in the current process.
-#[derive(Clone, Copy, Debug)]
-pub struct Threads(pub usize);
+pub struct Threads(pub usize, pub ExtraRuns);
 
 impl Runner for Threads {
     fn count(&self) -> usize {
@@ -115,6 +116,8 @@ impl Runner for Threads {
         seed: u64,
         target: Option<&Fingerprint>,
     ) -> Attempt {
-        attempt(candidate, seed, target, RunContext::default())
+        let mut context = RunContext::default();
+        context.extra_runs = self.1.clone();
+        attempt(candidate, seed, target, context)
     }
 }

@@ -6,12 +6,14 @@ use zabsim_engine::internal::compat::ambient;
 use zabsim_engine::internal::directed::sim::Sim;
 use zabsim_engine::internal::directed::{LocalBody, ProcessFaults, TestCode, run_test};
 use zabsim_engine::internal::environment::executor::{BoxFuture, is_inside_runtime};
+use zabsim_engine::internal::record::vacancy::first_vacancy;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::AIMED_PROFILE;
 use zabsim_engine::internal::spec::RequiredHolder;
 use zabsim_engine::internal::verification::Variation;
-use zabsim_guarantees::holders::{calm, vacancy};
+use zabsim_guarantees::holders::calm;
 use zabsim_types::internal::run::Verdict;
+use zabsim_types::internal::run::{CheckKind, Class, Finding};
 
 /// The state that the runs of a closure share.
 pub(super) struct Closure<'a> {
@@ -76,32 +78,19 @@ impl<'a> Closure<'a> {
     fn check_holders(&self, outcome: &mut RunOutcome) {
         let end = outcome.test.end;
         self.has_run.store(true, Relaxed);
+        let staleness = outcome.options.staleness.as_ref();
+        let periods = calm(staleness.map_or(&[], |staleness| &staleness.unrest), end);
         for (held, was_checked) in &self.held {
-            let periods = calm(
-                outcome
-                    .options
-                    .staleness
-                    .as_ref()
-                    .map_or(&[], |it| &it.unrest),
-                end,
-            );
-            was_checked.fetch_or(
-                periods.iter().any(|it| it.1.since(it.0) >= held.within_us),
-                Relaxed,
-            );
-            if outcome.report.verdict == Verdict::Pass
-                && let Some(found) = vacancy(&outcome.history, &held.what, held.within_us, &periods)
-            {
-                outcome.report.record_violation_with(
-                    "no-holder",
-                    found.due,
-                    found.diagnosis(),
-                    Verdict::Fail,
+            let result = first_vacancy(held, &outcome.history, &periods, &[]);
+            was_checked.fetch_or(result.is_ok(), Relaxed);
+            if let (Verdict::Pass, Ok(Some(gap))) = (outcome.report.verdict(), result) {
+                let found = Finding::new(
+                    CheckKind::NoHolder,
+                    Class::Vacancy,
+                    gap.due,
+                    gap.diagnosis(),
                 );
-                outcome.report.as_expected = false;
-                if let Some(recording) = &mut outcome.recording {
-                    recording.violation.clone_from(&outcome.report.violation);
-                }
+                outcome.decide(vec![found], Verdict::Pass);
             }
         }
     }

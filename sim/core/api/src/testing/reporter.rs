@@ -117,14 +117,14 @@ impl Reporter {
             // A failed assertion is an ordinary failure, not a crash of the simulator.
             Some(violation) if is_test_panic => (Verdict::Fail.word(), violation.message.clone()),
             Some(violation) => (
-                report.verdict.word(),
+                report.verdict().word(),
                 format!(
                     "{}: {}",
                     violation.check,
                     by_name(condensed.as_ref().unwrap_or(&violation.message))
                 ),
             ),
-            None => (report.verdict.word(), "no check failed".to_string()),
+            None => (report.verdict().word(), "no check failed".to_string()),
         };
         let timeline = match events::leading_to_failure(report, &names).join("\n") {
             none if none.is_empty() => none,

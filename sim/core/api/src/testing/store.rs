@@ -112,12 +112,9 @@ pub(super) fn save(
     command: &str,
     branch: Option<&str>,
 ) -> io::Result<()> {
-    let report = RunReport {
-        scenario: name_of(&record.test).to_string(),
-        about: "A test".to_string(),
-        reproduce: command.to_string(),
-        ..outcome.report.clone()
-    };
+    let mut report = outcome.report.clone();
+    report.scenario = name_of(&record.test).to_string();
+    (report.about, report.reproduce) = ("A test".to_string(), command.to_string());
     save_into(location, &report, outcome)?;
     if let Some(programs) = case.test_programs()
         && let Some(activity) = programs.activity(outcome)

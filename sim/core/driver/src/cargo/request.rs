@@ -15,12 +15,11 @@ use crate::verify::Verified;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fs;
-use zabsim_engine::internal::run::machine_problem_of;
 use zabsim_engine::internal::spec::Plan;
 use zabsim_engine::internal::spec::limits::Capture;
 use zabsim_engine::internal::spec::settings::SETTINGS;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::{Verdict, Violation};
+use zabsim_types::internal::run::{RunViolation, Verdict};
 use zabsim_types::text::by_name;
 
 /// The environment variable with the directory of a request.
@@ -157,7 +156,7 @@ impl Request {
             false,
         );
         let report = &outcome.report;
-        if let Some(problem) = machine_problem_of(report) {
+        if let Some(problem) = report.machine_problem() {
             return Err(crate::error::Error::Machine(problem.into()).to_string());
         }
         let changes =
@@ -169,7 +168,7 @@ impl Request {
             trace_hash: report.trace_hash.clone(),
             events: report.events,
             changes,
-            verdict: report.verdict,
+            verdict: report.verdict(),
             fingerprint: failure.as_ref().map(|failure| failure.fingerprint.id()),
             violation: failure.map(|failure| in_words(&failure.violation)),
         }))
@@ -227,7 +226,7 @@ impl Request {
     }
 }
 
-fn in_words(violation: &Violation) -> String {
+fn in_words(violation: &RunViolation) -> String {
     format!("{}: {}", violation.check, by_name(&violation.message))
 }
 

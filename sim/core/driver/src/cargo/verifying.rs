@@ -52,7 +52,11 @@ pub fn verify(
             let run = case.programs_run(&variation.plan, &outcome);
             let has_met_goals =
                 (case.test_programs()).is_none_or(|programs| programs.has_met_declared_goals(run));
-            outcome.report.as_expected &= has_met_goals;
+            if !has_met_goals {
+                outcome
+                    .report
+                    .add_unmet("a property examined nothing".into());
+            }
             let outcome = Arc::new(outcome);
             verifier.evaluate(&case.observed(&variation.plan, &outcome), || {
                 (case.with_variation(&variation), outcome.clone())

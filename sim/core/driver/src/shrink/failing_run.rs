@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 use zabsim_engine::internal::environment::external::RecordedInputs;
-use zabsim_engine::internal::run::NOT_EXERCISED;
 use zabsim_engine::internal::spec::Aim;
 use zabsim_engine::internal::verification::{ObservedRun, Situation, situation_of_failure};
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::internal::circumstances::Circumstances;
-use zabsim_types::internal::run::Violation;
+use zabsim_types::internal::run::CheckKind;
+use zabsim_types::internal::run::RunViolation;
 use zabsim_types::internal::symptom::has_same_first_failure;
 use zabsim_types::timeline::Preemption;
 use zabsim_types::{HistoryEvent, Time};
@@ -18,7 +18,7 @@ pub struct FailingRun {
     /// The identity of the failure.
     pub fingerprint: Fingerprint,
     /// The violated check, with its time and message.
-    pub violation: Violation,
+    pub violation: RunViolation,
     /// The client history. Its times count from `Scenario::clients_start_us`, like the times of
     /// explicit operations. Empty if the scenario has no workload to convert to operations, or if
     /// the run hung or aborted its process.
@@ -40,7 +40,7 @@ impl FailingRun {
         let report = run.report;
         let fingerprint = report
             .fingerprint()
-            .filter(|it| it.check != NOT_EXERCISED)?;
+            .filter(|fingerprint| fingerprint.kind() != CheckKind::NotExercised)?;
         let violation = report.violation.clone()?;
         let entries = (report.timeline.iter()).filter(|it| it.at.as_ms() <= violation.at_ms);
         let preemptions =

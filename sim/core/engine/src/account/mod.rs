@@ -61,7 +61,7 @@ impl Account {
     pub fn of_run(report: &RunReport, activity: Option<&Activity>, gaps: Vec<Gap>) -> Account {
         let mut account = Account {
             runs: 1,
-            has_failed: !report.as_expected,
+            has_failed: !report.as_expected(),
             gaps,
             accepted: accepted_uses(report),
             mismatches: acceptance::mismatches(report),

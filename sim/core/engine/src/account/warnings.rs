@@ -1,7 +1,7 @@
 //! Collects warnings over many runs, so that each is reported only once. A warning comes from the
 //! simulated host of a program, or from a hint. A *hint* detects a likely misuse of ZooKeeper.
 
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::environment::external::RecordedInputs;
 use crate::environment::host_event::HostEvent;
 use crate::spec::is_hint;
 use crate::spec::{Hint, hint_warnings};
@@ -65,10 +65,8 @@ impl Warning {
 /// Returns the warnings of a run. `inputs` is `None` if the run had no external clients.
 pub fn warnings_of(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<Warning> {
     let mut warnings = Vec::new();
-    for (_, input) in inputs.iter().flat_map(|recorded| &recorded.inputs) {
-        if let ExternalInput::Program(_, event) = input
-            && let ProgramEvent::Host(HostEvent::Warning(message)) = event
-        {
+    for (_, event) in inputs.into_iter().flat_map(RecordedInputs::host_events) {
+        if let HostEvent::Warning(message) = event {
             warnings.push(Warning::of_host(message.clone()));
         }
     }

@@ -1,6 +1,7 @@
 //! The released method that reads the hints of a report.
 
 use crate::spec::{HINTS, Hint};
+use zabsim_types::internal::run::ONLY_ACCEPTED;
 use zabsim_types::run::RunReport;
 
 impl Hint {
@@ -9,7 +10,8 @@ impl Hint {
         report.checks.iter().filter_map(|check| {
             let hint = *HINTS.iter().find(|hint| hint.name() == check.name)?;
             // The released report marks a warning only by replacing the check's usual detail.
-            (check.ok && check.detail != hint.unit()).then_some((hint, &*check.detail))
+            (check.ok && ![hint.unit(), ONLY_ACCEPTED].contains(&&*check.detail))
+                .then_some((hint, &*check.detail))
         })
     }
 }

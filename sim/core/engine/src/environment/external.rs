@@ -207,12 +207,60 @@ pub struct ServerView {
     pub connections: Vec<(ConnId, ConnectionId, SessionId)>,
 }
 
-impl RecordedInputs {
-    fn host_events(&self) -> impl Iterator<Item = (Time, &HostEvent)> {
-        self.inputs.iter().filter_map(|(at, input)| match input {
-            ExternalInput::Program(_, ProgramEvent::Host(event)) => Some((*at, event)),
+/// A recorded event of one copy of a program.
+#[derive(Clone, Copy)]
+pub struct CopyEvent<'a> {
+    /// The virtual time.
+    pub at: Time,
+    /// The position among the run's inputs.
+    pub position: usize,
+    /// The index of the copy among those of all programs.
+    pub copy: usize,
+    /// The event.
+    pub event: &'a ProgramEvent,
+}
+
+impl<'a> CopyEvent<'a> {
+    /// Iterates over the programs' events among `inputs`, in time order.
+    pub fn all(inputs: &'a [(Time, ExternalInput)]) -> impl DoubleEndedIterator<Item = Self> {
+        (inputs.iter().enumerate()).filter_map(|(position, (at, input))| match input {
+            ExternalInput::Program(id, event) => Some(CopyEvent {
+                at: *at,
+                position,
+                copy: (id.0 as usize).wrapping_sub(1),
+                event,
+            }),
             _ => None,
         })
+    }
+
+    /// Returns the line of stdout or stderr, if the event is one.
+    pub fn line(self) -> Option<&'a str> {
+        match self.event {
+            ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => Some(line),
+            _ => None,
+        }
+    }
+}
+
+impl RecordedInputs {
+    /// Iterates over the programs' events, in time order.
+    pub fn events(&self) -> impl DoubleEndedIterator<Item = CopyEvent<'_>> {
+        CopyEvent::all(&self.inputs)
+    }
+
+    /// Iterates over the events of the programs' hosts, with their times.
+    pub fn host_events(&self) -> impl Iterator<Item = (Time, &HostEvent)> {
+        self.events().filter_map(|recorded| match recorded.event {
+            ProgramEvent::Host(event) => Some((recorded.at, event)),
+            _ => None,
+        })
+    }
+
+    /// Returns the time at which all faults ended, or `None` if the run stopped earlier.
+    pub fn healed_at(&self) -> Option<Time> {
+        let mut inputs = self.inputs.iter();
+        inputs.find_map(|(at, input)| matches!(input, ExternalInput::Heal).then_some(*at))
     }
 
     /// Whether the run aimed its random faults. The runs of earlier releases did not.

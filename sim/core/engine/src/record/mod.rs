@@ -13,5 +13,6 @@ pub mod stored_waits;
 pub mod test_record;
 pub mod trace;
 pub mod unchecked_locks;
+pub mod vacancy;
 pub(crate) mod violation_writes;
 pub(crate) mod waits;

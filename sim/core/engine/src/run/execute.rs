@@ -84,12 +84,9 @@ pub fn simulate(plan: &Plan, seed: u64, mut options: RunOptions, driver: Driver<
             extension.attach(&mut simulator);
         }
         simulator.stops = options.stops.map(Box::new);
-        simulator
-            .recorder
-            .set_capture(capture.clone(), options.record);
+        simulator.recorder.set_capture(capture, options.record);
         let ending = catch_panic(&mut simulator, driver);
         let mut outcome = conclude(simulator, ending, extension.as_deref(), started);
-        outcome.captured = capture.update(std::mem::take);
         (outcome.redaction).apply_to_actions(&mut outcome.captured.host_activity);
         outcome
     })

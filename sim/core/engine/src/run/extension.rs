@@ -2,14 +2,12 @@
 
 use super::outcome::RunOutcome;
 use crate::environment::host_event::HostOrder;
-use crate::simulator::{Finding, Simulator};
+use crate::simulator::Simulator;
 use crate::spec::Plan;
-use crate::spec::limits::Capture;
 use std::collections::BTreeMap;
 use zabsim_guarantees::{CommittedLog, Options};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::run::CheckReport;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::internal::run::{CheckReport, Finding};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::{ProgramId, Time};
 
@@ -37,12 +35,9 @@ pub trait Extension: Send {
     /// Takes the problem of the real machine that has disturbed the run, if any.
     fn take_machine_problem(&self) -> Option<Diagnosis>;
 
-    /// Adds the checks of programs to the outcome.
+    /// Decides the outcome from the findings in `facts`, and from its own checks of programs.
     fn evaluate(&self, outcome: &mut RunOutcome, facts: RunFacts<'_>);
 }
-
-/// The name of the check for overlapping claims.
-pub const ONE_HOLDER: &str = "one-holder";
 
 /// The facts about a finished run that its outcome does not keep.
 pub struct RunFacts<'a> {
@@ -54,10 +49,8 @@ pub struct RunFacts<'a> {
     pub orders: &'a [(Time, ProgramId, HostOrder)],
     /// The periods in which only an overload was active.
     pub overloads: &'a [(Time, Time)],
-    /// All overlaps of claims and failures of programs, of which the report has only the first.
-    pub findings: Vec<(Verdict, Finding)>,
-    /// Receives further results of the run.
-    pub capture: &'a Capture,
+    /// The findings of the simulation, including the accepted ones.
+    pub findings: Vec<Finding>,
 }
 
 /// The result of the search for a log.

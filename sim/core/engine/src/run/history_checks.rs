@@ -2,9 +2,9 @@
 //! ZooKeeper, and applies them to a run's history or to a segment of it.
 
 use super::lost_ensembles;
-use crate::simulator::violation_of;
-use crate::simulator::{Ending, Finding, Simulator};
+use crate::simulator::{Ending, Simulator};
 use crate::spec::Plan;
+use zabsim_collections::CompactSort;
 use zabsim_guarantees::checks::Pieces;
 use zabsim_guarantees::internal::name_changes;
 use zabsim_guarantees::internal::{Start, diagnose_run};
@@ -12,6 +12,7 @@ use zabsim_guarantees::{CommittedLog, Options, Settings, Staleness};
 use zabsim_types::diagnosis;
 use zabsim_types::internal::api_log::ApiLog;
 use zabsim_types::internal::run::CheckReport;
+use zabsim_types::internal::run::{Class, Finding};
 use zabsim_types::{Id, Time};
 
 /// Returns the maximum staleness of a response in the absence of faults, in microseconds.
@@ -145,8 +146,8 @@ fn api_log(simulator: &Simulator) -> ApiLog {
     }
 }
 
-/// Checks the history against the committed log and the reference model, and returns the earliest
-/// violation. Appends each check's result to `checks` and stores the committed log in `log`.
+/// Checks the history against the committed log and the reference model, and returns the violations,
+/// the earliest first. Appends each check's result to `checks` and stores the committed log in `log`.
 /// `cited_events` receives the indexes of the history events that the violation involves.
 pub(super) fn check_history(
     simulator: &mut Simulator,
@@ -154,7 +155,7 @@ pub(super) fn check_history(
     checks: &mut Vec<CheckReport>,
     log: &mut Option<CommittedLog>,
     cited_events: &mut Vec<u32>,
-) -> Option<Finding> {
+) -> Vec<Finding> {
     let mut committed = simulator.servers.take_log();
     let lost = std::mem::take(&mut committed.lost);
     let witness = match committed.into_committed_log() {
@@ -164,11 +165,13 @@ pub(super) fn check_history(
                 "unreadable-transaction",
                 "cannot decode a committed transaction: {reason}"
             );
-            return Some(violation_of(
+            let found = found.with_error(reason);
+            return vec![Finding::new(
                 "committed-log",
-                simulator.now.as_ms(),
-                found.with_error(reason),
-            ));
+                Class::Safety,
+                simulator.now,
+                found,
+            )];
         }
     };
     let witness = log.insert(witness);
@@ -196,11 +199,15 @@ pub(super) fn check_history(
     let violated = all
         .iter()
         .filter_map(|item| Some((item, item.report.violation.as_ref()?)));
-    let first = violated.min_by_key(|(_, violation)| violation.at_ms);
-    let found = first.map(|(first, violation)| {
+    let mut violated = Vec::from_iter(violated);
+    violated.compact_sort_by_key(|(_, violation)| violation.at_ms);
+    if let Some((first, _)) = violated.first() {
         cited_events.clone_from(&first.report.about);
-        (violation.clone(), first.cause.clone().unwrap_or_default())
-    });
+    }
+    let found = Vec::from_iter(violated.into_iter().map(|(item, violation)| {
+        let cause = item.cause.clone().unwrap_or_default();
+        Finding::of(Class::Safety, violation.clone(), cause)
+    }));
     checks.extend(all.into_iter().map(|item| CheckReport::from(item.report)));
     found
 }

@@ -16,18 +16,18 @@ pub mod catalog;
 mod custom_schemes;
 mod execute;
 pub mod extension;
+mod final_checks;
 pub mod history_checks;
 mod lost_ensembles;
 mod options;
 mod outcome;
 mod phases;
 mod report;
-mod verdict;
 
 pub use execute::assert_clients_for;
 pub use execute::{run, simulate};
 #[cfg(test)]
 pub(crate) use options::executor;
 pub use options::{RunOptions, Runtime};
-pub use outcome::{MACHINE_PROBLEM, NOT_EXERCISED, RunOutcome, Trace, machine_problem_of};
+pub use outcome::{NOT_EXERCISED, RunOutcome, Trace};
 pub use phases::finish;

@@ -11,14 +11,11 @@ use std::fmt;
 use std::sync::Arc;
 use zabsim_guarantees::{CommittedLog, InitialTree, Options};
 use zabsim_types::HistoryEvent;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{Finding, RunReport, Verdict};
 use zabsim_types::recording::Recording;
 
 /// The check name for a part of a scenario that a run did not exercise or could not evaluate.
 pub const NOT_EXERCISED: &str = "not-exercised";
-
-/// The code of the cause of a run that a problem of the real machine left undecided.
-pub const MACHINE_PROBLEM: &str = "machine-problem";
 
 /// The results of a run.
 #[derive(Clone, Debug)]
@@ -54,6 +51,20 @@ pub struct RunOutcome {
     pub redaction: Redaction,
 }
 
+impl RunOutcome {
+    /// Calls [`RunReport::decide`], and updates the recording.
+    pub fn decide(&mut self, findings: Vec<Finding>, expected: Verdict) {
+        self.report.decide(findings, expected);
+        let violation = self.report.violation.clone().map(Into::into);
+        if let Some(recording) = &mut self.recording
+            && recording.violation != violation
+        {
+            recording.violation = violation;
+            recording.evidence.clear();
+        }
+    }
+}
+
 /// The simulator's events in readable form. `Display` prints one per line.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Trace {
@@ -65,11 +76,4 @@ impl fmt::Display for Trace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.lines.iter().try_for_each(|line| writeln!(f, "{line}"))
     }
-}
-
-/// Returns the problem of the real machine that left a run undecided, if any.
-pub fn machine_problem_of(report: &RunReport) -> Option<&str> {
-    let violation = report.violation.as_ref()?;
-    (report.verdict == Verdict::Undecided && report.cause()?.code == MACHINE_PROBLEM)
-        .then_some(&violation.message)
 }

@@ -1,29 +1,25 @@
 //! Builds the report of a finished run.
 
-use super::extension::{Extension, ONE_HOLDER, RunFacts};
+use super::extension::{Extension, RunFacts};
+use super::final_checks::FinalChecks;
 use super::history_checks::check_options;
 use super::outcome::{RunOutcome, Trace};
-use super::verdict::FinalChecks;
 use crate::environment::real_time;
 use crate::record::claims;
 use crate::record::client_timeline;
 use crate::record::coverage::history_marks;
 use crate::record::downtime;
 use crate::record::violation_writes;
-use crate::simulator::violation_of;
 use crate::simulator::{Ending, Simulator};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use zabsim_guarantees::Options;
-use zabsim_guarantees::internal::all_overlaps;
-use zabsim_types::cause::Cause;
+use zabsim_types::HistoryEvent;
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{
-    RUN_SCHEMA, Reached, RunReport, TimelineEntry, Topic, Verdict, Violation,
+    Finding, RUN_SCHEMA, Reached, RunReport, TimelineEntry, Verdict,
 };
 use zabsim_types::recording::ProgramLane;
-use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{HistoryEvent, Time};
 
 /// Performs the end-of-run checks and builds the report. `started` is the real time at which the
 /// run began.
@@ -41,24 +37,11 @@ pub(super) fn conclude(
     simulator.capture_process_opportunities();
     let checks_started = real_time::now();
     let options = check_options(&simulator, &ending);
-    let checks = FinalChecks::run(&mut simulator, &options, &mut ending, extension);
+    let mut checks = FinalChecks::run(&mut simulator, &options, &mut ending, extension);
     let checks_time =
         checks_started.elapsed() + Duration::from_nanos(simulator.checks.elapsed_ns());
-    let (verdict, found) = checks.verdict(&simulator, ending, extension);
-    let (violation, cause) = found.unzip();
-    let mut program_failures = simulator.program_failures();
-    let mut findings = simulator.program_findings();
-    findings.extend(
-        checks
-            .undecided(&simulator)
-            .map(|it| (Verdict::Undecided, it)),
-    );
-    if verdict == Verdict::Fail && simulator.clients.accept_external() {
-        for (at, found) in all_overlaps(simulator.recorder.history(), &options.unaware) {
-            program_failures.push((ONE_HOLDER.into(), found.clone()));
-            findings.push((Verdict::Fail, violation_of(ONE_HOLDER, at.as_ms(), found)));
-        }
-    }
+    let findings = checks.take_findings(&simulator, &options, ending, extension);
+    let decisive = Finding::decisive(&findings);
     let orders = simulator.clients.take_past_orders();
     let untriggered = simulator.untriggered();
     let overloads = std::mem::take(&mut simulator.faults.pure_overloads);
@@ -67,8 +50,8 @@ pub(super) fn conclude(
     records.reached.extend(history_marks(&records.history));
     let programs = simulator.program_lanes();
     let mut timeline = std::mem::take(&mut records.timeline);
-    if let (Verdict::Fail, Some(violation), Some(cause)) = (verdict, &violation, &cause) {
-        add_violation(&mut timeline, violation, cause, &records.history, &programs);
+    if let Some(finding) = decisive.filter(|finding| finding.verdict == Verdict::Fail) {
+        timeline.extend(named_writes(finding, &records.history, &programs));
     }
     let timeline = add_clients(timeline, &simulator, &records.history, &options, &programs);
     let recording = simulator.recorder.take_diagram().map(|recorder| {
@@ -76,7 +59,7 @@ pub(super) fn conclude(
             simulator.servers.len() as u8,
             simulator.clients.len() as u32,
         );
-        let violation = violation.clone();
+        let violation = decisive.map(|finding| finding.violation().into());
         let mut recording = recorder.finish(
             simulator.now,
             lanes,
@@ -99,57 +82,35 @@ pub(super) fn conclude(
     let test = simulator.take_test_record();
     let (hash, lines) = simulator.finish();
     let wall = started.elapsed();
-    let seed = format!("{seed:#018x}");
-    let mut report = RunReport {
-        schema: RUN_SCHEMA,
-        version: env!("CARGO_PKG_VERSION").to_string(),
-        reproduce: format!("cargo run --release -- run {} --seed {seed}", plan.name),
-        scenario: plan.name.clone(),
-        about: plan.about.clone(),
-        seed,
-        injected_bugs: bug_ids(plan.bugs),
-        reached_bugs: bug_ids(zab::reached_bugs()),
-        as_expected: verdict == Verdict::Pass,
-        unmet: Vec::new(),
-        verdict,
-        trace_hash: format!("{hash:016x}"),
-        events,
-        virtual_ms,
-        wall_ms: wall.as_nanos() as f64 / 1e6,
-        checks_share: (checks_time.as_secs_f64() / wall.as_secs_f64()).min(1.0),
-        history_share: (checks.history_time.as_secs_f64() / wall.as_secs_f64()).min(1.0),
-        servers: plan.ensemble.servers(),
-        clients,
-        client_ops: records.ops,
-        elections: records.elections,
-        faults: records.faults,
-        refused: records.refused,
-        untriggered,
-        reached: records
-            .reached
-            .into_iter()
-            .map(|(mark, count)| Reached {
-                mark: mark.to_string(),
-                count,
-            })
-            .collect(),
-        timeline,
-        checks: checks.reports,
-        violation,
-        inputs: inputs.as_ref().map(|inputs| inputs.inputs.len() as u64),
-        scenario_toml: String::new(),
-        about_parts: None,
-        noteworthy_checks: Vec::new(),
-        downtime: Default::default(),
-        circumstances: Default::default(),
-        accepted: Vec::new(),
-        scenario_file: None,
-        inferred_cause: None,
-    };
-    if let Some(cause) = cause {
-        report.set_cause(cause);
-        report.set_failures(program_failures);
-    }
+    let mut report = RunReport::default();
+    report.schema = RUN_SCHEMA;
+    report.version = env!("CARGO_PKG_VERSION").to_string();
+    report.seed = format!("{seed:#018x}");
+    report.reproduce = format!(
+        "cargo run --release -- run {} --seed {}",
+        plan.name, report.seed
+    );
+    (report.scenario, report.about) = (plan.name.clone(), plan.about.clone());
+    report.injected_bugs = bug_ids(plan.bugs);
+    report.reached_bugs = bug_ids(zab::reached_bugs());
+    report.trace_hash = format!("{hash:016x}");
+    (report.events, report.virtual_ms) = (events, virtual_ms);
+    report.wall_ms = wall.as_nanos() as f64 / 1e6;
+    report.checks_share = (checks_time.as_secs_f64() / wall.as_secs_f64()).min(1.0);
+    report.history_share = (checks.history_time.as_secs_f64() / wall.as_secs_f64()).min(1.0);
+    (report.servers, report.clients) = (plan.ensemble.servers(), clients);
+    report.client_ops = records.ops;
+    report.elections = records.elections;
+    report.faults = records.faults;
+    report.refused = records.refused;
+    report.untriggered = untriggered;
+    report.reached = Vec::from_iter(records.reached.into_iter().map(|(mark, count)| Reached {
+        mark: mark.to_string(),
+        count,
+    }));
+    report.timeline = timeline;
+    report.checks = checks.reports;
+    report.inputs = inputs.as_ref().map(|inputs| inputs.inputs.len() as u64);
     report.downtime.ensemble = downtime::of_ensemble(&report, &records.pauses);
     let teardown = inputs.as_ref().map(|inputs| inputs.end);
     report.downtime.expired_sessions =
@@ -163,7 +124,7 @@ pub(super) fn conclude(
         recording,
         inputs,
         server_logs,
-        captured: Default::default(),
+        captured: capture.update(std::mem::take),
         starting_tree,
         evaluation: None,
         test,
@@ -176,42 +137,26 @@ pub(super) fn conclude(
             orders: &orders,
             overloads: &overloads,
             findings,
-            capture: &capture,
         };
         extension.evaluate(&mut outcome, facts);
+    } else {
+        outcome.decide(findings, Verdict::Pass);
     }
     outcome
 }
 
-/// Adds a violation, and the writes that it names, to the timeline.
-fn add_violation(
-    timeline: &mut Vec<TimelineEntry>,
-    violation: &Violation,
-    cause: &Cause,
+/// Returns timeline entries for the writes that a violation names.
+fn named_writes(
+    finding: &Finding,
     history: &[HistoryEvent],
     programs: &[ProgramLane],
-) {
-    // The violation's time has only millisecond precision. Use the end of that millisecond, so
-    // that the entry follows the events that caused it.
-    let at = Time::from_ms(violation.at_ms).plus(999);
-    let event = TimelineEvent::Violated {
-        check: violation.check.clone(),
-    };
-    timeline.push(TimelineEntry::new(
-        at,
-        String::new(),
-        Topic::Violation,
-        &event,
-    ));
-    timeline.extend(violation_writes::lines(
-        history,
-        &facts_of(cause).zxids,
-        |client| {
-            let owns_client = |program: &&ProgramLane| program.clients.contains(&client);
-            let program = programs.iter().find(owns_client);
-            program.map_or_else(|| format!("c{}", client.0), |program| program.name.clone())
-        },
-    ));
+) -> Vec<TimelineEntry> {
+    let zxids = &facts_of(&finding.diagnosis.cause).zxids;
+    violation_writes::lines(history, zxids, |client| {
+        let owns_client = |program: &&ProgramLane| program.clients.contains(&client);
+        let program = programs.iter().find(owns_client);
+        program.map_or_else(|| format!("c{}", client.0), |program| program.name.clone())
+    })
 }
 
 /// Merges the connections, claims and operations of the clients and programs into the timeline.

@@ -55,8 +55,6 @@ use host_interface::HostSet;
 use recorder::Recorder;
 use servers::Servers;
 use zabsim_types::Time;
-use zabsim_types::cause::{Cause, Diagnosis};
-use zabsim_types::internal::run::Violation;
 
 /// A simulated ensemble with its clients.
 pub struct Simulator {
@@ -147,19 +145,6 @@ impl Simulator {
         }
         self.start_clients(programs);
     }
-}
-
-/// A violation with its cause.
-pub type Finding = (Violation, Cause);
-
-/// Converts a diagnosis into a violation of the check named `check`.
-pub fn violation_of(check: &str, at_ms: u64, found: Diagnosis) -> Finding {
-    let violation = Violation {
-        check: check.to_string(),
-        at_ms,
-        message: found.message,
-    };
-    (violation, found.cause)
 }
 
 #[cfg(test)]

@@ -121,7 +121,7 @@ impl Hint {
 /// Iterates over the hints that a run raised as warnings, each with its first message.
 pub fn hint_warnings(report: &RunReport) -> impl Iterator<Item = (Hint, &str)> {
     report.checks.iter().filter_map(|check| {
-        let hint = *HINTS.iter().find(|hint| hint.name() == check.name)?;
+        let hint = *HINTS.iter().find(|hint| check.name == hint.name())?;
         let is_raised = check.ok && report.noteworthy_checks.contains(&check.name);
         is_raised.then_some((hint, &*check.detail))
     })

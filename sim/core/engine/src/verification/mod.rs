@@ -12,10 +12,10 @@ mod variation;
 pub use situation::{Condition, ObservedRun, Situation, situation_of_failure};
 pub use variation::{Original, Variation};
 
-use crate::run::NOT_EXERCISED;
 use crate::spec::mask::may_stand_for;
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::run::CheckKind;
 use zabsim_types::internal::run::{RunReport, Verdict};
 use zabsim_types::internal::symptom::essential;
 
@@ -96,15 +96,11 @@ impl Verifier {
     /// Evaluates the run of a variation. Calls `describe` if it failed.
     pub fn evaluate<T>(&self, run: &ObservedRun<'_>, describe: impl FnOnce() -> T) -> Outcome<T> {
         let report = run.report;
-        if report
-            .violation
-            .as_ref()
-            .is_some_and(|it| it.check != NOT_EXERCISED)
-        {
+        if report.violation.is_some() && !report.violates(CheckKind::NotExercised) {
             let mut pairs = run.plan.faults.iter().zip(&self.original.run.plan.faults);
             return Outcome::Failed(FailedVariation {
                 details: describe(),
-                is_same: report.verdict != Verdict::Undecided && self.matches(report),
+                is_same: report.verdict() != Verdict::Undecided && self.matches(report),
                 is_stretched: !run.aims.is_empty()
                     || pairs.any(|(new, old)| new.lasts_us > old.lasts_us),
             });
@@ -113,7 +109,7 @@ impl Verifier {
         let conditions = situation::conditions(run, claim.map(String::as_str), true);
         Outcome::Passed {
             met: conditions.into_iter().map(|(_, it)| it).collect(),
-            as_expected: report.as_expected,
+            as_expected: report.as_expected(),
         }
     }
 
@@ -122,7 +118,7 @@ impl Verifier {
         let mut found = report
             .failures()
             .into_iter()
-            .map(|(_, it)| essential(it.cause));
+            .map(|finding| essential(finding.diagnosis.cause));
         // A cause of an earlier release may lack fields, and its secrets are not masked.
         self.cause.clone().map(essential).is_none_or(|known| {
             found.any(|it| {

@@ -5,10 +5,15 @@ use crate::checkpoints::Checkpoints;
 use crate::debugger::Debugger;
 use crate::debugger::HostVariable;
 use crate::run::context::RunContext;
+use crate::run::extra_runs::ExtraRuns;
 use std::cell::RefCell;
+use std::sync::LazyLock;
 use zabsim_engine::internal::compat::ambient::{options, scoped, with_stops};
 
 pub use zabsim_engine::internal::compat::ambient::deliver;
+
+/// The released functions have no parameter for this cache.
+static EXTRA_RUNS: LazyLock<ExtraRuns> = LazyLock::new(ExtraRuns::default);
 
 thread_local! {
     static CHECKPOINTS: RefCell<Option<Checkpoints>> = const { RefCell::new(None) };
@@ -23,6 +28,7 @@ pub fn context() -> RunContext {
         accepted: Vec::new(),
         secrets: None,
         machine_problem: None,
+        extra_runs: EXTRA_RUNS.clone(),
         capture: options.capture,
         debugger: options.stops.map(|stops| Debugger {
             stops,

@@ -4,6 +4,9 @@ use super::ambient;
 use super::live::Live;
 use super::plan_type::Plan;
 use super::program::ProgramSpec;
+use crate::evaluation::apply;
+use crate::evaluation::check::{Check, Requirements};
+use crate::evaluation::checks::{holders, properties};
 use crate::run as engine;
 use zabsim_engine::internal::compat::ambient::starting_tree;
 use zabsim_engine::internal::compat::inputs::RecordedInputs;
@@ -124,10 +127,7 @@ pub fn check_required_holders(
     held: &[RequiredHolder],
     outcome: &mut RunOutcome,
 ) {
-    let programs = all_to_engine(programs);
-    apply_check(outcome, |outcome| {
-        engine::programs::check_required_holders(&programs, held, outcome)
-    });
+    apply_check(holders::CHECK, programs, held, outcome);
 }
 
 /// Checks the declared properties of `programs`, and the assertions that they reported through an
@@ -136,14 +136,16 @@ pub fn check_required_holders(
 /// # Panics
 /// Panics if [`validate_programs`](crate::validate_programs) fails for `programs`.
 pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
-    let programs = all_to_engine(programs);
-    apply_check(outcome, |outcome| {
-        engine::properties::check_properties(&programs, outcome)
-    });
+    apply_check(properties::CHECK, programs, &[], outcome);
 }
 
 /// Applies a check of the engine, which changes only the report.
-fn apply_check(released: &mut RunOutcome, check: impl FnOnce(&mut EngineOutcome)) {
+fn apply_check(
+    check: Check,
+    programs: &[ProgramSpec],
+    held: &[RequiredHolder],
+    released: &mut RunOutcome,
+) {
     let mut outcome = EngineOutcome {
         report: released.report.to_engine(),
         history: released.history.clone(),
@@ -159,6 +161,14 @@ fn apply_check(released: &mut RunOutcome, check: impl FnOnce(&mut EngineOutcome)
         redaction: Default::default(),
         starting_tree: starting_tree().map(|start| start.tree().clone()),
     };
-    check(&mut outcome);
-    released.report = Released::from_engine(&outcome.report);
+    let required = Requirements {
+        programs: &all_to_engine(programs),
+        held,
+        ..Requirements::default()
+    };
+    apply(&[check], &required, &mut outcome);
+    // Callers can set this themselves, and only a new violation changes it.
+    let before = std::mem::replace(&mut released.report, Released::from_engine(&outcome.report));
+    released.report.as_expected =
+        before.as_expected && before.violation == released.report.violation;
 }

@@ -22,7 +22,7 @@ pub fn checks() -> Vec<(&'static str, &'static str)> {
         .chain([well_formed])
         .chain(history)
         .chain([liveness])
-        .chain(zabsim_properties::CHECKS.iter().copied())
+        .chain(crate::evaluation::checks::properties())
         .collect()
 }
 

@@ -1,5 +1,6 @@
 //! The resources of one execution of a run, which are not part of its plan.
 
+use super::extra_runs::ExtraRuns;
 use crate::checkpoints::Checkpoints;
 use crate::debugger::Debugger;
 use crate::hosts::StartImages;
@@ -23,6 +24,8 @@ pub struct RunContext {
     pub machine_problem: Option<String>,
     /// The violations that do not fail a run with programs.
     pub accepted: Vec<Acceptance>,
+    /// The cache of the set to which the run belongs. With a new one, the run repeats its controls.
+    pub extra_runs: ExtraRuns,
     /// Not public, because an execution with checkpoints may have to be repeated.
     pub(crate) checkpoints: Option<Checkpoints>,
     /// The start images of an execution that supports another one, and may have no checkpoints.

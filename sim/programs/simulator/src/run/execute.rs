@@ -121,7 +121,7 @@ fn with_extension(
         extension: Some(Box::new(extension)),
     };
     let outcome = execute(options, resources);
-    if let Some(problem) = machine::problem_of(&outcome.report) {
+    if let Some(problem) = outcome.report.machine_problem() {
         machine::report_problem(problem);
         // A checkpoint would repeat the problem's effects in later runs.
         context.checkpoints.iter().for_each(|cache| cache.clear());

@@ -1,12 +1,12 @@
 //! Attaches hosts, checkpoints and the wire codec to a run of the engine.
 
-use super::acceptance::withdraw_accepted;
-use super::start_date_hint;
 use super::{log_search, machine};
 use crate::checkpoints::Execution;
+use crate::evaluation::check::Requirements;
+use crate::evaluation::circumstances::RunCircumstances;
+use crate::evaluation::index::Index;
+use crate::evaluation::{Evaluation, add_findings, apply, checks};
 use crate::hosts::{Driver, HostResources, Hosts};
-use crate::record::circumstances::{RecordedRun, RunCircumstances};
-use crate::record::hints;
 use crate::spec::secrets::Mask;
 use crate::wire::WireCodec;
 use std::collections::BTreeMap;
@@ -17,13 +17,12 @@ use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::run::extension::RunFacts;
 use zabsim_engine::internal::run::extension::{Extension, SearchOutcome};
 use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::spec::Date;
 use zabsim_engine::internal::spec::Plan;
 use zabsim_model::Options;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::circumstances::Acceptance;
 use zabsim_types::internal::circumstances::Accepted;
-use zabsim_types::internal::run::{CheckReport, Topic};
+use zabsim_types::internal::run::{CheckReport, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// The parts of a run's context that the engine does not know. Attaching takes the optional ones.
@@ -98,53 +97,25 @@ impl Extension for HostExtension {
     }
 
     fn evaluate(&self, outcome: &mut RunOutcome, facts: RunFacts<'_>) {
-        let RunOutcome {
-            report,
-            history,
-            inputs,
-            ..
-        } = outcome;
-        report.accepted = self
-            .accepted
-            .iter()
-            .cloned()
-            .map(Accepted::unused)
-            .collect();
-        let circumstances = inputs.as_ref().map_or_else(Default::default, |inputs| {
-            RunCircumstances::of(&RecordedRun {
-                report,
-                history,
-                inputs,
-                lanes: facts.lanes,
-                orders: facts.orders,
-            })
-        });
-        if withdraw_accepted(report, &circumstances, facts.findings)
-            && let Some(recording) = &mut outcome.recording
-        {
-            recording.violation.clone_from(&report.violation);
-            recording.evidence.clear();
-        }
-        if let (Some(log), Some(inputs)) = (&outcome.log, &*inputs) {
-            let nodes = (outcome.starting_tree.as_deref(), log);
-            let limit = hints::Capacity {
+        outcome.report.accepted =
+            Vec::from_iter(self.accepted.iter().cloned().map(Accepted::unused));
+        if let Some(inputs) = &outcome.inputs {
+            let index = Index {
+                overloads: facts.overloads.to_vec(),
                 frame_bytes_max: facts.plan.ensemble.rules.frame_bytes_max,
-                overloads: facts.overloads,
+                ..Index::new(facts.lanes, &inputs.inputs, inputs.end)
             };
-            let suspects = hints::add_to_report(
-                report,
-                history,
-                nodes,
-                inputs,
-                (facts.lanes, &circumstances),
-                limit,
-            );
-            facts
-                .capture
-                .update(|captured| captured.suspected_leaks = suspects);
+            let circumstances = RunCircumstances::of(outcome, &index, facts.orders).into();
+            outcome.evaluation = Some(Arc::new(Evaluation {
+                index,
+                circumstances,
+            }));
         }
-        let start = facts.plan.start_date.unwrap_or(Date::DEFAULT);
-        start_date_hint::add_to_report(report, start, inputs.as_ref(), &outcome.server_logs);
-        outcome.evaluation = Some(Arc::new(circumstances));
+        add_findings(outcome, facts.findings, Verdict::Pass);
+        let required = Requirements {
+            plan: Some(facts.plan),
+            ..Requirements::default()
+        };
+        apply(checks::OF_EXECUTIONS, &required, outcome);
     }
 }

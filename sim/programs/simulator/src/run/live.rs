@@ -31,8 +31,8 @@ pub struct Live<'a> {
     /// Receives the recorded inputs when the record reaches its size limit. If `None`, reaching the
     /// limit ends the run.
     on_full: Option<Box<dyn FnMut(RecordedInputs) + 'a>>,
-    /// Whether this is a control run or a continuation, which reports its progress.
-    pub(super) reports_progress: bool,
+    /// Is called after each virtual second of a control run or a continuation.
+    pub(super) on_progress: Option<super::extra_runs::Listener>,
 }
 
 impl<'a> Live<'a> {
@@ -42,7 +42,7 @@ impl<'a> Live<'a> {
             simulator,
             pieces,
             on_full: None,
-            reports_progress: false,
+            on_progress: None,
         }
     }
 

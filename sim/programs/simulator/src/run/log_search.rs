@@ -7,7 +7,7 @@ use zabsim_engine::internal::simulator::Simulator;
 use zabsim_model::Options;
 use zabsim_model::internal::{Start, write_history};
 use zabsim_model::znode::{self, Settings};
-use zabsim_types::internal::run::{CheckReport, Verdict, Violation};
+use zabsim_types::internal::run::{CheckReport, Class, Finding, Verdict, Violation};
 
 /// Searches for a log and appends each check's result to `checks`.
 pub(super) fn search(
@@ -54,8 +54,12 @@ pub(super) fn search(
         }
     });
     match (proven, search_result.doubt) {
-        (Some(violation), _) => SearchOutcome::Violated((violation, cause)),
-        (None, Some(doubt)) => SearchOutcome::Undecided((doubt, cause)),
+        (Some(violation), _) => {
+            SearchOutcome::Violated(Finding::of(Class::Safety, violation, cause))
+        }
+        (None, Some(doubt)) => {
+            SearchOutcome::Undecided(Finding::of(Class::Incomplete, doubt, cause))
+        }
         (None, None) => SearchOutcome::Explained(search_result.filled.witness),
     }
 }

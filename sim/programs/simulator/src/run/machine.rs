@@ -8,10 +8,8 @@ pub use zabsim_programs::internal::machine_problem::{
     report as report_problem, take as take_problem,
 };
 
-pub use zabsim_engine::internal::run::{
-    MACHINE_PROBLEM as PROBLEM, machine_problem_of as problem_of,
-};
 use zabsim_types::cause::Diagnosis;
+pub use zabsim_types::internal::run::MACHINE_PROBLEM as PROBLEM;
 
 /// Takes the problem that has disturbed the run on this thread, if any.
 pub(super) fn diagnose() -> Option<Diagnosis> {

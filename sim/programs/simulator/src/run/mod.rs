@@ -1,14 +1,15 @@
 //! Runs a plan with hosts or external clients. The engine's `run` module describes the phases.
 
-mod acceptance;
 pub mod account;
 pub(crate) mod catalog;
 mod certain_failure;
 pub(crate) mod commands;
+pub(crate) mod conclusion;
 pub(crate) mod context;
 mod debugging;
 mod execute;
 mod extension;
+pub(crate) mod extra_runs;
 pub(crate) mod fault_origin;
 mod inspect;
 pub(crate) mod live;
@@ -17,10 +18,7 @@ pub mod machine;
 mod options;
 mod preloading;
 pub(crate) mod programs;
-mod progress;
-pub(crate) mod properties;
 pub mod recovery;
-mod start_date_hint;
 
 pub use execute::{run, run_test};
 pub use options::RunOptions;

@@ -2,31 +2,22 @@
 //! the programs must recover. The programs' requests, output and exit status are recorded as timed
 //! inputs, so a saved run can be replayed without the programs.
 
+use crate::evaluation::checks::holders::{expectations, recovery_us};
 use crate::hosts::Preloads;
 use crate::hosts::{HostResources, Hosts};
-use crate::record::circumstances::RunCircumstances;
 use crate::run::certain_failure::FailureWatch;
 use crate::run::execute::{ExternalClients, simulate_live};
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
-use crate::run::progress::report_progress;
-use crate::spec::Expectation;
 use crate::spec::programs::{ProgramSpec, validate_programs};
-use zabsim_engine::internal::environment::external::{
-    ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs,
-};
+use zabsim_engine::internal::environment::external::{ExternalInput, ExternalSettings};
 use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::run::NOT_EXERCISED;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::simulator::{Simulator, TURN_US_MAX};
 use zabsim_engine::internal::spec::RequiredHolder;
 use zabsim_engine::internal::spec::{FaultSelection, Plan, TIMEOUT_US_MAX};
 use zabsim_machine::internal::supervisor::{Input, Supervisor};
-use zabsim_model::holders;
-use zabsim_types::diagnosis;
-use zabsim_types::internal::run::Verdict;
-use zabsim_types::text::quoted;
 use zabsim_types::{HistoryKind, ProgramId, SessionChange, Time, Zxid};
 
 /// The latest virtual time at which programs start, in microseconds. They normally start as soon as
@@ -36,16 +27,9 @@ const PROGRAM_START_US_MAX: u64 = 10_000_000;
 /// The same if the servers are pods, which may start one after another.
 const POD_START_US_MAX: u64 = 180_000_000;
 
-/// Minimum time that programs run after all faults end, in microseconds, unless all programs exit
-/// first.
-const RECOVERY_US: u64 = 30_000_000;
-
 /// The time that programs get after the expiry of a session that the last fault abandoned, in
 /// microseconds.
 const TAKEOVER_US: u64 = 10_000_000;
-
-/// The longest time that a session takes to expire with the usual 2 s tick, in microseconds.
-const SESSION_EXPIRY_US: u64 = 42_000_000;
 
 /// The longest step between two events, in microseconds, so that a failed run ends in time.
 const IDLE_STEP_US: u64 = 1_000_000;
@@ -58,7 +42,7 @@ pub struct ProgramRun<'a> {
     /// The programs.
     pub programs: Vec<ProgramSpec>,
     /// The resources that must have a holder after the faults end. The programs keep running for
-    /// long enough that [`check_required_holders`] can check this.
+    /// long enough that this can be checked.
     pub held: &'a [RequiredHolder],
     /// The random faults that the run chooses itself, if any.
     pub aimed: Option<FaultSelection>,
@@ -122,10 +106,14 @@ pub(super) fn run_monitored(
     // A violation that the scenario accepts must not end the run. A lost item never does.
     let mut accepted = options.context.accepted.iter();
     let may_end_early = may_end_early && accepted.all(|it| !it.explained_by.is_empty());
+    let is_extra = monitor.as_ref().is_some_and(|monitor| !monitor.is_complete);
+    let on_progress = (options.context.extra_runs.on_progress.clone()).filter(|_| is_extra);
     let drive = move |simulator: &mut Simulator, resources| {
         let watch = FailureWatch::new(&programs, seed).filter(|_| may_end_early);
+        let mut live = Live::new(simulator);
+        live.on_progress = on_progress;
         run_phases(
-            &mut Live::new(simulator),
+            &mut live,
             programs,
             resources,
             aimed,
@@ -153,7 +141,6 @@ fn run_phases(
     monitor: Option<Monitor>,
 ) {
     let is_complete = monitor.as_ref().is_none_or(|it| it.is_complete);
-    live.reports_progress = !is_complete;
     declare(live, &programs);
     if live.simulator.control.limitation().is_some() {
         return;
@@ -353,12 +340,6 @@ fn record_commit(live: &mut Live<'_>, recorded: &mut Option<Zxid>) {
     }
 }
 
-fn expectations(programs: &[ProgramSpec]) -> impl Iterator<Item = &Expectation> {
-    programs
-        .iter()
-        .flat_map(|program| &program.host.expectations)
-}
-
 /// Records an input at time zero that declares each copy of a program, and another with its hint
 /// levels if it has any.
 fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
@@ -404,118 +385,8 @@ pub(super) fn advance_while(
         let start = live.now();
         let limit = end.min(start.plus(IDLE_STEP_US));
         live.advance(live.next_at().map_or(end, |next| next.min(limit)));
-        if live.reports_progress && start.as_ms() / 1_000 < live.now().as_ms() / 1_000 {
-            report_progress();
+        if start.as_ms() / 1_000 < live.now().as_ms() / 1_000 {
+            live.on_progress.iter().for_each(|listener| listener());
         }
-    }
-}
-
-/// Iterates over all resources that must have a holder: those in `held`, and those that the
-/// programs' claims require.
-fn all_held(
-    programs: &[ProgramSpec],
-    held: &[RequiredHolder],
-) -> impl Iterator<Item = RequiredHolder> {
-    let of_programs = programs.iter().flat_map(ProgramSpec::held);
-    held.iter().cloned().chain(of_programs)
-}
-
-/// How long the programs run after all faults have ended, in microseconds.
-fn recovery_us(programs: &[ProgramSpec], held: &[RequiredHolder]) -> u64 {
-    let within_us = all_held(programs, held).map(|held| held.within_us);
-    let deadlines_us = expectations(programs).filter_map(|expectation| match expectation {
-        // Wait for abandoned sessions to expire, so that their ephemeral nodes cannot satisfy the
-        // expectation.
-        Expectation::Znode { within_us, .. } => Some(SESSION_EXPIRY_US + within_us),
-        _ => expectation.deadline_us(),
-    });
-    within_us.chain(deadlines_us).fold(RECOVERY_US, u64::max)
-}
-
-/// Returns the start and end of the fault-free period that follows the faults of a run with
-/// programs, or `None` if the run was stopped before that period could be evaluated.
-///
-/// A run stops early once every program has exited. No program can claim a resource after that, so
-/// the returned period still has its planned length.
-pub fn fault_free_period(
-    programs: &[ProgramSpec],
-    held: &[RequiredHolder],
-    inputs: &RecordedInputs,
-) -> Option<(Time, Time)> {
-    let (mut healed, mut exited) = (None, 0_u32);
-    for (at, input) in &inputs.inputs {
-        match input {
-            ExternalInput::Heal => healed = healed.or(Some(*at)),
-            ExternalInput::Program(_, ProgramEvent::Ends(_)) => exited += 1,
-            _ => {}
-        }
-    }
-    let healed = healed?;
-    if exited >= programs.iter().map(|program| program.copies).sum::<u32>() {
-        return Some((
-            healed,
-            inputs.end.max(healed.plus(recovery_us(programs, held))),
-        ));
-    }
-    let is_long_enough = |held: RequiredHolder| healed.plus(held.within_us) <= inputs.end;
-    let is_complete = all_held(programs, held).all(is_long_enough);
-    is_complete.then_some((healed, inputs.end))
-}
-
-/// Checks that each required resource gets a holder in time after all faults have ended. The
-/// required resources are the entries of `held` and the programs' claims that set `within_us`. If a
-/// holder is missing, or the run ended too early to tell, a passing verdict changes to a failure.
-pub fn check_required_holders(
-    programs: &[ProgramSpec],
-    held: &[RequiredHolder],
-    outcome: &mut RunOutcome,
-) {
-    let circumstances = &RunCircumstances::of_outcome(outcome);
-    let Some(first) = all_held(programs, held).next() else {
-        return;
-    };
-    let report = &mut outcome.report;
-    if report.verdict != Verdict::Pass {
-        return;
-    }
-    let end = Time::from_ms(report.virtual_ms);
-    let inputs = outcome.inputs.as_ref();
-    let Some(fault_free) = inputs.and_then(|inputs| fault_free_period(programs, held, inputs))
-    else {
-        let what = quoted(&first.what);
-        let found = diagnosis!(
-            "not-evaluated",
-            "the holder of {what} was not evaluated: the run ended early"
-        );
-        return report.record_violation_with(
-            NOT_EXERCISED,
-            end,
-            found.with("key", "held"),
-            Verdict::Fail,
-        );
-    };
-    let vacancies = all_held(programs, held).filter_map(|held| {
-        holders::vacancy(&outcome.history, &held.what, held.within_us, &[fault_free])
-    });
-    let mut vacancies = Vec::from_iter(vacancies);
-    vacancies
-        .retain(|it| !circumstances.accept(report, "no-holder", it.due.min(end), &it.diagnosis()));
-    // Of simultaneous vacancies, the one with the fewest contenders best locates the bug.
-    let contenders = |what: &str| programs.iter().filter(|it| it.may_claim(what)).count();
-    if let Some(first) = vacancies
-        .iter()
-        .min_by_key(|it| (it.due, contenders(&it.what)))
-    {
-        let mut found = first.diagnosis();
-        if inputs.is_some_and(|inputs| inputs.end < first.due) {
-            found.message += "; every program had exited";
-        }
-        report.record_violation_with("no-holder", first.due.min(end), found, Verdict::Fail);
-        report.set_failures(
-            vacancies
-                .iter()
-                .map(|it| ("no-holder".into(), it.diagnosis()))
-                .collect(),
-        );
     }
 }

@@ -3,9 +3,9 @@
 
 use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
-use crate::spec::limits::{HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, history_limit_mib};
-use zabsim_types::Time;
-use zabsim_types::internal::run::{Topic, Violation};
+use crate::spec::limits::{HISTORY_LIMIT_VARIABLE, history_limit_mib};
+use zabsim_types::internal::run::{CheckKind, Class, Finding, Topic};
+use zabsim_types::{Time, diagnosis};
 
 /// The estimated size of a run's history and timeline.
 #[derive(Debug)]
@@ -69,17 +69,19 @@ impl Simulator {
     }
 
     /// Returns the reason why the run is undecided if it reached the limit, and otherwise `None`.
-    pub(crate) fn history_limit_violation(&self) -> Option<Violation> {
+    pub(crate) fn history_limit_violation(&self) -> Option<Finding> {
         let at = self.recorder.history_size.limit_reached_at?;
-        Some(Violation {
-            check: HISTORY_LIMIT_CHECK.to_string(),
-            at_ms: at.as_ms(),
-            message: format!(
-                "the history reached its limit of {} MiB, so the run ended early; no check failed \
-                 until then. Run more seeds with a shorter duration, or raise \
-                 {HISTORY_LIMIT_VARIABLE}",
-                self.recorder.history_size.limit_mib
-            ),
-        })
+        let found = diagnosis!(
+            "history-limit",
+            "the history reached its limit of {} MiB, so the run ended early; no check failed \
+             until then. Run more seeds with a shorter duration, or raise {HISTORY_LIMIT_VARIABLE}",
+            self.recorder.history_size.limit_mib
+        );
+        Some(Finding::new(
+            CheckKind::HistoryLimit,
+            Class::Incomplete,
+            at,
+            found,
+        ))
     }
 }

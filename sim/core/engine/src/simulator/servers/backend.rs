@@ -6,9 +6,10 @@
 
 use crate::environment::network::{Arrival, Termination};
 use crate::environment::server_process::ServerProcess;
-use crate::simulator::{Finding, Simulator};
+use crate::simulator::Simulator;
 use crate::spec::{Action, Unsynced};
 use zabsim_types::internal::run::CheckReport;
+use zabsim_types::internal::run::Finding;
 use zabsim_types::recording::ServerState;
 use zabsim_types::{Op, OpResult, ServerId, SessionId};
 

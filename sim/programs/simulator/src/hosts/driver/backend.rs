@@ -10,14 +10,15 @@ use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::environment::network::{Arrival, LinkKind, Node, Termination};
 use zabsim_engine::internal::environment::server_process::ServerProcess;
 use zabsim_engine::internal::record::trace::describe_program_event;
+use zabsim_engine::internal::simulator::Simulator;
 use zabsim_engine::internal::simulator::clients::put_in_order;
 use zabsim_engine::internal::simulator::servers::backend::{Crash, ServerBackend};
-use zabsim_engine::internal::simulator::{Finding, Simulator, violation_of};
 use zabsim_engine::internal::spec::{
     Action, FIRST_REAL_VERSION, STOP_TIMEOUT_US, Target, Unsynced,
 };
 use zabsim_machine::internal::Loss;
 use zabsim_types::internal::run::{CheckReport, Topic};
+use zabsim_types::internal::run::{Class, Finding};
 use zabsim_types::recording::ServerState;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, OpResult, ServerId, SessionId, SyncMode};
@@ -231,7 +232,7 @@ impl ServerBackend for HostBackend {
                     .map_or("starts of servers' pods".into(), |it| it.1.message.clone()),
             });
         }
-        let in_pods = in_pods.map(|(at, found)| violation_of(PODS_CHECK, at.as_ms(), found));
+        let in_pods = in_pods.map(|(at, found)| Finding::new(PODS_CHECK, Class::Safety, at, found));
         in_pods.or(lost).or_else(|| hosts.sanitizer_finding(checks))
     }
 }

@@ -4,8 +4,8 @@
 use super::Observer;
 use zab::{Epoch, PeerId, PeerState, Phase, Role};
 use zabsim_engine::internal::environment::server_process::NO_ROLE;
-use zabsim_engine::internal::simulator::Finding;
-use zabsim_types::internal::run::{CheckReport, Violation};
+use zabsim_types::internal::run::CheckReport;
+use zabsim_types::internal::run::{Class, Finding};
 use zabsim_types::{ConnectReply, ServerId, Time, Zxid, diagnosis};
 use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind};
 
@@ -98,12 +98,7 @@ impl Observer {
             )
             .about((id, kept, committed))
             .about_missing_write(id, kept, committed);
-            let violation = Violation {
-                check: DURABILITY_CHECK.to_string(),
-                at_ms: now.as_ms(),
-                message: found.message,
-            };
-            self.lost = Some((violation, found.cause));
+            self.lost = Some(Finding::new(DURABILITY_CHECK, Class::Safety, now, found));
         }
         history
     }
@@ -112,11 +107,11 @@ impl Observer {
     pub(crate) fn durability(&self, elections: u64) -> (CheckReport, Option<Finding>) {
         let lost = self.lost.clone();
         let report = CheckReport {
-            name: DURABILITY_CHECK.to_string(),
+            name: DURABILITY_CHECK.into(),
             ok: lost.is_none(),
             examined: elections,
             detail: match &lost {
-                Some((lost, _)) => lost.message.clone(),
+                Some(lost) => lost.diagnosis.message.clone(),
                 None => "each new leader had all committed transactions".to_string(),
             },
             cause: None,

@@ -36,8 +36,7 @@ pub(crate) use warm_up::warm_up_requests;
 
 use zabsim_collections::Lookup;
 use zabsim_engine::internal::environment::release::Release;
-use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::Violation;
+use zabsim_types::internal::run::Finding;
 use zabsim_types::{Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
 
@@ -56,7 +55,7 @@ pub(crate) struct Observer {
     /// `None` for an ensemble.
     pub(crate) standalone_log: Option<LogFiles>,
     /// The first violation in which a new leader lacked a committed transaction, if any.
-    lost: Option<(Violation, Cause)>,
+    lost: Option<Finding>,
     /// The last zxid of each prospective leader's history, by server index. A server has an entry
     /// from the time when it starts to synchronize a learner.
     candidate_histories: Lookup<usize, Zxid>,

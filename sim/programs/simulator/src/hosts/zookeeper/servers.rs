@@ -11,13 +11,12 @@ use std::collections::BTreeMap;
 use std::io;
 use zabsim_collections::CompactCollect;
 use zabsim_engine::internal::environment::release::Release;
-use zabsim_engine::internal::simulator::Finding;
 use zabsim_engine::internal::simulator::servers::Servers;
 use zabsim_engine::internal::spec::{Plan, RealServerSettings};
 use zabsim_model::CommittedTxn;
-use zabsim_properties::internal::sanitizers;
 use zabsim_types::Zxid;
-use zabsim_types::internal::run::{CheckReport, Violation};
+use zabsim_types::internal::run::CheckReport;
+use zabsim_types::internal::run::{CheckKind, Class, Finding};
 
 impl Hosts {
     pub(crate) fn observed(&mut self, server: usize) -> &mut ObservedServer {
@@ -140,18 +139,15 @@ impl Hosts {
         let servers = self.ensemble.servers.iter().zip(&self.names);
         let failures = servers.filter_map(|(server, name)| server.output.sanitizer_failure(name));
         let first = failures.min_by_key(|failure| failure.at)?;
-        let violation = Violation {
-            check: sanitizers::CHECK.to_string(),
-            at_ms: first.at.as_ms(),
-            message: first.diagnosis.message,
-        };
         checks.push(CheckReport {
-            name: violation.check.clone(),
             ok: false,
-            examined: 1,
-            cause: None,
-            detail: violation.message.clone(),
+            ..CheckReport::passed(CheckKind::Sanitizers, 1, &first.diagnosis.message)
         });
-        Some((violation, first.diagnosis.cause))
+        Some(Finding::new(
+            CheckKind::Sanitizers,
+            Class::Safety,
+            first.at,
+            first.diagnosis,
+        ))
     }
 }

@@ -1,8 +1,8 @@
 //! Collects what the programs of one run did: their connections, the faults that hit them, and the
 //! items that their properties examined.
 
-use super::events::RunEvents;
-use crate::run::properties::property_checks;
+use crate::evaluation::checks::is_property;
+use crate::evaluation::index::programs::ProgramEvents;
 use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeMap;
 use zabsim_engine::internal::account::Activity;
@@ -20,7 +20,7 @@ pub(super) fn activity_of(
     inputs: &RecordedInputs,
 ) -> Activity {
     let mut activity = Activity::default();
-    let events = RunEvents::of(programs, plan, report, inputs);
+    let events = ProgramEvents::of(programs, plan, report, inputs);
     // The first start and the final exit of each tested copy, by its index.
     let mut lifetimes: BTreeMap<usize, (Time, Time)> = BTreeMap::new();
     let zookeeper_clients = events.zookeeper_clients();
@@ -48,12 +48,14 @@ pub(super) fn activity_of(
     }
     let inferred = inputs.inference().into_iter().flat_map(|it| &it.properties);
     activity.inferred = inferred.map(InferredProperty::name).collect();
-    let declared = property_checks(programs);
-    for check in &report.checks {
-        let is_declared = declared.iter().any(|it| it.name() == check.name);
-        if is_declared || check.name == "assertions" || check.name.starts_with("never-prints:") {
-            activity.examined.insert(check.name.clone(), check.examined);
-        }
+    for check in report
+        .checks
+        .iter()
+        .filter(|check| is_property(&check.name))
+    {
+        activity
+            .examined
+            .insert(check.name.to_string(), check.examined);
     }
     let is_claim = |event: &&HistoryEvent| match &event.kind {
         HistoryKind::Claim(claim) => claim.held,

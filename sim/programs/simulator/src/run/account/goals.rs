@@ -1,8 +1,8 @@
 //! Lists what a test of unmodified programs should exercise, and decides whether a run did.
 
 use super::activity::activity_of;
-use crate::record::unclaimed::Unclaimed;
-use crate::run::properties::{PropertyCheck, property_checks};
+use crate::evaluation::checks::properties::{PropertyCheck, property_checks};
+use crate::evaluation::unclaimed::Unclaimed;
 use crate::spec::programs::{ClaimSpec, ProgramSpec};
 use crate::spec::{ClaimOptions, Expectation, ProgramKind};
 use std::collections::BTreeSet;

@@ -4,15 +4,11 @@
 //! This module reads only recorded data, so a replay without the programs gives the same results.
 
 mod activity;
-mod events;
 mod goals;
-mod programming_error;
-mod restarts;
 pub(crate) mod startup;
 mod statuses;
 mod warnings;
 
 pub use goals::{Goal, TestSetup, missed_goals};
-pub use restarts::check_restarts;
 pub use statuses::property_statuses;
 pub use warnings::warnings_of_programs;

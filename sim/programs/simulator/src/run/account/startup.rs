@@ -1,7 +1,8 @@
 //! Recognizes a failed run that tested nothing, because a program did not get past its startup.
 
 use super::activity::activity_of;
-use super::events::RunEvents;
+use crate::evaluation::checks::is_property;
+use crate::evaluation::index::programs::ProgramEvents;
 use crate::spec::programs::{ProgramSpec, regex};
 use crate::spec::{Expectation, ProgramKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,19 +11,11 @@ use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::spec::Plan;
 use zabsim_engine::internal::spec::lines::plain_line;
 use zabsim_types::HistoryEvent;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::internal::run::CheckKind::{self, NeverPrints, NoHolder, NotExercised, Prints};
+use zabsim_types::internal::run::{CheckId, CheckReport, RunReport, Verdict};
 
 /// The time that a program may need to load, in microseconds.
 const STARTUP_US: u64 = 2_000_000;
-
-/// The checks that a program can fail without having done any work.
-const FAIL_WITHOUT_WORK: [&str; 5] = [
-    "prints",
-    "never-prints",
-    "no-holder",
-    "expectation",
-    "not-exercised",
-];
 
 const SIGKILL: i32 = 9;
 
@@ -37,19 +30,28 @@ pub fn has_failed_at_startup(
     inputs: &RecordedInputs,
 ) -> bool {
     let activity = activity_of((programs, plan), |_| true, run, inputs);
-    let events = RunEvents::of(programs, plan, report, inputs);
-    let check = report.violation.as_ref().map_or("", |it| &it.check);
+    let events = ProgramEvents::of(programs, plan, report, inputs);
+    let check = report.violation.as_ref().map(|violation| &violation.check);
+    let has_forbidden_line = report.violates(NeverPrints);
+    // A program can fail these checks without having done any work.
+    let needs_work = |check: &CheckId| {
+        !matches!(
+            check.kind,
+            Prints | NeverPrints | NoHolder | CheckKind::Expectation | NotExercised
+        )
+    };
     // `never_prints` examines even an error message, and `prints` only what follows the faults.
-    let mut examined = activity.examined.iter();
-    let (kind, has_failed) = (
-        check.split(':').next().unwrap_or(check),
-        report.verdict == Verdict::Fail,
-    );
-    let has_examined = has_failed && !FAIL_WITHOUT_WORK.contains(&kind)
-        || examined.any(|(name, count)| *count > 0 && !name.contains("prints:"))
-        || programs.iter().any(|it| has_expected_output(it, &events));
-    let has_crashed = report.verdict == Verdict::Crashed && check == "program";
-    if !has_crashed && kind != "never-prints" && !has_examined && activity.connected.is_empty() {
+    let shows_work = |check: &CheckReport| {
+        check.examined > 0 && is_property(&check.name) && needs_work(&check.name)
+    };
+    let has_examined = report.verdict() == Verdict::Fail && check.is_none_or(needs_work)
+        || report.checks.iter().any(shows_work)
+        || activity.examined.contains_key("claims")
+        || programs
+            .iter()
+            .any(|program| has_expected_output(program, &events));
+    let has_crashed = report.verdict() == Verdict::Crashed && report.violates(CheckKind::Program);
+    if !has_crashed && !has_forbidden_line && !has_examined && activity.connected.is_empty() {
         return true;
     }
     let (mut started, mut stopped) = (BTreeMap::new(), BTreeSet::new());
@@ -74,8 +76,8 @@ pub fn has_failed_at_startup(
                 activity.connected.contains(copy.name),
                 // The program's own forbidden line may be the error with which it ended.
                 has_examined
-                    || kind == "never-prints"
-                        && check.split(':').nth(1) != Some(&copy.program.name),
+                    || has_forbidden_line
+                        && check.and_then(CheckId::subject) != Some(&copy.program.name),
             ];
             let may_exit = copy.program.host.kind != Some(ProgramKind::Service);
             !(*end == ProgramEnd::Killed(SIGKILL) || *end == ProgramEnd::Exited(0) && may_exit)
@@ -86,7 +88,7 @@ pub fn has_failed_at_startup(
 }
 
 /// Whether `program` printed a line that matches one of its `prints` expectations, at any time.
-fn has_expected_output(program: &ProgramSpec, events: &RunEvents<'_>) -> bool {
+fn has_expected_output(program: &ProgramSpec, events: &ProgramEvents<'_>) -> bool {
     let mut patterns = program.host.expectations.iter().filter_map(|it| match it {
         Expectation::Prints { pattern, .. } => Some(regex(pattern)),
         _ => None,

@@ -1,6 +1,6 @@
 //! Lists the result of each declared and inferred property in one run.
 
-use crate::run::properties::property_checks;
+use crate::evaluation::checks::{is_property, properties::property_checks};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::programs::declares_claims;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use zabsim_types::internal::circumstances;
 use zabsim_types::internal::insights::PropertyStatus::{
     self, Accepted, Failed, Held, NotExercised,
 };
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{CheckId, CheckKind, RunReport, Verdict};
 
 /// Returns the status of each property of `programs`, by name. An inferred property appears only if
 /// the run was compared with a fault-free one.
@@ -19,32 +19,47 @@ pub fn property_statuses(
     report: &RunReport,
     inputs: &RecordedInputs,
 ) -> BTreeMap<String, PropertyStatus> {
-    let mut names = Vec::from_iter(property_checks(programs).iter().map(|it| it.name().into()));
-    let checks = report.checks.iter().map(|it| it.name.clone());
-    names.extend(checks.filter(|it| it == "assertions" || it.starts_with("never-prints:")));
-    let has_claims = declares_claims(programs) || report.has_examined("one-holder");
-    let has_deadline = programs.iter().any(|it| it.held().next().is_some());
-    names.extend(has_claims.then(|| "one-holder".into()));
-    names.extend(has_deadline.then(|| "no-holder".into()));
-    names.push("program".into());
-    let failed = Vec::from_iter(report.failures().into_iter().map(|it| it.0));
-    let status = |name: &String| {
-        let mut accepted = report.accepted.iter().filter(|it| it.violations > 0);
-        let command = name.strip_prefix("check:");
-        let is_about = |it: &circumstances::Accepted| {
-            it.entry.property == *name || command.is_some_and(|command| it.ended.contains(command))
+    let mut checks = Vec::from_iter(
+        property_checks(programs)
+            .into_iter()
+            .map(|check| check.name),
+    );
+    let reported = report.checks.iter().map(|check| &check.name);
+    checks.extend(reported.filter(|check| is_property(check)).cloned());
+    let has_claims = declares_claims(programs)
+        || (report.check(CheckKind::OneHolder)).is_some_and(|check| check.examined > 0);
+    let has_deadline = programs
+        .iter()
+        .any(|program| program.held().next().is_some());
+    checks.extend(has_claims.then(|| CheckKind::OneHolder.into()));
+    checks.extend(has_deadline.then(|| CheckKind::NoHolder.into()));
+    checks.push(CheckKind::Program.into());
+    let failures = report.failures();
+    let status = |check: &CheckId| {
+        let command = check.subject().filter(|_| check.kind == CheckKind::Command);
+        let covers = |accepted: &circumstances::Accepted| {
+            accepted.violations > 0
+                && (*check == accepted.entry.property
+                    || command.is_some_and(|command| accepted.ended.contains(command)))
         };
-        let is_violated = report.checks.iter().any(|it| it.name == *name && !it.ok);
-        match &**name {
-            _ if is_violated || failed.contains(name) => Failed,
-            _ if accepted.any(is_about) => Accepted,
-            "program" => Held,
-            "no-holder" if report.verdict == Verdict::Pass => Held,
-            _ if report.has_examined(name) || name.starts_with("never-prints:") => Held,
+        let is_violated = report
+            .checks
+            .iter()
+            .any(|entry| entry.name == *check && !entry.ok);
+        match check.kind {
+            _ if is_violated || failures.iter().any(|failure| failure.check == *check) => Failed,
+            _ if report.accepted.iter().any(covers) => Accepted,
+            CheckKind::Program | CheckKind::NeverPrints => Held,
+            CheckKind::NoHolder if report.verdict() == Verdict::Pass => Held,
+            _ if report.has_examined(check) => Held,
             _ => NotExercised,
         }
     };
-    let mut statuses = BTreeMap::from_iter(names.iter().map(|it| (it.clone(), status(it))));
+    let mut statuses = BTreeMap::from_iter(
+        checks
+            .iter()
+            .map(|check| (check.to_string(), status(check))),
+    );
     if let Some(found) = inputs.inference() {
         statuses.extend(found.properties.iter().map(|it| (it.name(), Held)));
         statuses.extend(

@@ -1,6 +1,6 @@
 //! The warnings that only a run of programs has.
 
-use crate::record::activity::path_shape;
+use crate::evaluation::index::activity::path_shape;
 use crate::spec::programs::{ProgramSpec, declares_claims};
 use zabsim_engine::internal::account::{Warning, warnings_of};
 use zabsim_engine::internal::environment::external::RecordedInputs;
@@ -22,7 +22,7 @@ pub fn warnings_of_programs(
         let message = format!("{} was skipped: {}", refused.fault, refused.reason);
         warnings.push(Warning::of_host(message));
     }
-    if report.verdict == Verdict::Pass
+    if report.verdict() == Verdict::Pass
         && !declares_claims(programs)
         && let Some(node) = unchecked_lock(report, history)
     {

@@ -7,12 +7,12 @@ use super::execution::{Executor, Schedule};
 use super::observation::Observation;
 use super::shared_controls::SharedControls;
 use super::steady_state::{SteadyState, infer};
+use crate::evaluation::check::Requirements;
+use crate::evaluation::{apply, checks};
 use crate::hosts::Preloads;
-use crate::run::properties::check_properties;
-use crate::run::{machine, preloading};
+use crate::run::extra_runs::ExtraRuns;
+use crate::run::preloading;
 use crate::spec::Expectation;
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::{Action, Plan, WarmUp};
 use zabsim_types::internal::run::Verdict;
@@ -24,25 +24,6 @@ const SEEDS: [u64; 2] = [1, 5];
 /// The length of a control run before its recovery period, in microseconds.
 const DURATION_US: u64 = 60_000_000;
 
-/// The number of control runs that a process remembers.
-const REMEMBERED_MAX: usize = 64;
-
-/// The results of a control run and of its rehearsal. Each is locked while it is computed.
-#[derive(Default)]
-struct Results {
-    steady_state: Mutex<Option<SteadyState>>,
-    preloads: Mutex<Option<Preloads>>,
-}
-
-type Slot = Arc<Results>;
-
-/// The latest control runs, by the hash of their definitions.
-static REMEMBERED: Mutex<VecDeque<(u128, Slot)>> = Mutex::new(VecDeque::new());
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// A control run that may not have been executed yet.
 pub(super) struct Control<'a> {
     executor: &'a Executor<'a>,
@@ -51,7 +32,6 @@ pub(super) struct Control<'a> {
     extension_us: u64,
     /// The hash of the run's definition.
     key: u128,
-    slot: Slot,
 }
 
 impl<'a> Control<'a> {
@@ -82,37 +62,36 @@ impl<'a> Control<'a> {
             }
             plan.safety_us = DURATION_US;
         }
-        let definition = format!("{:?}", (&plan, extension_us, executor.definition()));
-        let key = xxhash_rust::xxh3::xxh3_128(definition.as_bytes());
-        let mut remembered = lock(&REMEMBERED);
-        let known = remembered.iter().position(|it| it.0 == key);
-        let entry = known.and_then(|it| remembered.remove(it));
-        let (_, slot) = entry.unwrap_or_default();
-        remembered.truncate(REMEMBERED_MAX - 1);
-        remembered.push_front((key, Arc::clone(&slot)));
+        let key = ExtraRuns::key(&(&plan, extension_us, executor.definition()));
         Control {
             executor,
             plan,
             extension_us,
             key,
-            slot,
         }
+    }
+
+    fn cache(&self) -> &ExtraRuns {
+        &self.executor.options.context.extra_runs
     }
 
     /// Whether the run has been executed, and has passed.
     pub(super) fn has_passed(&self) -> bool {
-        lock(&self.slot.steady_state)
-            .as_ref()
-            .is_some_and(Result::is_ok)
+        let has_passed = |known: &mut Option<SteadyState>| matches!(known, Some(Ok(_)));
+        self.cache().with_result(self.key, has_passed)
     }
 
     /// Executes the run, unless that has happened before.
     pub(super) fn steady_state(&self) -> SteadyState {
-        let mut slot = lock(&self.slot.steady_state);
+        self.cache()
+            .with_result(self.key, |slot| self.execute_once(slot))
+    }
+
+    fn execute_once(&self, slot: &mut Option<SteadyState>) -> SteadyState {
         if let Some(known) = &*slot {
             return known.clone();
         }
-        let mut shared = SharedControls::lock();
+        let mut shared = SharedControls::lock(self.cache());
         if let Some(known) = shared.as_mut().and_then(|it| it.find(self.key)) {
             return slot.insert(known).clone();
         }
@@ -123,7 +102,7 @@ impl<'a> Control<'a> {
         let seed = SEEDS[usize::from(is_long)];
         let (mut outcome, seen) = self.executor.execute(&self.plan, seed, schedule);
         let result = self.evaluate(&mut outcome, seen.as_ref());
-        if machine::problem_of(&outcome.report).is_none() {
+        if outcome.report.machine_problem().is_none() {
             shared.iter_mut().for_each(|it| it.add(self.key, &result));
             *slot = Some(result.clone());
         }
@@ -132,16 +111,17 @@ impl<'a> Control<'a> {
 
     /// Returns the classes that the JVMs load in a rehearsal of this run.
     pub(super) fn preloads(&self) -> Preloads {
-        let mut slot = lock(&self.slot.preloads);
-        if slot.is_none() && !preloading::may_start_jvm(&self.executor.programs) {
-            *slot = Some(Preloads::default());
-        } else if slot.is_none() {
-            let (outcome, preloads) = self.executor.rehearse(&self.plan, SEEDS[0]);
-            if machine::problem_of(&outcome.report).is_none() {
-                *slot = Some(preloads.unwrap_or_default());
+        self.cache().with_result(self.key, |slot| {
+            if slot.is_none() && !preloading::may_start_jvm(&self.executor.programs) {
+                *slot = Some(Preloads::default());
+            } else if slot.is_none() {
+                let (outcome, preloads) = self.executor.rehearse(&self.plan, SEEDS[0]);
+                if outcome.report.machine_problem().is_none() {
+                    *slot = Some(preloads.unwrap_or_default());
+                }
             }
-        }
-        slot.clone().unwrap_or_default()
+            slot.clone().unwrap_or_default()
+        })
     }
 
     fn evaluate(&self, outcome: &mut RunOutcome, seen: Option<&Observation>) -> SteadyState {
@@ -151,9 +131,13 @@ impl<'a> Control<'a> {
             (host.expectations).retain(|it| matches!(it, Expectation::NeverPrints(_)));
             host.history = None;
         }
-        check_properties(&programs, outcome);
+        let required = Requirements {
+            programs: &programs,
+            ..Requirements::default()
+        };
+        apply(&[checks::properties::CHECK], &required, outcome);
         let report = &outcome.report;
-        if let Some(seen) = seen.filter(|_| report.verdict == Verdict::Pass) {
+        if let Some(seen) = seen.filter(|_| report.verdict() == Verdict::Pass) {
             return Ok(infer(seen, self.extension_us > 0));
         }
         let reason = report
@@ -162,7 +146,7 @@ impl<'a> Control<'a> {
             .map(|it| it.message.lines().next());
         Err(format!(
             "recovery was not checked, because a run without faults ends as {} after {} s: {}",
-            report.verdict.word(),
+            report.verdict().word(),
             report.virtual_ms / 1_000,
             reason.flatten().unwrap_or("the programs did not start")
         ))

@@ -3,13 +3,17 @@
 //! A node or watch counts only while its session is connected, so that the session of a crashed
 //! process does not hide a loss until it expires.
 
-use super::observation::{CLAIM, Connections, Observation, READ, owned_nodes};
+use super::observation::{Connections, Observation, owned_nodes};
 use super::subjects::Subjects;
 use super::watches;
+use crate::evaluation::checks::recovery::{CLAIM, READ};
+use crate::evaluation::index::Index;
+use crate::evaluation::index::activity::{Activity, Call, path_shape};
 use crate::hosts::Hosts;
-use crate::record::activity::{Activity, Call, path_shape};
 use std::collections::BTreeMap;
-use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use zabsim_engine::internal::environment::external::{
+    CopyEvent, ExternalInput, ProgramEnd, ProgramEvent,
+};
 use zabsim_engine::internal::simulator::Simulator;
 use zabsim_engine::internal::spec::Signal;
 use zabsim_engine::internal::spec::lines::plain_line;
@@ -32,14 +36,12 @@ impl Observation {
     pub(super) fn of(simulator: &mut Simulator) -> Observation {
         let ports = Hosts::of_mut(simulator).map(|it| it.listening_ports());
         let (inputs, end) = (simulator.clients.inputs(), simulator.now);
+        let index = Index::new(&simulator.program_lanes(), inputs, end);
         let activity = Activity::new(
+            &index,
             simulator.recorder.history(),
-            (
-                simulator.initial_tree().map(|it| &**it),
-                simulator.servers.log().committed_so_far(),
-            ),
-            (inputs, end),
-            &simulator.program_lanes(),
+            simulator.initial_tree().map(|tree| &**tree),
+            simulator.servers.log().committed_so_far(),
         );
         let hosts = activity.hosts.iter();
         let timeouts_us = activity.sessions.values().map(|it| it.timeout_us);
@@ -101,28 +103,30 @@ impl Observation {
     /// Adds the lifetime and the output of each host.
     fn add_processes(&mut self, inputs: &[(Time, ExternalInput)]) {
         let mut lifetimes = BTreeMap::new();
-        for (at, input) in inputs {
-            let ExternalInput::Program(id, event) = input else {
-                continue;
-            };
-            let host = id.0 as usize - 1;
+        for CopyEvent {
+            at,
+            copy: host,
+            event,
+            ..
+        } in CopyEvent::all(inputs)
+        {
             match event {
                 ProgramEvent::Starts(_) => {
-                    self.starts.push(*at);
-                    lifetimes.entry(host).or_insert((*at, self.end));
+                    self.starts.push(at);
+                    lifetimes.entry(host).or_insert((at, self.end));
                 }
                 ProgramEvent::Ends(end) => {
-                    lifetimes.entry(host).and_modify(|it| it.1 = *at);
+                    lifetimes.entry(host).and_modify(|it| it.1 = at);
                     if *end == ProgramEnd::Exited(0) {
                         let subject = (Signal::Completion, self.hosts[host].1.clone());
-                        self.add(subject, (host, host), (*at, self.end));
+                        self.add(subject, (host, host), (at, self.end));
                     }
                 }
                 ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => {
                     let line = short(normalized(&plain_line(line)), LINE_CHARS_MAX);
                     // A test framework reports its claims with the prefix.
                     if line.contains(char::is_alphabetic) && !line.contains("zabsim: ") {
-                        self.add((Signal::Output, line), (ANY_HOST, host), (*at, *at));
+                        self.add((Signal::Output, line), (ANY_HOST, host), (at, at));
                     }
                 }
                 _ => {}

@@ -12,13 +12,10 @@
 //! A run that passes, or fails another check, is therefore the same as without this module. A run
 //! that does not recover is replaced by its continuation. The result is recorded as the last input.
 
-mod acceptance;
 mod control;
 mod execution;
 mod extraction;
 mod observation;
-
-mod report;
 mod requirements;
 mod series;
 mod shared_controls;
@@ -27,11 +24,10 @@ mod subjects;
 mod suspicion;
 mod watches;
 
-pub use super::progress::on_progress;
+pub use crate::evaluation::checks::recovery::evidence;
 pub use execution::Clients;
-pub use report::evidence;
-pub use shared_controls::share_controls;
 
+use crate::evaluation::accept::losses;
 use crate::hosts::Preloads;
 use crate::run::options::RunOptions;
 use crate::run::preloading;
@@ -89,7 +85,7 @@ pub struct Comparison<'a> {
 }
 
 /// Like [`run_with_programs`](super::programs::run_with_programs), but prepares
-/// [`check_recovery`]. `clients` has the programs of the built-in clients, and a way to create them
+/// the comparison. `clients` has the programs of the built-in clients, and a way to create them
 /// again.
 pub fn run_for_comparison<'a>(
     plan: &'a Plan,
@@ -131,7 +127,7 @@ pub fn run_for_comparison<'a>(
             };
             return (outcome, Some(comparison));
         }
-        (Basis::Itself, Some(seen)) if outcome.report.verdict == Verdict::Pass => {
+        (Basis::Itself, Some(seen)) if outcome.report.verdict() == Verdict::Pass => {
             let found = Inference {
                 properties: steady_state::infer(&seen, false),
                 ..Inference::default()
@@ -152,24 +148,6 @@ pub fn run_for_comparison<'a>(
     (outcome, None)
 }
 
-/// Adds the inferred properties to the report, and fails a run that did not recover. Pass a
-/// `comparison` only if the run has passed its other checks. Without one, the properties come from
-/// the recorded inputs. The outcome may be replaced by that of a continuation.
-pub fn check_recovery(comparison: Option<Comparison<'_>>, outcome: &mut RunOutcome) {
-    if let Some(comparison) = comparison
-        && requirements::requires_recovery(&comparison.executor, outcome)
-        && comparison.seen.lifetime_us() >= LIFETIME_US_MIN
-    {
-        let found = comparison.compare(outcome);
-        record(outcome, found);
-    }
-    if let Some(inputs) = &outcome.inputs
-        && let Some(found) = inputs.inference()
-    {
-        report::add_to_report(&mut outcome.report, found, inputs);
-    }
-}
-
 /// Appends `found` to the recorded inputs.
 fn record(outcome: &mut RunOutcome, found: Inference) {
     if let Some(inputs) = &mut outcome.inputs {
@@ -180,18 +158,23 @@ fn record(outcome: &mut RunOutcome, found: Inference) {
 }
 
 impl Comparison<'_> {
+    /// Records the inferred properties of a run that has passed its other checks, and their losses.
+    /// Replaces `outcome` if a continuation fails.
+    pub(super) fn compare(self, outcome: &mut RunOutcome) {
+        if requirements::requires_recovery(&self.executor, outcome)
+            && self.seen.lifetime_us() >= LIFETIME_US_MIN
+        {
+            let mut found = Inference::default();
+            found.obstacle = self.try_to_compare(&mut found, outcome).err();
+            record(outcome, found);
+        }
+    }
+
     fn properties_of(&self, control: &Control<'_>) -> Result<Vec<InferredProperty>, String> {
         let mut properties = control.steady_state()?;
         let Executor { programs, held, .. } = &self.executor;
         requirements::apply_settings(&mut properties, programs, held);
         Ok(properties)
-    }
-
-    /// Checks the properties. Replaces `outcome` if a continuation fails.
-    fn compare(&self, outcome: &mut RunOutcome) -> Inference {
-        let mut found = Inference::default();
-        found.obstacle = self.try_to_compare(&mut found, outcome).err();
-        found
     }
 
     fn try_to_compare(
@@ -220,11 +203,7 @@ impl Comparison<'_> {
             }
             let mut losses = seen.losses(&suspicion);
             let entries = &outcome.report.accepted;
-            (found.accepted).extend(acceptance::remove_accepted(
-                &mut losses,
-                &continued,
-                entries,
-            ));
+            (found.accepted).extend(losses::remove_accepted(&mut losses, &continued, entries));
             if losses
                 .iter()
                 .any(|it| it.property.level == HintLevel::Error)
@@ -293,7 +272,7 @@ impl Comparison<'_> {
         };
         let (outcome, seen) = (self.executor).execute(self.executor.plan, self.seed, schedule);
         let report = &outcome.report;
-        match seen.filter(|_| report.verdict != Verdict::Undecided) {
+        match seen.filter(|_| report.verdict() != Verdict::Undecided) {
             Some(seen) => Ok((outcome, seen)),
             None => Err(format!(
                 "{} may be lost, but the run cannot continue for long enough to confirm that: {}",

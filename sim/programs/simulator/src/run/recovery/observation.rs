@@ -2,16 +2,12 @@
 
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
-use crate::record::activity::Activity;
+use crate::evaluation::checks::recovery::ANY_REQUEST;
+use crate::evaluation::index::activity::Activity;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_engine::internal::spec::Signal;
 use zabsim_model::TxnKind;
 use zabsim_types::{SessionId, Time};
-
-/// The first words of the subjects of [`Signal::Requests`] that are not writes.
-pub(super) const CLAIM: &str = "claim ";
-pub(super) const READ: &str = "read ";
-pub(super) const ANY_REQUEST: &str = "any request of ";
 
 /// The signals of a run up to some time, and the faults that may have disturbed them.
 #[derive(Default)]

@@ -1,12 +1,12 @@
 //! Decides which inferred properties apply to a run, and at which level.
 
 use super::execution::Executor;
-use super::observation::CLAIM;
 use super::subjects::Subjects;
+use crate::evaluation::checks::recovery::CLAIM;
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Expectation, ProgramKind};
 use std::collections::BTreeMap;
-use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent};
+use zabsim_engine::internal::environment::external::ProgramEvent;
 use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::RequiredHolder;
@@ -15,9 +15,9 @@ use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
 /// Whether the run had faults, and all of them have healed.
 pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -> bool {
     let mut upgrades = BTreeMap::new();
-    for (_, input) in outcome.inputs.iter().flat_map(|it| &it.inputs) {
-        if let ExternalInput::Program(id, ProgramEvent::Host(HostEvent::Upgraded(is_new))) = input {
-            upgrades.insert(*id, *is_new);
+    for recorded in outcome.inputs.iter().flat_map(|inputs| inputs.events()) {
+        if let ProgramEvent::Host(HostEvent::Upgraded(is_new)) = recorded.event {
+            upgrades.insert(recorded.copy, *is_new);
         }
     }
     !outcome.report.faults.is_empty()

@@ -4,38 +4,33 @@
 //! until it has added that result. The file is only a cache, so a worker ignores its errors.
 
 use super::steady_state::SteadyState;
-use crate::run::progress::report_progress;
+use crate::run::extra_runs::ExtraRuns;
 use std::fs::{File, TryLockError};
 use std::io::{Read, Write};
-use std::path::PathBuf;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 /// The interval at which a worker tries to lock the file.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-static PATH: OnceLock<PathBuf> = OnceLock::new();
-
-/// Makes this process share its control runs through the existing file at `path`. All processes that
-/// use the file must be the same build, and see the same programs.
-pub fn share_controls(path: PathBuf) {
-    _ = PATH.set(path);
-}
 
 /// The shared file, which is locked until this value is dropped.
 pub(super) struct SharedControls(File);
 
 impl SharedControls {
     /// Waits for the lock. Returns `None` if this process shares nothing.
-    pub(super) fn lock() -> Option<SharedControls> {
-        let file = File::options().read(true).append(true).open(PATH.get()?);
+    pub(super) fn lock(cache: &ExtraRuns) -> Option<SharedControls> {
+        let file = File::options()
+            .read(true)
+            .append(true)
+            .open(cache.shared_file.as_ref()?);
         let file = file.ok()?;
         loop {
             match file.try_lock() {
                 Ok(()) => return Some(SharedControls(file)),
                 Err(TryLockError::Error(_)) => return None,
                 // The worker that holds the lock has a time limit of its own.
-                Err(TryLockError::WouldBlock) => report_progress(),
+                Err(TryLockError::WouldBlock) => {
+                    cache.on_progress.iter().for_each(|listener| listener())
+                }
             }
             std::thread::sleep(POLL_INTERVAL);
         }

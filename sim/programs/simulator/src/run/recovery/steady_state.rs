@@ -3,8 +3,9 @@
 //! Only the last two thirds of the run count, which excludes the startup. A signal is *steady* if it
 //! lasts or recurs until the end. Signals are counted over all hosts, so that roles may move.
 
-use super::observation::{ANY_REQUEST, Observation};
+use super::observation::Observation;
 use super::series::{Period, Series, covered_us};
+use crate::evaluation::checks::recovery::ANY_REQUEST;
 use std::collections::BTreeSet;
 use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;

@@ -3,7 +3,7 @@
 //! Roles move between hosts, and nodes get new numbers. A subject therefore has `*` for each part
 //! that contains a digit, and `{host}` for the name of a host.
 
-use crate::record::activity::path_shape;
+use crate::evaluation::index::activity::path_shape;
 
 const HOST: &str = "{host}";
 

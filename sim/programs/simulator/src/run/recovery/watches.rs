@@ -4,11 +4,11 @@
 
 use super::observation::{Connections, Observation, owned_nodes};
 use super::series::{Period, Sighting};
-use crate::record::activity::{Activity, SEQUENCE_DIGITS, path_shape};
+use crate::evaluation::index::activity::{Activity, path_shape};
+use crate::evaluation::index::watches::{ALL_KINDS, WatchChange};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_engine::internal::spec::Signal;
-use zabsim_types::WatcherType::{self, Children, Data, Persistent};
-use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time, WatchKind};
+use zabsim_types::{HistoryKind, SessionChange, SessionId, Time, WatcherType};
 
 /// The watches of a run.
 #[derive(Default)]
@@ -44,12 +44,7 @@ pub(super) fn add_watches(
         (seen.add(seen.any_request(host), (host, host), period)).is_substitute = true;
     }
     for path in watchers.keys() {
-        let digits = path.bytes().rev().take_while(u8::is_ascii_digit).count();
-        let exists = *path == "/"
-            || activity
-                .latest_node(path)
-                .is_some_and(|it| it.removal.is_none());
-        if digits >= SEQUENCE_DIGITS || !exists {
+        if !activity.is_lasting(path) {
             seen.transient.insert(seen.subjects.of_path(path));
         }
     }
@@ -87,47 +82,17 @@ impl<'a> Watches<'a> {
         let events = activity.history.iter();
         for event in events.filter(|it| activity.sessions.contains_key(&it.session)) {
             let (session, at) = (event.session, event.time);
-            match &event.kind {
-                HistoryKind::Ok { id, .. }
-                | HistoryKind::Fail {
-                    id,
-                    error: ErrorCode::NoNode,
-                    ..
-                } => {
-                    let exists = matches!(event.kind, HistoryKind::Ok { .. });
-                    for op in activity.call(*id).into_iter().flat_map(|call| call.ops()) {
-                        watches.apply(session, at, op, exists);
-                    }
-                }
-                HistoryKind::Watch { event, .. } => {
-                    let fired: &[_] = match event.kind {
-                        WatchKind::NodeChildrenChanged => &[Children],
-                        WatchKind::NodeDeleted => &[Data, Children],
-                        _ => &[Data],
-                    };
-                    watches.remove(session, at, &event.path, fired);
-                    watches.notifications.push((session, &event.path, at));
-                }
-                HistoryKind::Session {
-                    change: SessionChange::WatchesNamed(named),
-                } => {
-                    let pending = watches.pending.entry(session).or_default();
-                    for (paths, kind) in [
-                        (&named.data, Data),
-                        (&named.exists, Data),
-                        (&named.child, Children),
-                        (&named.persistent, Persistent),
-                        (&named.recursive, Persistent),
-                    ] {
-                        pending.extend(paths.iter().map(|path| ((&**path, kind), at)));
-                    }
-                }
-                HistoryKind::Session {
-                    change: SessionChange::WatchesSet { .. },
-                } => {}
-                // A server forgets the watches of a connection.
-                HistoryKind::Session { .. } => watches.remove_all(session, at),
-                _ => {}
+            activity.watch_changes(&event.kind, |path, change| {
+                watches.apply(session, at, path, change)
+            });
+            // A server forgets the watches of a connection.
+            if let HistoryKind::Session { change } = &event.kind
+                && !matches!(
+                    change,
+                    SessionChange::WatchesNamed(_) | SessionChange::WatchesSet { .. }
+                )
+            {
+                watches.remove_all(session, at);
             }
         }
         for session in activity.sessions.keys() {
@@ -136,24 +101,20 @@ impl<'a> Watches<'a> {
         watches
     }
 
-    /// Applies a completed `op`. `exists` is false if the result was `NoNode`.
-    fn apply(&mut self, session: SessionId, at: Time, op: &'a Op, exists: bool) {
-        let (path, kind, is_set) = match op {
-            Op::Exists { path, watch } => (path, Data, *watch),
-            Op::GetData { path, watch } => (path, Data, *watch && exists),
-            Op::GetChildren { path, watch, .. } => (path, Children, *watch && exists),
-            Op::AddWatch { path, .. } => (path, Persistent, true),
-            Op::Create { path, .. } => (path, Data, false),
-            Op::RemoveWatches { path, .. } => {
-                return self.remove(session, at, path, &[Data, Children, Persistent]);
+    fn apply(&mut self, session: SessionId, at: Time, path: &'a str, change: WatchChange) {
+        let pending = self.pending.entry(session).or_default();
+        match change {
+            WatchChange::Set(kind) => _ = pending.entry((path, kind)).or_insert(at),
+            WatchChange::Listed(kind) => _ = pending.insert((path, kind), at),
+            WatchChange::Read | WatchChange::Created => {
+                self.polls.entry((session, path)).or_default().push(at)
             }
-            _ => return,
-        };
-        if is_set {
-            let pending = self.pending.entry(session).or_default();
-            pending.entry((path, kind)).or_insert(at);
-        } else {
-            self.polls.entry((session, path)).or_default().push(at);
+            WatchChange::Fired(kinds) => {
+                self.remove(session, at, path, kinds);
+                self.notifications.push((session, path, at));
+            }
+            WatchChange::Removed => self.remove(session, at, path, ALL_KINDS),
+            WatchChange::Checked => {}
         }
     }
 

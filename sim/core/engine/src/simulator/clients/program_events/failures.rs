@@ -1,15 +1,15 @@
-//! Decides which failure of a program a run reports, and describes it with the program's own reason.
+//! Finds the failures of programs, and describes each with the program's own reason.
 
 use super::ProgramProcess;
 use crate::environment::end_reason::fingerprint_text;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::record::trace::describe_program_event;
-use crate::simulator::{Finding, Simulator};
+use crate::simulator::Simulator;
+use zabsim_collections::CompactSort;
 use zabsim_types::Time;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
-use zabsim_types::internal::run::{Verdict, Violation};
-use zabsim_types::internal::symptom::diagnosed;
+use zabsim_types::internal::run::{CheckKind, Class, Finding, Role, Verdict};
 
 /// The longest time between two failures of one crash loop, in microseconds. It covers a restart
 /// backoff.
@@ -38,25 +38,14 @@ impl Exit {
     }
 
     /// Returns the finding for this exit of `program`. `remark` precedes the program's reason.
-    fn finding(&self, program: &ProgramProcess, remark: &str, mut cause: Cause) -> Finding {
+    fn finding(&self, program: &ProgramProcess, remark: &str, cause: Cause) -> Finding {
         let ending = describe_program_event(&ProgramEvent::Ends(self.how.clone()));
         let mut message = format!("{} {ending}{remark}", program.name);
         message.extend(self.reason.iter().map(|reason| format!(": {reason}")));
-        cause
-            .context
-            .insert("process".into(), program.name.to_string());
-        cause
-            .context
-            .insert("reason".into(), self.reason.clone().unwrap_or_default());
-        let (check, at_ms) = (PROGRAM_CHECK.to_string(), self.at.as_ms());
-        (
-            Violation {
-                check,
-                at_ms,
-                message,
-            },
-            cause,
-        )
+        let mut finding = failure(program, self.at, cause, message);
+        let reason = self.reason.clone().unwrap_or_default();
+        finding.diagnosis = finding.diagnosis.with_context("reason", reason);
+        finding
     }
 }
 
@@ -85,51 +74,36 @@ impl CrashLoop {
 }
 
 impl Simulator {
-    /// Returns the verdict and violation for the first thing that went wrong with a program.
-    pub(crate) fn first_program_failure(&self) -> Option<(Verdict, Finding)> {
-        let exits = Vec::from_iter(self.failed_programs());
-        let causes = || exits.iter().map(|(_, (_, cause))| cause.clone());
-        let exit = exits.first().cloned().map(|(verdict, (violation, cause))| {
-            (verdict, (violation, cause.with_other_causes(causes())))
-        });
-        let failures = exit.into_iter().chain(self.crash_loops());
-        let first = failures.min_by_key(|(_, (failure, _))| failure.at_ms);
-        let first = first.filter(|(_, (failure, _))| !self.has_deadlock_by(failure.at_ms));
-        let first = first.or_else(|| self.unmet_program());
-        first.or_else(|| self.outages().min_by_key(|(_, (it, _))| it.at_ms))
-    }
-
-    /// Returns the programs' failed exits and crash loops, and the first deadlock. Other unmet
-    /// requirements count only without those, because they usually follow from them.
-    pub(crate) fn program_failures(&self) -> Vec<(String, Diagnosis)> {
+    /// Returns everything that went wrong with any program, the most likely cause first.
+    pub(crate) fn program_findings(&self) -> Vec<Finding> {
         let mut all = Vec::from_iter(self.failed_programs().chain(self.crash_loops()));
-        let unmet = self
-            .unmet_program()
-            .filter(|(_, (_, cause))| all.is_empty() || cause.code == "deadlock");
-        all.extend(unmet);
-        if all.is_empty() {
-            all.extend(self.outages());
+        all.compact_sort_by_key(|finding| finding.at.as_ms());
+        // An exit after a deadlock may be its consequence.
+        let follows_deadlock = (all.first()).is_some_and(|first| self.has_deadlock_by(first.at));
+        let mut unmet = Vec::from_iter(self.programs().iter().filter_map(unmet_requirement));
+        unmet.compact_sort_by_key(|finding| finding.at);
+        let mut outages = Vec::from_iter(self.outages());
+        outages.compact_sort_by_key(|finding| finding.at.as_ms());
+        let mut others = unmet.into_iter().chain(outages);
+        if follows_deadlock {
+            all.splice(..0, others.next());
         }
-        all.into_iter()
-            .map(|(_, finding)| diagnosed(finding))
-            .collect()
-    }
-
-    /// Returns everything that went wrong with any program, except for what follows from an exit.
-    pub(crate) fn program_findings(&self) -> Vec<(Verdict, Finding)> {
-        let mut all = Vec::from_iter(self.failed_programs().chain(self.crash_loops()));
-        let process = |(_, (_, cause)): &(Verdict, Finding)| cause.context.get("process").cloned();
-        let unmet = self.programs().iter().filter_map(unmet_requirement);
-        for found in unmet.chain(self.outages()) {
-            if found.1.1.code == "deadlock" || all.iter().all(|it| process(it) != process(&found)) {
-                all.push(found);
+        let process = |finding: &Finding| finding.diagnosis.cause.context.get("process").cloned();
+        for (index, mut finding) in others.enumerate() {
+            // Anything but a deadlock usually follows from an earlier failure.
+            let is_deadlock = finding.diagnosis.cause.code == "deadlock";
+            if !all.is_empty() && !(is_deadlock && index == 0 && !follows_deadlock) {
+                finding.role = Role::Repeat;
+            }
+            if is_deadlock || all.iter().all(|other| process(other) != process(&finding)) {
+                all.push(finding);
             }
         }
         all
     }
 
     /// Returns the start of each crash loop that has kept a service down until the end.
-    fn crash_loops(&self) -> impl Iterator<Item = (Verdict, Finding)> {
+    fn crash_loops(&self) -> impl Iterator<Item = Finding> {
         let loops = self.programs().iter().filter_map(|program| {
             match (&program.unmet_requirement, &program.crash_loop) {
                 (Some((end, HostEvent::NotRunning)), Some(it))
@@ -145,23 +119,12 @@ impl Simulator {
                 .with("program", &program.program)
                 .with("error", &first.error);
             let remark = format!(" ({count} times in a row), and is not running at the end");
-            (Verdict::Crashed, first.finding(program, &remark, cause))
+            first.finding(program, &remark, cause)
         })
     }
 
-    /// Returns the verdict and violation for the first program that deadlocked, or that was not
-    /// ready, not running or not finished when it had to be.
-    fn unmet_program(&self) -> Option<(Verdict, Finding)> {
-        let unmet = self
-            .programs()
-            .iter()
-            .filter_map(|program| Some((program.unmet_requirement.as_ref()?, program)));
-        let (_, program) = unmet.min_by_key(|((at, _), _)| *at)?;
-        unmet_requirement(program)
-    }
-
-    /// Returns the verdict and violation for each program that stayed unhealthy or never listened.
-    fn outages(&self) -> impl Iterator<Item = (Verdict, Finding)> {
+    /// Returns a finding for each program that stayed unhealthy or never listened.
+    fn outages(&self) -> impl Iterator<Item = Finding> {
         self.programs().iter().filter_map(|program| {
             let event = program.outage.as_ref()?;
             let problem = describe_program_event(&event.clone().into());
@@ -176,28 +139,24 @@ impl Simulator {
             } else {
                 ("unhealthy", program.unhealthy_since)
             };
-            let found = Diagnosis::new(code, String::new())
-                .with("program", &program.program)
-                .with_context("process", &program.name);
-            let violation = Violation {
-                check: PROGRAM_CHECK.to_string(),
-                at_ms: at.as_ms(),
-                message,
-            };
-            Some((Verdict::Crashed, (violation, found.cause)))
+            let cause = Cause::new(code).with("program", &program.program);
+            Some(failure(program, at, cause, message))
         })
     }
 
-    /// Whether a program had deadlocked by the millisecond `at_ms`. A failure at that time may be a
-    /// consequence.
-    fn has_deadlock_by(&self, at_ms: u64) -> bool {
-        let mut unmet = self.programs().iter().flat_map(|it| &it.unmet_requirement);
-        unmet
-            .any(|(at, event)| at.as_ms() <= at_ms && matches!(event, HostEvent::Deadlocked { .. }))
+    /// Whether a program had deadlocked by the millisecond of `time`.
+    fn has_deadlock_by(&self, time: Time) -> bool {
+        let mut unmet = self
+            .programs()
+            .iter()
+            .flat_map(|program| &program.unmet_requirement);
+        unmet.any(|(at, event)| {
+            at.as_ms() <= time.as_ms() && matches!(event, HostEvent::Deadlocked { .. })
+        })
     }
 
-    /// Returns the verdict and violation for each program that failed, in order of time.
-    fn failed_programs(&self) -> impl Iterator<Item = (Verdict, Finding)> {
+    /// Returns a finding for each program that failed, in order of time.
+    fn failed_programs(&self) -> impl Iterator<Item = Finding> {
         let programs = self.programs();
         let ended = programs.iter().enumerate().filter_map(|(index, program)| {
             // A program that still restarts after failures counts as failed if it never reached a
@@ -218,16 +177,17 @@ impl Simulator {
                 Some(_) => "",
                 None => "; despite restarts, it never connected to a server or another host",
             };
-            (
+            Finding {
                 verdict,
-                exit.finding(program, again, failure_cause(&program.name, exit)),
-            )
+                role: Role::Joint,
+                ..exit.finding(program, again, failure_cause(&program.name, exit))
+            }
         })
     }
 }
 
-/// Returns the verdict and violation for the first requirement that `program` has missed, if any.
-fn unmet_requirement(program: &ProgramProcess) -> Option<(Verdict, Finding)> {
+/// Returns a finding for the first requirement that `program` has missed, if any.
+fn unmet_requirement(program: &ProgramProcess) -> Option<Finding> {
     let (at, event) = program.unmet_requirement.as_ref()?;
     let (verdict, code) = match event {
         HostEvent::Deadlocked { .. } => (Verdict::Stuck, "deadlock"),
@@ -235,27 +195,27 @@ fn unmet_requirement(program: &ProgramProcess) -> Option<(Verdict, Finding)> {
         HostEvent::NotFinished => (Verdict::Stuck, "not-finished"),
         _ => (Verdict::Crashed, "not-running"),
     };
-    let mut violation = Violation {
-        check: PROGRAM_CHECK.to_string(),
-        at_ms: at.as_ms(),
-        message: format!(
-            "{} {}",
-            program.name,
-            describe_program_event(&event.clone().into())
-        ),
-    };
+    let problem = describe_program_event(&event.clone().into());
+    let mut message = format!("{} {problem}", program.name);
     if let (HostEvent::NotFinished, Some(line)) = (event, program.output.last_line()) {
-        violation.message += &format!(", and last printed: {line}");
+        message += &format!(", and last printed: {line}");
     }
     if let (HostEvent::NotRunning, Some(outage)) = (event, &program.outage) {
         let outage = describe_program_event(&outage.clone().into());
-        violation.message += &format!(": it {outage}");
+        message += &format!(": it {outage}");
     }
-    let mut cause = Cause::new(code).with("program", &program.program);
-    cause
-        .context
-        .insert("process".into(), program.name.to_string());
-    Some((verdict, (violation, cause)))
+    let cause = Cause::new(code).with("program", &program.program);
+    Some(Finding {
+        verdict,
+        ..failure(program, *at, cause, message)
+    })
+}
+
+fn failure(program: &ProgramProcess, at: Time, cause: Cause, message: String) -> Finding {
+    let mut found = Diagnosis::new("", message);
+    found.cause = cause;
+    let found = found.with_context("process", &program.name);
+    Finding::new(CheckKind::Program, Class::Exit, at, found)
 }
 
 /// Returns the failure cause for the exit of the program `name`.
@@ -281,6 +241,3 @@ fn failure_cause(name: &str, exit: &Exit) -> Cause {
     };
     cause.with("program", without_copy_number(name))
 }
-
-/// The check name for the failure of an unmodified program.
-const PROGRAM_CHECK: &str = "program";

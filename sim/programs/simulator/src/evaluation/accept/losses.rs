@@ -1,0 +1,91 @@
+//! Removes the losses that a scenario accepts, and those that follow from an accepted violation.
+//!
+//! A program that has not recovered usually misses several properties. Its work stalls because of a
+//! lost node or watch, and everything fails because of a lost session. Any other loss is a problem of
+//! its own, and needs its own entry.
+
+use super::entry_for;
+use crate::evaluation::Evaluation;
+use crate::evaluation::checks::recovery::finding_of;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::{AcceptedLoss, Inference, Loss, Signal};
+use zabsim_types::internal::circumstances::Accepted;
+use zabsim_types::internal::run::{CheckId, CheckKind, RunReport};
+
+/// An entry that a failure to recover has used.
+struct Use {
+    entry: usize,
+    /// The program that failed. `None` stands for every program.
+    program: Option<String>,
+}
+
+/// Removes such `losses` from those of the continuation `outcome`. `entries` has the violations that
+/// the ordinary run has accepted.
+pub(crate) fn remove_accepted(
+    losses: &mut Vec<Loss>,
+    outcome: &RunOutcome,
+    entries: &[Accepted],
+) -> Vec<AcceptedLoss> {
+    let Some(inputs) = outcome.inputs.as_ref().filter(|_| !entries.is_empty()) else {
+        return Vec::new();
+    };
+    let evaluation = Evaluation::of(outcome);
+    let (run, all) = (&evaluation.circumstances, std::mem::take(losses));
+    let find = |loss| finding_of(loss, &Inference::default(), inputs, &evaluation.index);
+    let mut uses = Vec::from_iter(declared_uses(entries));
+    for loss in &all {
+        if let Some(entry) = entry_for(entries, run, &find(loss)) {
+            let programs = loss.property.programs.iter().cloned().map(Some);
+            uses.extend(programs.map(|program| Use { entry, program }));
+        }
+    }
+    let mut accepted = Vec::new();
+    for loss in &all {
+        let (finding, programs) = (find(loss), &loss.property.programs);
+        let own = entry_for(entries, run, &finding);
+        let circumstances = run.of_violation(&finding.check, finding.at, &finding.diagnosis.cause);
+        let shared = uses.iter().find(|used| {
+            is_consequence(loss, &all)
+                && (used.program.as_ref()).is_none_or(|program| programs.contains(program))
+                && entries[used.entry].entry.applies_in(&circumstances)
+        });
+        match own.or(shared.map(|used| used.entry)) {
+            Some(entry) => accepted.push(AcceptedLoss {
+                property: loss.property.name(),
+                entry,
+                violation: own.map(|_| finding.violation().into()),
+            }),
+            None => losses.push(loss.clone()),
+        }
+    }
+    accepted
+}
+
+/// Counts the accepted losses that a run has recorded.
+pub(crate) fn count(found: &Inference, report: &mut RunReport) {
+    for loss in &found.accepted {
+        let entry = report.accepted.get_mut(loss.entry);
+        if let Some((entry, violation)) = entry.zip(loss.violation.clone()) {
+            entry.add(violation);
+        }
+    }
+}
+
+/// Whether `loss` usually follows from another failure of its program.
+fn is_consequence(loss: &Loss, all: &[Loss]) -> bool {
+    use Signal::{Completion, Output, Requests, Session};
+    let mut sessions = all.iter().filter(|other| other.property.signal == Session);
+    matches!(loss.property.signal, Requests | Completion | Output)
+        || sessions.any(|session| loss.property.programs.contains(&session.property.subject))
+}
+
+/// Iterates over the used entries of the declared properties that require a program to recover.
+fn declared_uses(entries: &[Accepted]) -> impl Iterator<Item = Use> {
+    use CheckKind::{Items, NoHolder, Prints, View, Znode};
+    entries.iter().enumerate().filter_map(|(entry, accepted)| {
+        let check = CheckId::from(&*accepted.entry.property);
+        let program = check.subject().map(String::from);
+        (accepted.violations > 0 && matches!(check.kind, NoHolder | Prints | Znode | View | Items))
+            .then_some(Use { entry, program })
+    })
+}

@@ -1,0 +1,110 @@
+//! The interface of a check of programs: what it can read, and what it returns.
+
+use super::index::Index;
+use super::index::activity::Activity;
+use super::index::programs::ProgramEvents;
+use crate::spec::programs::ProgramSpec;
+use std::collections::BTreeSet;
+use zabsim_engine::internal::environment::external::{CopyEvent, RecordedInputs};
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::{Plan, RequiredHolder, SuspectedLeak};
+use zabsim_types::Time;
+use zabsim_types::internal::run::{CheckId, CheckReport, Finding, Reached, Verdict};
+
+/// A check of programs.
+pub(crate) struct Check {
+    /// The name and the description of each property that the check reports. `zabsim list` shows
+    /// them, `expect.examine` accepts them, and each has a status in the summary of a set of runs.
+    pub(crate) properties: &'static [(&'static str, &'static str)],
+    pub(crate) run: fn(&Run<'_>) -> Results,
+}
+
+/// What a scenario or a Cargo test requires of its programs.
+#[derive(Default)]
+pub struct Requirements<'a> {
+    /// The programs, with their declared properties.
+    pub programs: &'a [ProgramSpec],
+    /// The plan with its generated faults, or `None` if it is unknown.
+    pub plan: Option<&'a Plan>,
+    /// The resources that must have a holder, in addition to those of the programs' claims.
+    pub held: &'a [RequiredHolder],
+    /// Whether a failure that a restart hid fails the run.
+    pub is_strict: bool,
+    /// The expected verdict.
+    pub verdict: Verdict,
+    /// Further claims, locks, elections and programs whose downtime is measured.
+    pub measured: Vec<&'a str>,
+}
+
+/// A finished run, as a check sees it.
+pub(crate) struct Run<'a> {
+    pub(crate) required: &'a Requirements<'a>,
+    /// The history, the committed log, and the report of the earlier checks.
+    pub(crate) outcome: &'a RunOutcome,
+    /// The copies of the programs, with their names, starts and stops.
+    pub(crate) index: &'a Index,
+}
+
+impl<'a> Run<'a> {
+    /// Whether the earlier checks have found nothing.
+    pub(crate) fn has_passed(&self) -> bool {
+        self.outcome.report.verdict() == Verdict::Pass
+    }
+
+    /// Iterates over the programs' starts, exits, lines and other events, in time order.
+    pub(crate) fn events(&self) -> impl Iterator<Item = CopyEvent<'a>> {
+        self.outcome.inputs.iter().flat_map(RecordedInputs::events)
+    }
+
+    /// Returns the programs' sessions, requests and nodes, or `None` without a committed log.
+    pub(crate) fn activity(&self) -> Option<Activity<'a>> {
+        let tree = self.outcome.starting_tree.as_deref();
+        let (history, log) = (&self.outcome.history, self.outcome.log.as_ref()?);
+        Some(Activity::new(self.index, history, tree, log))
+    }
+
+    /// Returns the events together with the programs' settings, and the periods of faults.
+    pub(crate) fn program_events(&self) -> Option<ProgramEvents<'a>> {
+        let (programs, plan) = (self.required.programs, self.required.plan?);
+        let (report, inputs) = (&self.outcome.report, self.outcome.inputs.as_ref()?);
+        Some(ProgramEvents::of(programs, plan, report, inputs))
+    }
+}
+
+/// The results of a check.
+#[derive(Default)]
+pub(crate) struct Results {
+    /// The lines for the report's table of checks. A finding marks its line as failed.
+    pub(crate) entries: Vec<CheckReport>,
+    pub(crate) findings: Vec<Finding>,
+    pub(crate) warnings: Vec<Warning>,
+    /// The coverage marks that the programs reported.
+    pub(crate) reached: Vec<Reached>,
+    /// The leaks that only a run with more reconnections can confirm.
+    pub(crate) suspected_leaks: BTreeSet<SuspectedLeak>,
+}
+
+/// A problem that does not fail the run.
+#[derive(Default)]
+pub(crate) struct Warning {
+    pub(crate) at: Time,
+    /// The name of a copy, or empty.
+    pub(crate) who: String,
+    /// The text. A set of runs reports equal ones once, so it should have no time or host.
+    pub(crate) summary: String,
+    /// The check whose line in the report shows the warning, if any.
+    pub(crate) check: Option<CheckId>,
+    /// The violation that a stricter test would report. Accepting it removes the warning.
+    pub(crate) finding: Option<Finding>,
+}
+
+impl Warning {
+    pub(crate) fn new(at: Time, who: &str, summary: String) -> Warning {
+        Warning {
+            at,
+            who: who.into(),
+            summary,
+            ..Warning::default()
+        }
+    }
+}

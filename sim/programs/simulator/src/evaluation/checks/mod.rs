@@ -1,0 +1,28 @@
+//! The checks of programs. ARCHITECTURE.md explains how to add one.
+
+pub(crate) mod hints;
+pub(crate) mod holders;
+mod programming_error;
+pub(crate) mod properties;
+pub(crate) mod recovery;
+mod restarts;
+mod start_date;
+
+use super::check::Check;
+use zabsim_types::internal::run::CheckId;
+
+/// The checks of every execution, including control runs. They know no requirements.
+pub(crate) const OF_EXECUTIONS: &[Check] = &[hints::CHECK, start_date::CHECK];
+
+/// The checks of each run of a scenario or a Cargo test, in the order of their findings' classes.
+pub(crate) const OF_TESTS: &[Check] = &[restarts::CHECK, properties::CHECK, holders::CHECK];
+
+/// Iterates over the name and the description of each kind of property.
+pub(crate) fn properties() -> impl Iterator<Item = (&'static str, &'static str)> {
+    OF_TESTS.iter().flat_map(|check| check.properties).copied()
+}
+
+/// Whether `check` is one of the [`properties`].
+pub(crate) fn is_property(check: &CheckId) -> bool {
+    properties().any(|(name, _)| name == check.family())
+}

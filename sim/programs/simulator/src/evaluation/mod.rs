@@ -1,0 +1,88 @@
+//! Checks what the programs of a finished run did.
+//!
+//! ```text
+//! recorded run ──► index ──► checks ──► findings ──► accept ──► decide ──► report
+//! ```
+//!
+//! This module reads only recorded data, so a replay without the programs gives the same results.
+
+pub(crate) mod accept;
+pub(crate) mod check;
+pub(crate) mod checks;
+pub(crate) mod circumstances;
+pub(crate) mod downtime;
+pub(crate) mod index;
+pub(crate) mod unclaimed;
+
+use check::{Check, Requirements, Run, Warning};
+use circumstances::RunCircumstances;
+use index::Index;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_types::internal::run::{Finding, RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::timeline::TimelineEvent;
+
+/// The data about a run's programs that its outcome keeps for later checks.
+#[derive(Default)]
+pub(crate) struct Evaluation {
+    pub(crate) index: Index,
+    pub(crate) circumstances: Arc<RunCircumstances>,
+}
+
+impl Evaluation {
+    /// Returns the data of a run, which is empty if the run had no programs.
+    pub(crate) fn of(outcome: &RunOutcome) -> Arc<Evaluation> {
+        let stored = outcome.evaluation.clone();
+        (stored.and_then(|stored| stored.downcast().ok())).unwrap_or_default()
+    }
+}
+
+/// Performs `checks` in order, and adds their results to the run.
+pub(crate) fn apply(checks: &[Check], required: &Requirements<'_>, outcome: &mut RunOutcome) {
+    let evaluation = Evaluation::of(outcome);
+    for check in checks {
+        let results = (check.run)(&Run {
+            required,
+            outcome,
+            index: &evaluation.index,
+        });
+        let report = &mut outcome.report;
+        report.checks.extend(results.entries);
+        report.reached.extend(results.reached);
+        (outcome.captured.suspected_leaks).extend(results.suspected_leaks);
+        add_warnings(report, results.warnings, &evaluation.circumstances);
+        add_findings(outcome, results.findings, required.verdict);
+    }
+}
+
+/// Decides the run again, with those of `findings` that its scenario does not accept.
+pub(crate) fn add_findings(outcome: &mut RunOutcome, findings: Vec<Finding>, expected: Verdict) {
+    let findings = remove_accepted(outcome, findings);
+    outcome.decide(findings, expected);
+}
+
+/// Returns the findings that the run's scenario does not accept, and counts the others.
+pub fn remove_accepted(outcome: &mut RunOutcome, findings: Vec<Finding>) -> Vec<Finding> {
+    let circumstances = &Evaluation::of(outcome).circumstances;
+    accept::filter(&mut outcome.report, circumstances, findings)
+}
+
+/// Adds each distinct warning that is not accepted to the timeline.
+fn add_warnings(report: &mut RunReport, warnings: Vec<Warning>, circumstances: &RunCircumstances) {
+    let mut seen = BTreeSet::new();
+    for warning in warnings {
+        let (who, summary) = (warning.who, warning.summary);
+        let findings = Vec::from_iter(warning.finding);
+        let is_accepted =
+            !findings.is_empty() && accept::filter(report, circumstances, findings).is_empty();
+        if is_accepted || !seen.insert((who.clone(), summary.clone())) {
+            continue;
+        }
+        if let Some(check) = warning.check {
+            report.note(check, format!("{who} {summary}").trim_start());
+        }
+        let event = TimelineEvent::Warning { summary };
+        report.add_entry(TimelineEntry::new(warning.at, who, Topic::Process, &event));
+    }
+}
