@@ -130,8 +130,8 @@ pub struct Check {
     pub name: &'static str,
     /// The property that the check verifies, in one sentence.
     pub about: &'static str,
-    /// The function that performs the check.
-    run: fn(&Evidence<'_>) -> Finding,
+    /// The function that performs the check. An error is the reason why the check was skipped.
+    run: fn(&Evidence<'_>) -> Result<Finding, String>,
 }
 
 /// Every check of histories, in the order in which they are run and reported.
@@ -284,7 +284,7 @@ pub fn diagnose_run(
     };
     evidence.api = Api::new(api_log, &evidence.history);
     let checks = std::iter::once(&service::well_formed::CHECK).chain(ALL);
-    let diagnosed = checks.map(|check| check.diagnose((check.run)(&evidence)));
+    let diagnosed = checks.map(|check| check.diagnose(check.examine(&evidence)));
     diagnosed.collect()
 }
 
@@ -297,6 +297,11 @@ pub fn first_violation(reports: &[Report]) -> Option<&Violation> {
 }
 
 impl Check {
+    /// Performs the check. A skipped check examines nothing, and reports the reason.
+    fn examine(&self, evidence: &Evidence<'_>) -> Finding {
+        (self.run)(evidence).unwrap_or_else(|reason| Finding::default().with_detail(reason))
+    }
+
     /// Converts this check's finding to a report with the cause of its violation.
     fn diagnose(&self, finding: Finding) -> Diagnosed {
         let cause = finding
@@ -486,14 +491,6 @@ struct Violated {
 }
 
 impl Finding {
-    /// The finding of a check that could not run, with the reason.
-    fn skipped(reason: &str) -> Finding {
-        Finding {
-            detail: reason.to_owned(),
-            ..Finding::default()
-        }
-    }
-
     /// Records a violation at time `at`. Calls `found` to describe the violation only if it is the
     /// earliest so far.
     fn fail(&mut self, at: Time, found: impl FnOnce() -> Diagnosis) {

@@ -96,7 +96,7 @@ impl Pieces {
             Err(finding) => return (vec![well_formed::CHECK.diagnose(*finding)], false),
         };
         let checks = std::iter::once(&well_formed::CHECK).chain(ALL);
-        let reports = checks.map(|check| check.diagnose((check.run)(&evidence)));
+        let reports = checks.map(|check| check.diagnose(check.examine(&evidence)));
         let mut reports: Vec<_> = reports.collect();
         for report in reports.iter_mut().map(|one| &mut one.report) {
             let before = self.examined.insert(report.name, report.examined);

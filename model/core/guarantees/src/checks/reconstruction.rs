@@ -33,7 +33,7 @@ pub fn accepts(
     tree.access = access;
     let evidence = Evidence::from_tree(history, Some(witness), options, Some(tree), Time::ZERO);
     match (check, evidence) {
-        (Some(check), Ok(evidence)) => (check.run)(&evidence).first.is_none(),
+        (Some(check), Ok(evidence)) => check.examine(&evidence).first.is_none(),
         _ => true,
     }
 }

@@ -23,11 +23,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let (history, mut finding) = (&evidence.history, evidence.finding());
     let mut releases = Lookup::new();
     for record in evidence.api.records {
@@ -80,7 +77,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
         }
     }
-    finding.with_detail("nodes of released holds and canceled waits".into())
+    Ok(finding.with_detail("nodes of released holds and canceled waits".into()))
 }
 
 /// Returns the requests whose replies left their client idle, in order, by client index.

@@ -53,7 +53,7 @@ impl Client {
     }
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let (history, mut finding) = (&evidence.history, evidence.finding());
     let last = evidence.api.clients.iter().map(|process| process.0).max();
     // Indexed by process ID.
@@ -93,7 +93,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     if clients.iter().flatten().all(|it| it.outages.is_empty()) {
-        return finding.with_detail("lost connections".into());
+        return Ok(finding.with_detail("lost connections".into()));
     }
     for request in &history.calls {
         let process = history.clients()[request.client as usize];
@@ -108,7 +108,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             check_expiry(history, (process, client), outage, &mut finding);
         }
     }
-    finding.with_detail("lost connections".into())
+    Ok(finding.with_detail("lost connections".into()))
 }
 
 fn client_of(clients: &mut [Option<Client>], process: ProcessId) -> Option<&mut Client> {

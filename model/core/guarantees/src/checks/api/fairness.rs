@@ -30,11 +30,8 @@ struct Queued<'a> {
     node: &'a Contender,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let (history, calls) = (&evidence.history, &evidence.api.calls);
     let contenders = ContenderIndex::new(history, replay);
     let queued_by = |call: &RecipeCall<'_>| {
@@ -58,7 +55,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     check_wakeups(evidence, &queued, &mut finding);
-    finding.with_detail("acquisitions and wakeups".into())
+    Ok(finding.with_detail("acquisitions and wakeups".into()))
 }
 
 /// Checks a granted or refused acquisition against the newest state that the call has seen.

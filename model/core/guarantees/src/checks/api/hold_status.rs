@@ -81,7 +81,7 @@ struct Client<'a> {
     queued: Vec<(u64, RecipeCallId)>,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let (history, mut finding) = (&evidence.history, evidence.finding());
     let mut clients: Lookup<ProcessId, Client<'_>> = Lookup::new();
     let mut notifications = history.notifications().peekable();
@@ -113,7 +113,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("reports of a hold's status".into())
+    Ok(finding.with_detail("reports of a hold's status".into()))
 }
 
 impl<'a> Client<'a> {

@@ -23,7 +23,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let (history, mut finding) = (&evidence.history, evidence.finding());
     for record in evidence.api.records {
         let ApiEvent::Blocked { call } = record.event else {
@@ -63,7 +63,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .with("seen", seen)
         });
     }
-    finding.with_detail("waits for locks, permits and queue items".into())
+    Ok(finding.with_detail("waits for locks, permits and queue items".into()))
 }
 
 /// Whether a child of a queue's node is an item.

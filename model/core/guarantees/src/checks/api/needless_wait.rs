@@ -23,11 +23,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let (history, mut finding) = (&evidence.history, evidence.finding());
     let mut changes_by_path = None;
     for record in evidence.api.records {
@@ -83,5 +80,5 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             finding.fail_with_events(time_of(record, history), &cited, || found);
         }
     }
-    finding.with_detail("waits at barriers and for transactions".into())
+    Ok(finding.with_detail("waits at barriers and for transactions".into()))
 }

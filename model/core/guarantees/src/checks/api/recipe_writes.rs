@@ -16,11 +16,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let (history, mut finding) = (&evidence.history, evidence.finding());
     for call in &evidence.api.calls {
         let update = match call.method {
@@ -51,7 +48,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .with("method", update)
         });
     }
-    finding.with_detail("updates of queues, counters and barriers".into())
+    Ok(finding.with_detail("updates of queues, counters and barriers".into()))
 }
 
 /// Whether `request` is the update that `call` exists for, and does not just create a missing node.

@@ -24,11 +24,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let workflows = match Workflows::new(evidence) {
-        Ok(workflows) => workflows,
-        Err(reason) => return Finding::skipped(reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let workflows = Workflows::new(evidence)?;
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The version that each client uses, by client index. A client follows only one configuration.
@@ -95,7 +92,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("uses of a configuration".into())
+    Ok(finding.with_detail("uses of a configuration".into()))
 }
 
 #[cfg(test)]

@@ -14,11 +14,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let workflows = match Workflows::new(evidence) {
-        Ok(workflows) => workflows,
-        Err(reason) => return Finding::skipped(reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let workflows = Workflows::new(evidence)?;
     let history = &evidence.history;
     let mut finding = evidence.finding();
     for (record, _) in effects(&history.recipes) {
@@ -50,7 +47,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
         }
     }
-    finding.with_detail("task dependencies".into())
+    Ok(finding.with_detail("task dependencies".into()))
 }
 
 #[cfg(test)]

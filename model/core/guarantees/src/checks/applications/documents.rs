@@ -27,7 +27,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // Each document's version and the event that stored it.
@@ -54,12 +54,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     if stored.is_empty() || !evidence.options.quiet_end {
-        return finding.with_detail("stored versions".into());
+        return Ok(finding.with_detail("stored versions".into()));
     }
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+    let replay = evidence.completed_replay()?;
     let mut latest_versions: Lookup<&str, Zxid> = Lookup::new();
     for txn in &replay.witness.txns {
         if let TxnKind::Create { path, data, .. } = &txn.what
@@ -81,10 +78,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "stored versions of {} documents",
         latest_versions.len()
-    ))
+    )))
 }
 
 /// The path of the document that a queue element changes, or `None` if the node at `element` with

@@ -17,7 +17,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut first = Lookup::new();
@@ -39,7 +39,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("external side effects".into())
+    Ok(finding.with_detail("external side effects".into()))
 }
 
 #[cfg(test)]

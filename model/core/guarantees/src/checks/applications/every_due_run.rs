@@ -23,11 +23,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let workflows = match Workflows::new(evidence) {
-        Ok(workflows) => workflows,
-        Err(reason) => return Finding::skipped(reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let workflows = Workflows::new(evidence)?;
     let mut finding = evidence.finding();
     for (run, plan) in workflows.plans.in_order() {
         let definition = parent_of(run).and_then(|parent| workflows.definitions.get(parent));
@@ -84,10 +81,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "planned or due runs of {} workflows",
         workflows.definitions.len()
-    ))
+    )))
 }
 
 #[cfg(test)]

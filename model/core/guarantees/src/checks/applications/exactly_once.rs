@@ -44,11 +44,8 @@ struct Pipeline {
     processed_count: usize,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let mut finding = evidence.finding();
     let mut pipelines: Lookup<&str, Pipeline> = Lookup::new();
     let at_start = |root: &str| Pipeline::at_start(&replay.starting, root);
@@ -118,7 +115,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
         }
     }
-    finding.with_detail(format!("elements of {} pipelines", pipelines.len()))
+    Ok(finding.with_detail(format!("elements of {} pipelines", pipelines.len())))
 }
 
 /// The number of the window whose result the node `name` holds, or `None` for any other node.

@@ -23,11 +23,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let mut finding = evidence.finding();
     let mut tables: Lookup<&str, Routing> = Lookup::new();
     for txn in &replay.witness.txns {
@@ -60,7 +57,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("shard tables".into())
+    Ok(finding.with_detail("shard tables".into()))
 }
 
 /// Returns a violation if a shard is on a non-member, or if two nodes' shard counts differ by more

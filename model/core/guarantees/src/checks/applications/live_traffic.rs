@@ -31,17 +31,14 @@ struct Response {
     newest_seen: Zxid,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let calls = history.recipes.iter();
     let calls = calls.filter(|record| matches!(record.step, RecipeStep::Called));
     let mut finding = evidence.finding();
     if calls.clone().next().is_none() {
-        return finding.with_detail("calls to service instances".into());
+        return Ok(finding.with_detail("calls to service instances".into()));
     }
     let timeouts_ms = history
         .notifications()
@@ -93,7 +90,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("calls to service instances".into())
+    Ok(finding.with_detail("calls to service instances".into()))
 }
 
 /// Returns a violation if a node with these `changes` was not ready at any zxid from `since` to

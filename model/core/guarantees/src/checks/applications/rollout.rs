@@ -23,11 +23,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The last installed version and its history position, by client index and node path.
@@ -90,7 +87,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
         }
     }
-    finding.with_detail("installed releases".into())
+    Ok(finding.with_detail("installed releases".into()))
 }
 
 #[cfg(test)]

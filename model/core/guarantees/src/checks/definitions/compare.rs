@@ -41,7 +41,7 @@ fn compare(
     for (names, legal) in define(&input) {
         let mut reason = Vec::new();
         for check in ALL.iter().filter(|check| names.contains(&check.name)) {
-            let report = check.report((check.run)(&evidence));
+            let report = check.report(check.examine(&evidence));
             reason.extend(report.violation.map(|violation| violation.message));
         }
         if reason.is_empty() != legal {

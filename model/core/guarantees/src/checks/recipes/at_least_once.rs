@@ -20,11 +20,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     // The `ItemDone` steps, by queue and element.
     let mut done_steps: Lookup<(u32, Zxid), Vec<&RecipeRecord>> = Lookup::new();
@@ -60,7 +57,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     });
-    finding.with_detail(format!("elements removed from {} queues", queues.len()))
+    Ok(finding.with_detail(format!("elements removed from {} queues", queues.len())))
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ struct ReportedOutcome {
     client: u32,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The paths of the yes votes, by the transaction's path.
@@ -89,10 +89,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => {}
         }
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "observed outcomes of {} transactions",
         outcomes.len()
-    ))
+    )))
 }
 
 #[cfg(test)]

@@ -40,18 +40,15 @@ struct Entry<'a> {
     round: u32,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let entries = collect_holds(evidence, Recipe::Barrier).into_iter();
     let entries: Vec<Entry<'_>> = entries
         .filter_map(|hold| barrier_entry(evidence, hold))
         .collect();
     let mut finding = evidence.finding();
     if entries.is_empty() {
-        return finding.with_detail("barrier entries".into());
+        return Ok(finding.with_detail("barrier entries".into()));
     }
     // The round of each node, by the node's creation zxid.
     let mut rounds: Lookup<Zxid, u32> = Lookup::new();
@@ -116,7 +113,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("barrier entries and exits".into())
+    Ok(finding.with_detail("barrier entries and exits".into()))
 }
 
 /// Adds the size and round from the `BarrierEntered` step that started `hold`. Returns `None` if

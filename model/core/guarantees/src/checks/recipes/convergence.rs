@@ -51,11 +51,8 @@ struct View<'a> {
     refresh_point: Zxid,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The views, by client index and view number.
@@ -188,10 +185,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => {}
         }
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "node updates and freshness reports in {} views",
         views.len()
-    ))
+    )))
 }
 
 /// The zxid of the first deletion among `changes` that is at or after `version`, if any.

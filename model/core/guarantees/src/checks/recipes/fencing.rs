@@ -18,7 +18,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let mut finding = evidence.finding();
     let history = &evidence.history;
     // The greatest accepted token, indexed by object.
@@ -51,7 +51,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             rejected += 1;
         }
     }
-    finding.with_detail(format!("writes to fenced resources, {rejected} rejected"))
+    Ok(finding.with_detail(format!("writes to fenced resources, {rejected} rejected")))
 }
 
 #[cfg(test)]

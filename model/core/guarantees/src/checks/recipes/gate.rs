@@ -30,11 +30,8 @@ struct Arrival {
     newest_seen: Zxid,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The arrivals that have no report yet, by client index and visit number.
@@ -96,7 +93,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => {}
         }
     }
-    finding.with_detail("observations of a gate".into())
+    Ok(finding.with_detail("observations of a gate".into()))
 }
 
 /// Whether a gate with this `node_data` is closed. `None` is a missing node, which counts as open.

@@ -47,10 +47,8 @@ impl Claim<'_> {
     }
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let Some(replay) = &evidence.replay else {
-        return Finding::skipped(NO_COMMITTED_LOG);
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
     let holds = collect_holds(evidence, Recipe::Share);
     let session_closes = match holds.is_empty() {
         true => Lookup::new(),
@@ -108,7 +106,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail(format!("claims on {} resources", by_object.len()))
+    Ok(finding.with_detail(format!("claims on {} resources", by_object.len())))
 }
 
 /// The limit in the `ShareHeld` step that started `hold`, or `None` for no limit.

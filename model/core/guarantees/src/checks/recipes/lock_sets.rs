@@ -19,12 +19,12 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let in_set = |step| matches!(step, RecipeStep::HeldInSet { .. });
     if !history.recipes.iter().any(|record| in_set(record.step)) {
-        return Finding::skipped("no lock set was held");
+        return Err("no lock set was held".into());
     }
     // The token of each held lock, by client index and path index.
     let mut held_tokens: Lookup<(u32, u32), Zxid> = Lookup::new();
@@ -75,7 +75,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("locks held in sets".into())
+    Ok(finding.with_detail("locks held in sets".into()))
 }
 
 #[cfg(test)]

@@ -48,11 +48,8 @@ struct Counter {
 /// Announced increments in order, keyed by client and counter.
 type Increments = Lookup<(u32, u32), Vec<Increment>>;
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut increments: Increments = Lookup::new();
     let mut counters: Lookup<&str, Counter> = Lookup::new();
@@ -78,7 +75,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     let mut finding = evidence.finding();
     if counters.is_empty() {
-        return finding.with_detail("counter updates".into());
+        return Ok(finding.with_detail("counter updates".into()));
     }
     for node in replay.starting.in_any_order() {
         if let Some(counter) = counters.get_mut(&*node.path) {
@@ -171,7 +168,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail(format!("updates of {} counters", counters.len()))
+    Ok(finding.with_detail(format!("updates of {} counters", counters.len())))
 }
 
 /// The path and data that a create or setData writes.

@@ -37,14 +37,11 @@ enum ClientState {
     Stopped,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     if !evidence.options.quiet_end {
-        return Finding::skipped("the run did not end in a quiescent state");
+        return Err("the run did not end in a quiescent state".into());
     }
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     // The clients' final states for each lock or election, keyed by its path and its object index.
     let mut states: Lookup<(&str, u32), Lookup<ProcessId, ClientState>> = Lookup::new();
@@ -137,7 +134,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }),
         }
     }
-    finding.with_detail("clients still waiting at the end".into())
+    Ok(finding.with_detail("clients still waiting at the end".into()))
 }
 
 #[cfg(test)]

@@ -19,11 +19,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let nodes = replay.contenders.iter();
@@ -75,7 +72,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("group joins and departures".into())
+    Ok(finding.with_detail("group joins and departures".into()))
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ struct Route<'a> {
     members: SortedSet<&'a str>,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The members' nodes, by client and view.
@@ -94,7 +94,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => {}
         }
     }
-    finding.with_detail(format!("routing decisions for {} keys", routes.len()))
+    Ok(finding.with_detail(format!("routing decisions for {} keys", routes.len())))
 }
 
 #[cfg(test)]

@@ -31,11 +31,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let holds = collect_holds(evidence, Recipe::Lock);
     let contenders = ContenderIndex::new(&evidence.history, replay);
     let mut finding = evidence.finding();
@@ -49,10 +46,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         check_tokens_unshared(claims, &contenders, &mut finding);
         overlaps += check_overlaps(claims, &contenders, Recipe::Lock, &mut finding);
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "claims on {} locks; {overlaps} overlapped a claim whose session had ended",
         by_object.len()
-    ))
+    )))
 }
 
 /// Reports each token that more than one session claimed. All `claims` are for one lock.

@@ -27,7 +27,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let events = history.claims.iter();
     let events = events.map(|at| (*at, &history.events[*at as usize]));
@@ -45,9 +45,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         },
     );
     finding.examined = claimed;
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "claims; {excused} overlapped a claim whose holder could not know that it was lost"
-    ))
+    )))
 }
 
 /// Returns the start time and description of each overlap of claims that is excused, because a

@@ -27,11 +27,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let contenders = ContenderIndex::new(&evidence.history, replay);
     let mut finding = evidence.finding();
     // The leader of each election and term.
@@ -80,10 +77,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     for (_, claims) in by_object.in_order() {
         check_overlaps(claims, &contenders, Recipe::Election, &mut finding);
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "claims on {} terms, {late_claims} announced after a newer term began",
         leaders.len()
-    ))
+    )))
 }
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ struct Deletion {
     skipped_element: Option<Zxid>,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let taken = || {
         let records = history.recipes.iter();
@@ -49,10 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let queues: LookupSet<u32> = taken().map(|(record, ..)| record.object).collect();
     let mut finding = evidence.finding();
     let seen = taken().map(|(record, item, seen)| ((record.client, record.object, item), seen));
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+    let replay = evidence.completed_replay()?;
     let deletions = collect_deletions(evidence, replay, &queues, &seen.collect());
     // The number of elements, by queue index and creation zxid.
     let mut created: Lookup<(u32, Zxid), u32> = Lookup::new();
@@ -108,7 +105,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             Some(_) => {}
         }
     }
-    finding.with_detail(format!("elements dequeued from {} queues", queues.len()))
+    Ok(finding.with_detail(format!("elements dequeued from {} queues", queues.len())))
 }
 
 /// The deletion of each element of `queues`, keyed by queue index and creation zxid. `seen` maps

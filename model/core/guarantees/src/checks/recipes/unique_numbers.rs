@@ -20,7 +20,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The client that received each number, by path index and number.
@@ -64,7 +64,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if finding.examined > 0 {
         check_real_time_order(evidence, &mut finding);
     }
-    finding.with_detail("generated IDs".into())
+    Ok(finding.with_detail("generated IDs".into()))
 }
 
 /// Checks the order of the numbers from generators with a block size of 1.

@@ -20,10 +20,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let Some(replay) = &evidence.replay else {
-        return Finding::skipped(NO_COMMITTED_LOG);
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
     let history = &evidence.history;
     let mut search_hint = 0;
     let mut is_committed = |zxid: Zxid| {
@@ -83,7 +81,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("responses and watch events".into())
+    Ok(finding.with_detail("responses and watch events".into()))
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     for session in &history.sessions {
@@ -85,7 +85,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
         }
     }
-    finding.with_detail(format!("responses in {} sessions", history.sessions.len()))
+    Ok(finding.with_detail(format!("responses in {} sessions", history.sessions.len())))
 }
 
 /// Whether the xid wrapped around between two requests (ZOOKEEPER-3253).

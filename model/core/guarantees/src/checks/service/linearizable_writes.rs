@@ -34,10 +34,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let Some(replay) = &evidence.replay else {
-        return Finding::skipped(NO_COMMITTED_LOG);
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
     let mut finding = evidence.finding();
     check_one_txn_per_update(evidence, &mut finding);
     if let Some(wrong) = &replay.wrong_write {
@@ -45,10 +43,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     check_real_time_order(evidence, &mut finding);
     finding.examined = replay.writes;
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "updates replayed from a log of {} transactions",
         replay.witness.txns.len()
-    ))
+    )))
 }
 
 /// Checks rule 1: reports updates that share a zxid, requests that were applied twice, and

@@ -45,7 +45,7 @@ impl Seen {
     }
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut seen_by_session: BySession<Seen> = BySession::new(history);
@@ -142,13 +142,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
         seen.record_reply(zxid);
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "responses in {} sessions",
         seen_by_session
             .values()
             .filter_map(|seen| seen.newest)
             .count()
-    ))
+    )))
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut valid_multis = Vec::new();
@@ -67,9 +67,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     for summary in &history.stat_summaries {
         check_visibility(evidence, summary, &multis_by_path, &mut finding);
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "{multi_count} multis and the responses that could observe them"
-    ))
+    )))
 }
 
 /// For each path, the zxids of the multis that created, set or deleted it.

@@ -34,7 +34,7 @@ struct LogPrefix {
     last_invoked_at: At,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let updates = updates_in_order(evidence);
     // One entry for each update, in zxid order.
@@ -122,7 +122,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("reads, syncs and events".into())
+    Ok(finding.with_detail("reads, syncs and events".into()))
 }
 
 /// The zxid and call index of each client update, sorted. They come from the log if there is one,

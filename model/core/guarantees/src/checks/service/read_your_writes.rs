@@ -40,16 +40,13 @@ struct LostWrite {
     call: u32,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     if !evidence.options.own_writes_first {
-        return Finding::skipped(
-            "these servers do not guarantee this for writes whose response was lost",
+        return Err(
+            "these servers do not guarantee this for writes whose response was lost".into(),
         );
     }
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let read_only = history.read_only_connections();
@@ -108,7 +105,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
         }
     }
-    finding.with_detail("responses after a write whose response was lost".to_owned())
+    Ok(finding.with_detail("responses after a write whose response was lost".to_owned()))
 }
 
 #[cfg(test)]

@@ -39,7 +39,7 @@ struct SequentialNode<'a> {
     number: i32,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut nodes = Vec::new();
     let answered = history
@@ -65,7 +65,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         });
     }
     if nodes.is_empty() {
-        return evidence.finding().with_detail("no sequential nodes".into());
+        return Ok(evidence.finding().with_detail("no sequential nodes".into()));
     }
     nodes.compact_sort_by_key(|node| (node.zxid, node.part));
     let mut parents = Parents::default();
@@ -115,9 +115,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             );
         }
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "sequential nodes under {incarnation_count} parents"
-    ))
+    )))
 }
 
 /// Calls `visit` for each successful sequential create in `call`, with the create's index in the

@@ -57,11 +57,8 @@ impl Lifetime {
     }
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let mut finding = evidence.finding();
     let handshakes = Handshakes::new(evidence);
     let lifetimes = collect_lifetimes(evidence, replay.witness, &handshakes, &mut finding);
@@ -73,7 +70,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         "events of {} sessions, {closed} of them closed",
         lifetimes.len()
     );
-    finding.with_detail(detail)
+    Ok(finding.with_detail(detail))
 }
 
 /// The session properties that servers reported to clients on connect.

@@ -17,10 +17,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let Some(replay) = &evidence.replay else {
-        return Finding::skipped(NO_COMMITTED_LOG);
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
     let history = &evidence.history;
     let mut finding = Finding {
         examined: replay.reads,
@@ -44,7 +42,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .with("observed", wrong.kinds.1)
         });
     }
-    finding.with_detail("reads".into())
+    Ok(finding.with_detail("reads".into()))
 }
 
 #[cfg(test)]

@@ -45,7 +45,7 @@ struct Floor {
     sync: Option<u32>,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut newest = NewestResponse::default();
@@ -146,10 +146,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             };
         }
     }
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "syncs and subsequent responses; {deposed_leader_count} syncs were served by a deposed \
          leader (ZOOKEEPER-1675), {lagging_leader_count} by a leader lagging its followers"
-    ))
+    )))
 }
 
 #[cfg(test)]

@@ -22,10 +22,9 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let Some(staleness) = &evidence.options.staleness else {
-        return Finding::skipped("the run has no staleness bound");
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let staleness = evidence.options.staleness.as_ref();
+    let staleness = staleness.ok_or("the run has no staleness bound")?;
     let bound_ms = staleness.bound_ms;
     let history = &evidence.history;
     let mut finding = evidence.finding();
@@ -77,10 +76,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     let skipped = history.answered.len() as u64 - finding.examined;
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "responses in fault-free periods, none stale by more than {bound_ms} ms; skipped \
          {skipped} that closely followed a fault or came from a read-only server"
-    ))
+    )))
 }
 
 #[cfg(test)]

@@ -34,11 +34,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();
     for (origin, txn) in replay.origins.iter().zip(&replay.witness.txns) {
@@ -73,9 +70,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     check_prefixes(evidence, replay, &mut finding);
-    finding.with_detail(format!(
+    Ok(finding.with_detail(format!(
         "updates without a response, {applied_count} of them took effect"
-    ))
+    )))
 }
 
 /// Checks that no connection skipped a request: if an unanswered request executed, the earlier

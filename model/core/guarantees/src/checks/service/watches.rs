@@ -72,11 +72,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.completed_replay() {
-        Ok(replay) => replay,
-        Err(reason) => return Finding::skipped(&reason),
-    };
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+    let replay = evidence.completed_replay()?;
     let mut scan = Scan {
         history: &evidence.history,
         replay,
@@ -122,7 +119,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         event_count,
         ..
     } = scan;
-    finding.with_detail(format!("{watch_count} watches set, {event_count} events"))
+    Ok(finding.with_detail(format!("{watch_count} watches set, {event_count} events")))
 }
 
 /// Whether a client's permissions let it receive an event.

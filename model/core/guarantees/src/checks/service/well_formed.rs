@@ -25,7 +25,7 @@ struct LatestConnection {
     open: bool,
 }
 
-fn run(evidence: &Evidence<'_>) -> Finding {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
     let history = &evidence.history;
     let mut finding = Finding {
         examined: history.events.len() as u64,
@@ -102,7 +102,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail("events".into())
+    Ok(finding.with_detail("events".into()))
 }
 
 #[cfg(test)]
