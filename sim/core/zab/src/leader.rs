@@ -300,10 +300,7 @@ impl Leader {
             mark("epoch-outdone", out);
             return Err(RoleExit::StepDown(StepDownReason::HigherEpochAccepted));
         }
-        let handler = self
-            .handlers
-            .get_mut(&link)
-            .expect("the link has a handler");
+        let handler = &mut self.handlers[&link];
         handler.enter(HandlerStage::AwaitLeaderInfo, core.now);
         handler.observer = observer;
         handler.blank = blank;
@@ -380,10 +377,7 @@ impl Leader {
             self.drop_learner(link, out);
             return;
         }
-        let handler = self
-            .handlers
-            .get_mut(&link)
-            .expect("the link has a handler");
+        let handler = &mut self.handlers[&link];
         handler.last = last;
         handler.floor = floor;
         handler.enter(HandlerStage::AwaitSync, core.now);

@@ -5,7 +5,7 @@ use super::iter::{IntoIter, IntoKeys, Iter, IterMut, Keys};
 use std::borrow::Borrow;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::ops::{Bound, Index, RangeBounds};
+use std::ops::{Bound, Index, IndexMut, RangeBounds};
 
 /// A map that iterates in key order, like `BTreeMap`. It suits up to about 100,000 entries.
 #[derive(Clone)]
@@ -259,6 +259,12 @@ impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V> Index<&Q> for SortedMap<K, V> {
 
     fn index(&self, key: &Q) -> &V {
         self.get(key).expect("no entry found for key")
+    }
+}
+
+impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V> IndexMut<&Q> for SortedMap<K, V> {
+    fn index_mut(&mut self, key: &Q) -> &mut V {
+        self.get_mut(key).expect("no entry found for key")
     }
 }
 

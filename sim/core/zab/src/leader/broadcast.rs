@@ -131,10 +131,7 @@ impl Leader {
         zxid: Zxid,
         out: &mut Vec<Effect>,
     ) -> Flow {
-        let handler = self
-            .handlers
-            .get_mut(&link)
-            .expect("the link has a handler");
+        let handler = &mut self.handlers[&link];
         handler.marker_pending = false;
         if zxid.counter() == 0 || zxid > self.proposed || zxid <= handler.acked {
             return Ok(());
@@ -310,10 +307,7 @@ impl Leader {
             match barrier.link {
                 None => core.queue_barrier(id, Delivery::Committed, out),
                 Some(link) => {
-                    let handler = self
-                        .handlers
-                        .get_mut(&link)
-                        .expect("a pending barrier's link has a handler");
+                    let handler = &mut self.handlers[&link];
                     handler.send(link, Message::Synced { id }, out);
                 }
             }
@@ -357,10 +351,7 @@ impl Leader {
             .collect();
         for link in blank {
             mark("blank-proof", out);
-            let handler = self
-                .handlers
-                .get_mut(&link)
-                .expect("the link has a handler");
+            let handler = &mut self.handlers[&link];
             // Counting the learner now is safe, because it acknowledges proposals only after its
             // `initialized` marker is durable.
             handler.blank = false;

@@ -34,10 +34,7 @@ impl Leader {
         match decision {
             Decision::ReadDisk => {
                 let token = core.next_log_read_token();
-                let handler = self
-                    .handlers
-                    .get_mut(&link)
-                    .expect("the link has a handler");
+                let handler = &mut self.handlers[&link];
                 handler.enter(HandlerStage::ReadingLog { token }, core.now);
                 core.storage.read_log_from(handler.last, token, out);
             }
@@ -55,10 +52,7 @@ impl Leader {
         out: &mut Vec<Effect>,
     ) {
         let token = core.next_log_read_token();
-        let handler = self
-            .handlers
-            .get_mut(&link)
-            .expect("the link has a handler");
+        let handler = &mut self.handlers[&link];
         handler.delayed_sync = Some(DelayedSync {
             decision,
             committed: core.history.last_marked(),
@@ -134,10 +128,7 @@ impl Leader {
         from_disk: &[Arc<Txn>],
         out: &mut Vec<Effect>,
     ) {
-        let handler = self
-            .handlers
-            .get_mut(&link)
-            .expect("the link has a handler");
+        let handler = &mut self.handlers[&link];
         let last = handler.last;
         let to = core.history.last_marked();
         // `first` is the opening message. The learner needs the transactions after `from`.
@@ -238,10 +229,7 @@ impl Leader {
         link: LinkId,
         out: &mut Vec<Effect>,
     ) -> Flow {
-        let handler = self
-            .handlers
-            .get_mut(&link)
-            .expect("the link has a handler");
+        let handler = &mut self.handlers[&link];
         handler.enter(HandlerStage::Acknowledged, core.now);
         if handler.counts_toward_quorum() {
             self.acknowledged.insert(handler.peer);
@@ -272,10 +260,7 @@ impl Leader {
     }
 
     pub(super) fn send_uptodate(&mut self, link: LinkId, out: &mut Vec<Effect>) {
-        let handler = self
-            .handlers
-            .get_mut(&link)
-            .expect("the link has a handler");
+        let handler = &mut self.handlers[&link];
         handler.stage = HandlerStage::UpToDate;
         handler.send(link, Message::UpToDate, out);
         let learner = handler.peer;
