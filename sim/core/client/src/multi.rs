@@ -29,13 +29,7 @@ impl Multi {
 
     /// Adds a `create` with an open ACL.
     pub fn create(self, path: impl Into<ZPath>, data: impl AsRef<[u8]>, mode: CreateMode) -> Multi {
-        self.with_op(Op::Create {
-            path: path.into(),
-            data: to_data(data),
-            mode,
-            with_stat: false,
-            acl: Acl::OPEN,
-        })
+        self.create_acl(path, data, mode, Acl::OPEN)
     }
 
     /// Adds a `create` with the given ACL.

@@ -38,6 +38,7 @@
 
 use super::loss::Loss;
 use super::queue::{Queue, list_and_watch, sorted_items};
+use super::retry::read_node;
 use super::wait_queue::{Contender, Holder};
 use crate::bugs::BreakableRules;
 use crate::port::{HoldKind, child_path};
@@ -104,13 +105,8 @@ impl LockingQueue {
     /// Claims item `name`. Returns `None` if it is already claimed or deleted.
     async fn claim_named(&self, name: &str) -> Result<Option<Claimed>, ClientError> {
         let item_path = child_path(&self.path, name);
-        let (data, stat) = loop {
-            match self.client.get_data(item_path.clone()).await {
-                Ok(read) => break read,
-                Err(ClientError::Service(ErrorCode::NoNode)) => return Ok(None),
-                Err(ClientError::ConnectionLoss { .. }) => {}
-                Err(error) => return Err(error),
-            }
+        let Some((data, stat)) = read_node(&self.client, &item_path).await? else {
+            return Ok(None);
         };
         let bugs = self.client.bugs();
         let ignores_claims = !bugs.skips_claimed_elements();

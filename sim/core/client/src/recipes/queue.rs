@@ -38,7 +38,7 @@
 //! ```
 
 use super::logged_call::{logged, unspecified, update_result};
-use super::retry::{ensure_path, list_children, wait_for_read_write};
+use super::retry::{ensure_path, list_children, read_node, wait_for_read_write};
 use super::wait_queue::sequence_of;
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
@@ -164,13 +164,8 @@ impl Queue {
     /// taken the item.
     async fn take_named(&self, name: &str, seen: Zxid) -> Result<Option<Item>, ClientError> {
         let path = child_path(&self.path, name);
-        let (data, stat) = loop {
-            match self.client.get_data(path.clone()).await {
-                Ok(read) => break read,
-                Err(ClientError::Service(ErrorCode::NoNode)) => return Ok(None),
-                Err(ClientError::ConnectionLoss { .. }) => {}
-                Err(error) => return Err(error),
-            }
+        let Some((data, stat)) = read_node(&self.client, &path).await? else {
+            return Ok(None);
         };
         loop {
             match self.client.delete(path.clone(), -1).await {

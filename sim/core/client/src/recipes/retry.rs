@@ -2,7 +2,7 @@
 
 use crate::{Client, ClientError, SessionState};
 use std::sync::Arc;
-use zabsim_types::{ErrorCode, SyncMode, ZPath};
+use zabsim_types::{Data, ErrorCode, Stat, SyncMode, ZPath};
 
 /// Performs a quorum `sync`, retrying as needed. Afterward the client's server reflects all earlier
 /// commits, and each of this session's lost requests has either taken effect or never will.
@@ -35,6 +35,20 @@ pub(super) async fn list_children(
             Err(ClientError::Service(ErrorCode::NoNode)) => return Ok(Vec::new()),
             Err(ClientError::ConnectionLoss { .. }) => {}
             Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Returns the data and stat of the node at `path`, or `None` if it does not exist.
+pub(super) async fn read_node(
+    client: &Client,
+    path: &ZPath,
+) -> Result<Option<(Data, Stat)>, ClientError> {
+    loop {
+        match client.get_data(path.clone()).await {
+            Err(ClientError::Service(ErrorCode::NoNode)) => return Ok(None),
+            Err(ClientError::ConnectionLoss { .. }) => {}
+            result => return result.map(Some),
         }
     }
 }

@@ -30,7 +30,7 @@ mod holder;
 pub(super) use holder::Holder;
 
 use super::logged_call::logged;
-use super::retry::{ensure_path, list_children, wait_for_read_write};
+use super::retry::{ensure_path, list_children, read_node, wait_for_read_write};
 use crate::bugs::BreakableRules;
 use crate::port::{AbandonedNode, HoldKind, HoldRefused, child_path};
 use crate::{Client, ClientError, Watched};
@@ -250,14 +250,8 @@ impl Contender {
     /// Returns the czxid and owner of child `name`, or `None` if it has been deleted.
     async fn czxid_and_owner(&self, name: &str) -> Result<Option<(Zxid, SessionId)>, ClientError> {
         let path = child_path(&self.object, name);
-        loop {
-            match self.client.get_data(path.clone()).await {
-                Ok((_, stat)) => return Ok(Some((stat.czxid, stat.ephemeral_owner))),
-                Err(ClientError::Service(ErrorCode::NoNode)) => return Ok(None),
-                Err(ClientError::ConnectionLoss { .. }) => {}
-                Err(error) => return Err(error),
-            }
-        }
+        let node = read_node(&self.client, &path).await?;
+        Ok(node.map(|(_, stat)| (stat.czxid, stat.ephemeral_owner)))
     }
 
     /// Waits until this contender becomes a holder.
