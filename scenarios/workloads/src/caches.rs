@@ -5,7 +5,7 @@
 use super::applications::discovery::SharedProcessState;
 use super::applications::superset::Database;
 use super::cache_listener::Cache;
-use super::{ANY_VERSION, Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use std::sync::Mutex;
 use std::time::Duration;
 use zabsim_client::recipes::config::{self, Config};
@@ -35,7 +35,7 @@ async fn wait_for_change(actor: &mut Actor, cache: &mut impl Cache) -> Result<()
         Either::First(outcome) => outcome,
         Either::Second(()) => cache.refresh().await,
     };
-    actor.unless_session_over(outcome)?;
+    unless_session_over(outcome)?;
     actor.think().await;
     Ok(())
 }
@@ -52,7 +52,7 @@ async fn follow_until_stop(actor: &mut Actor, cache: &mut impl Cache) -> Result<
         }
     }
     let outcome = cache.refresh().await;
-    actor.unless_session_over(outcome)?;
+    unless_session_over(outcome)?;
     Ok(())
 }
 
@@ -74,7 +74,7 @@ pub(super) async fn settings(actor: &mut Actor) -> Result<(), SessionOver> {
             true => actor.client.delete(path, ANY_VERSION).await,
             false => config::set(&actor.client, path, value).await,
         };
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
         actor.think().await;
     }
     Ok(())
@@ -93,7 +93,7 @@ pub(super) async fn mirror(actor: &mut Actor) -> Result<(), SessionOver> {
         return outcome;
     }
     let outcome = actor.client.ensure_path("/mirrored").await;
-    actor.unless_session_over(outcome)?;
+    unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
         let mut path = actor.random_path("/mirrored/n").to_string();
         if actor.stream.per_mille(500) {
@@ -116,7 +116,7 @@ pub(super) async fn mirror(actor: &mut Actor) -> Result<(), SessionOver> {
                 created.await.map(drop)
             }
         };
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
         actor.think().await;
     }
     Ok(())
@@ -145,7 +145,7 @@ async fn join_and_route(
     let name = format!("worker-{}", actor.client_number);
     while !actor.stopping.is_set() {
         let outcome = group.join(&name, "ready").await;
-        let Some(member) = actor.unless_session_over(outcome)? else {
+        let Some(member) = unless_session_over(outcome)? else {
             continue;
         };
         while !actor.stopping.is_set() && actor.stream.per_mille(800) {
@@ -156,12 +156,12 @@ async fn join_and_route(
             if actor.stream.per_mille(200) {
                 let value = actor.unique_value();
                 let outcome = member.say(value).await;
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
             }
         }
         if actor.stream.per_mille(500) {
             let outcome = member.leave().await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         }
         actor.think().await;
     }

@@ -35,7 +35,7 @@ pub(super) async fn lock(actor: &mut Actor) -> Result<(), SessionOver> {
             true => lock.try_acquire().await,
             false => lock.acquire_within(actor.timeout(WAIT_TIMEOUT)).await,
         };
-        match actor.unless_session_over(outcome)? {
+        match unless_session_over(outcome)? {
             Some(Some(guard)) => acquire_and_release(actor, ready(Ok(guard)), Some(key)).await?,
             _ => actor.think().await,
         }
@@ -72,7 +72,7 @@ pub(super) async fn multi_lock(actor: &mut Actor) -> Result<(), SessionOver> {
             false => Either::First(locks.acquire().await),
         };
         if let Either::First(outcome) = outcome
-            && let Some(held) = actor.unless_session_over(outcome)?
+            && let Some(held) = unless_session_over(outcome)?
         {
             let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
             let hold = actor.client.sleep(hold_time);
@@ -86,7 +86,7 @@ pub(super) async fn multi_lock(actor: &mut Actor) -> Result<(), SessionOver> {
                 hold.await;
             }
             let outcome = release(actor, held.release()).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         }
         actor.think().await;
     }
@@ -106,7 +106,7 @@ pub(super) async fn semaphore(actor: &mut Actor) -> Result<(), SessionOver> {
             continue;
         }
         let outcome = semaphore.try_acquire().await;
-        match actor.unless_session_over(outcome)? {
+        match unless_session_over(outcome)? {
             Some(Some(guard)) => acquire_and_release(actor, ready(Ok(guard)), None).await?,
             _ => actor.think().await,
         }
@@ -126,18 +126,18 @@ pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
             if let Either::First((outcome, _)) =
                 select(attempts, actor.deadline(WAIT_TIMEOUT)).await
             {
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
             }
         }
         let outcome = match actor.stream.per_mille(300) {
             true => lock.demand().await,
             false => lock.acquire().await,
         };
-        let Some(outer) = actor.unless_session_over(outcome)? else {
+        let Some(outer) = unless_session_over(outcome)? else {
             continue;
         };
         let outcome = lock.acquire().await;
-        let inner = actor.unless_session_over(outcome)?;
+        let inner = unless_session_over(outcome)?;
         wait_while_holding(actor, &outer).await;
         drop(inner);
         wait_while_holding(actor, &outer).await;
@@ -165,13 +165,13 @@ pub(super) async fn barrier(actor: &mut Actor) -> Result<(), SessionOver> {
         let barrier = Barrier::new(&actor.client, path, BARRIER_SIZE);
         let entered = select(barrier.enter(), actor.deadline(WAIT_TIMEOUT)).await;
         if let Either::First(outcome) = entered
-            && let Some(entered) = actor.unless_session_over(outcome)?
+            && let Some(entered) = unless_session_over(outcome)?
         {
             let work = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
             actor.client.sleep(work).await;
             if actor.stream.per_mille(800) {
                 let outcome = release(actor, entered.leave()).await;
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
             }
         }
         actor.think().await;
@@ -214,7 +214,7 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
         let is_gatekeeper = actor.stream.per_mille(250);
         if is_gatekeeper {
             let outcome = gate.close().await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
             let closed = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
             actor.client.sleep(closed).await;
         } else {
@@ -223,7 +223,7 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
                 false => Either::First(gate.pass().await),
             };
             if let Either::First(outcome) = passed {
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
                 actor.think().await;
                 continue;
             }
@@ -231,7 +231,7 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
         // Reopen the gate. A client whose wait timed out does so too, because the client that
         // closed the gate may have crashed.
         let outcome = gate.open().await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
         actor.think().await;
     }
     Ok(())
@@ -251,7 +251,7 @@ async fn acquire_and_release(
         },
         false => acquire.await.map(Some),
     };
-    if let Some(Some(guard)) = actor.unless_session_over(outcome)? {
+    if let Some(Some(guard)) = unless_session_over(outcome)? {
         let claim = resource_index.and_then(|_| claim_lock(actor, &guard));
         write_under_lock(actor, resource_index, guard.token(), || guard.is_certain());
         let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
@@ -264,7 +264,7 @@ async fn acquire_and_release(
         drop(claim);
         let outcome = release(actor, guard.release()).await;
         write_late(actor, resource_index, token).await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
     }
     actor.think().await;
     Ok(())
@@ -348,7 +348,7 @@ pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
             },
             false => election.campaign().await.map(Some),
         };
-        if let Some(Some(leadership)) = actor.unless_session_over(outcome)? {
+        if let Some(Some(leadership)) = unless_session_over(outcome)? {
             write_under_lock(actor, Some(key), leadership.term(), || {
                 leadership.is_certain()
             });
@@ -366,10 +366,10 @@ pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
             let token = leadership.term();
             let outcome = release(actor, leadership.resign()).await;
             write_late(actor, Some(key), token).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         } else {
             let outcome = election.leader().await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         }
         actor.think().await;
     }
@@ -379,7 +379,7 @@ pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Creates ephemeral nodes, and occasionally closes the session.
 pub(super) async fn sessions(actor: &mut Actor) -> Result<(), SessionOver> {
     let outcome = actor.client.ensure_path("/sessions").await;
-    actor.unless_session_over(outcome)?;
+    unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
         let path = format!("/sessions/of-{}-", actor.client_number);
         let value = actor.unique_value();
@@ -387,9 +387,9 @@ pub(super) async fn sessions(actor: &mut Actor) -> Result<(), SessionOver> {
             .client
             .create(path, value, CreateMode::EphemeralSequential)
             .await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
         let outcome = actor.client.get_children_watch("/sessions").await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
         actor.think().await;
         if actor.stream.per_mille(100) {
             // The workload treats the session as ended whether or not the close succeeds.

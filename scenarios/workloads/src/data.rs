@@ -20,18 +20,18 @@ pub(super) async fn registers(actor: &mut Actor) -> Result<(), SessionOver> {
             0..=2 => {
                 let value = actor.unique_value();
                 let outcome = actor.client.set_data(path, value, ANY_VERSION).await;
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
             }
             3..=4 => compare_and_set(actor, path).await?,
             5..=6 => {
                 let outcome = actor.client.get_data(path).await;
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
             }
             _ => {
                 let outcome = actor.client.sync(path.clone(), actor.workload.sync).await;
-                if actor.unless_session_over(outcome)?.is_some() {
+                if unless_session_over(outcome)?.is_some() {
                     let outcome = actor.client.get_data(path).await;
-                    actor.unless_session_over(outcome)?;
+                    unless_session_over(outcome)?;
                 }
             }
         }
@@ -43,10 +43,10 @@ pub(super) async fn registers(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Reads `path`, and writes a new value conditional on the version that it read.
 async fn compare_and_set(actor: &mut Actor, path: ZPath) -> Result<(), SessionOver> {
     let outcome = actor.client.get_data(path.clone()).await;
-    if let Some((_, stat)) = actor.unless_session_over(outcome)? {
+    if let Some((_, stat)) = unless_session_over(outcome)? {
         let value = actor.unique_value();
         let outcome = actor.client.set_data(path, value, stat.version).await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
     }
     Ok(())
 }
@@ -59,11 +59,11 @@ pub(super) async fn create_nodes(
     prefix: &'static str,
 ) -> Result<(), SessionOver> {
     let outcome = actor.client.ensure_path(directory).await;
-    actor.unless_session_over(outcome)?;
+    unless_session_over(outcome)?;
     for key in 0..actor.workload.keys {
         let path = actor.numbered_path(prefix, key);
         let outcome = actor.client.create(path, "0", CreateMode::Persistent).await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
     }
     Ok(())
 }
@@ -80,10 +80,10 @@ pub(super) async fn config(actor: &mut Actor) -> Result<(), SessionOver> {
         if is_writer {
             let value = actor.unique_value();
             let outcome = actor.client.set_data(path, value, ANY_VERSION).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         } else {
             let outcome = actor.client.get_data_watch(path).await;
-            if let Some((_, watch)) = actor.unless_session_over(outcome)? {
+            if let Some((_, watch)) = unless_session_over(outcome)? {
                 select(watch, actor.deadline(WAIT_TIMEOUT)).await;
             }
         }
@@ -100,12 +100,12 @@ pub(super) async fn queue(actor: &mut Actor) -> Result<(), SessionOver> {
         if actor.stream.per_mille(500) {
             let value = actor.unique_value();
             let outcome = queue.put(value).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         } else {
             // Use a timeout, because every client may be waiting on an empty queue.
             let taken = select(queue.take(), actor.deadline(WAIT_TIMEOUT)).await;
             if let Either::First(outcome) = taken {
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
             }
         }
         actor.think().await;
@@ -156,18 +156,18 @@ pub(super) async fn locking_queue(actor: &mut Actor) -> Result<(), SessionOver> 
         if actor.stream.per_mille(500) {
             let value = actor.unique_value();
             let outcome = queue.put(value).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         } else {
             let claimed = select(queue.claim(), actor.deadline(WAIT_TIMEOUT)).await;
             if let Either::First(outcome) = claimed
-                && let Some(element) = actor.unless_session_over(outcome)?
+                && let Some(element) = unless_session_over(outcome)?
             {
                 let work = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
                 let lost = select(element.lost(), actor.client.sleep(work)).await;
                 // Give the element back if the claim is in doubt, and sometimes at random.
                 if matches!(lost, Either::Second(())) && actor.stream.per_mille(800) {
                     let outcome = element.done().await;
-                    actor.unless_session_over(outcome)?;
+                    unless_session_over(outcome)?;
                 }
             }
         }
@@ -192,12 +192,12 @@ pub(super) async fn counter(actor: &mut Actor) -> Result<(), SessionOver> {
         let by = actor.stream.range((1, 9)) as i64;
         if actor.stream.per_mille(800) {
             let outcome = counter.add(by).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         } else {
             let outcome = counter.get().await;
-            if let Some(value) = actor.unless_session_over(outcome)? {
+            if let Some(value) = unless_session_over(outcome)? {
                 let outcome = counter.compare_and_set(value, value - by).await;
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
             }
         }
         actor.think().await;
@@ -213,11 +213,11 @@ pub(super) async fn priority_queue(actor: &mut Actor) -> Result<(), SessionOver>
         if actor.stream.per_mille(550) {
             let (rank, value) = (actor.stream.range((8, 11)) as u32, actor.unique_value());
             let outcome = queue.put(rank, value).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         } else {
             let taken = select(queue.take(), actor.deadline(WAIT_TIMEOUT)).await;
             if let Either::First(outcome) = taken {
-                actor.unless_session_over(outcome)?;
+                unless_session_over(outcome)?;
             }
         }
         actor.think().await;
@@ -247,7 +247,7 @@ pub(super) async fn numbers(actor: &mut Actor) -> Result<(), SessionOver> {
     let mut numbers = Numbers::new(&actor.client, path, block_size);
     while !actor.stopping.is_set() {
         let outcome = numbers.next().await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
         actor.think().await;
     }
     Ok(())
@@ -262,19 +262,19 @@ pub(super) async fn commitment(actor: &mut Actor) -> Result<(), SessionOver> {
         let path = format!("/transactions/t{number}");
         let transaction = Transaction::new(&actor.client, path, VOTERS);
         let outcome = transaction.begin().await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
         if let Some(voter) = VOTERS.get(actor.client_number as usize - 1) {
             // The vote is deterministic, so that a client that repeats this transaction in a new
             // session casts the same vote.
             let yes = !(number + u64::from(actor.client_number)).is_multiple_of(10);
             let outcome = transaction.vote(voter, yes).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         }
         let outcome = match select(transaction.outcome(), actor.deadline(WAIT_TIMEOUT)).await {
             Either::First(outcome) => outcome,
             Either::Second(()) => transaction.give_up().await,
         };
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
         actor.transaction_number += 1;
         actor.think().await;
     }

@@ -4,7 +4,7 @@
 //! Clients record each acquisition and release in the history, so the check that verifies the
 //! correct recipes applies to these too.
 
-use super::{ANY_VERSION, Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use std::time::Duration;
 use zabsim_client::{Client, ClientError, select};
 use zabsim_types::{CreateMode, ErrorCode, RecipeEvent, RecipeStep, ZPath, Zxid};
@@ -63,7 +63,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Repeatedly acquires the lock, holds it for a while and releases it.
 pub(super) async fn run(actor: &mut Actor, article: Article) -> Result<(), SessionOver> {
     let outcome = actor.client.ensure_path("/articles").await;
-    actor.unless_session_over(outcome)?;
+    unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
         let path = actor.random_path("/articles/lock-");
         let report = |step| {

@@ -427,13 +427,6 @@ impl Actor {
         self.unique_counter += 1;
         format!("{}.{}", self.client_number, self.unique_counter)
     }
-
-    fn unless_session_over<T>(
-        &self,
-        outcome: Result<T, ClientError>,
-    ) -> Result<Option<T>, SessionOver> {
-        unless_session_over(outcome)
-    }
 }
 
 /// Maps a recoverable error, such as a rejection or connection loss, to `None`. Fails only if the

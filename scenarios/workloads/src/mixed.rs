@@ -6,7 +6,7 @@
 mod edge_cases;
 mod method_calls;
 
-use super::{ANY_VERSION, Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use zabsim_client::{Multi, MultiRead, Outcome, join_all};
 use zabsim_types::{
     Acl, AclEntry, AddWatchMode, CreateMode, ErrorCode, Id, Op, OpKind, Perms, SyncMode,
@@ -45,7 +45,7 @@ const USER_COUNT: u64 = 3;
 pub(super) async fn mixed(actor: &mut Actor) -> Result<(), SessionOver> {
     for directory in ["/mixed", "/mixed/seq"] {
         let outcome = actor.client.ensure_path(directory).await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
     }
     while !actor.stopping.is_set() {
         if actor.stream.per_mille(150) && actor.workload.ops != [OpKind::AddAuth] {
@@ -96,7 +96,7 @@ async fn authenticate(actor: &mut Actor) -> Result<(), SessionOver> {
         .client
         .add_auth(scheme, format!("u{user}:secret"))
         .await;
-    actor.unless_session_over(outcome).map(|_| ())
+    unless_session_over(outcome).map(|_| ())
 }
 
 /// Fails if `outcome` shows that the session has ended.
@@ -443,7 +443,7 @@ fn aggregate_read_op(actor: &mut Actor) -> Op {
 /// Deletes random children of `/mixed/seq` until [`SEQUENCE_LENGTH`] remain.
 async fn shorten_sequence(actor: &mut Actor) -> Result<(), SessionOver> {
     let outcome = actor.client.get_children("/mixed/seq").await;
-    let Some(mut names) = actor.unless_session_over(outcome)? else {
+    let Some(mut names) = unless_session_over(outcome)? else {
         return Ok(());
     };
     let surplus = names.len().saturating_sub(SEQUENCE_LENGTH);
@@ -453,7 +453,7 @@ async fn shorten_sequence(actor: &mut Actor) -> Result<(), SessionOver> {
             .client
             .delete(format!("/mixed/seq/{name}"), ANY_VERSION)
             .await;
-        actor.unless_session_over(outcome)?;
+        unless_session_over(outcome)?;
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 //! requests.
 
 use super::mixed::require_session;
-use super::{ANY_VERSION, Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use std::time::Duration;
 use zabsim_client::{Multi, join_all};
 use zabsim_types::{Acl, CreateMode, Op, ZPath};
@@ -10,7 +10,7 @@ use zabsim_types::{Acl, CreateMode, Op, ZPath};
 /// All clients concurrently create, watch, fill, empty and delete the same directories.
 pub(super) async fn directories(actor: &mut Actor) -> Result<(), SessionOver> {
     let outcome = actor.client.ensure_path("/directories").await;
-    actor.unless_session_over(outcome)?;
+    unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
         let request = random_directory_op(actor);
         let outcome = actor.client.submit(request).await;

@@ -5,7 +5,7 @@
 //! soon as one server is down.
 
 use super::invalid_reconfigs::invalid_reconfig;
-use super::{Actor, SessionOver};
+use super::{Actor, SessionOver, unless_session_over};
 use zabsim_client::Reconfig;
 use zabsim_types::Data;
 
@@ -15,11 +15,11 @@ pub(super) const OPERATOR: &str = "super:test";
 /// Issues random reconfigurations as the super user until the stop signal.
 pub(super) async fn members(actor: &mut Actor) -> Result<(), SessionOver> {
     let outcome = actor.client.add_auth("digest", OPERATOR).await;
-    actor.unless_session_over(outcome)?;
+    unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
         actor.think().await;
         let outcome = actor.client.get_config().await;
-        if let Some((data, stat)) = actor.unless_session_over(outcome)? {
+        if let Some((data, stat)) = unless_session_over(outcome)? {
             let mut change = match actor.stream.per_mille(200)
                 || !Membership::parse(&data).uses_majority_quorums
             {
@@ -33,7 +33,7 @@ pub(super) async fn members(actor: &mut Actor) -> Result<(), SessionOver> {
                 change = change.from_config(stat.mzxid.0 as i64);
             }
             let outcome = actor.client.reconfig(change).await;
-            actor.unless_session_over(outcome)?;
+            unless_session_over(outcome)?;
         }
     }
     Ok(())

@@ -17,7 +17,7 @@
 //! Windows never close, so a late element updates its window's result.
 
 use crate::applications::bugs::BreakableRules;
-use crate::{Actor, SessionOver};
+use crate::{Actor, SessionOver, unless_session_over};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +53,7 @@ pub(crate) async fn beam(actor: &mut Actor) -> Result<(), SessionOver> {
         }
         let lock = Lock::new(&actor.client, format!("{root}/worker"));
         let guard = match select(lock.acquire(), actor.client.sleep(WAIT_TIMEOUT)).await {
-            Either::First(guard) => actor.unless_session_over(guard)?,
+            Either::First(guard) => unless_session_over(guard)?,
             Either::Second(()) => None,
         };
         let is_drained = match guard {
@@ -81,10 +81,10 @@ async fn produce_element(actor: &mut Actor, root: &str) -> Result<(), SessionOve
     if let Err(ClientError::Service(ErrorCode::NoNode)) = created {
         let source = format!("{root}/source");
         let created = actor.client.ensure_path(&source).await;
-        actor.unless_session_over(created)?;
+        unless_session_over(created)?;
         return Ok(());
     }
-    actor.unless_session_over(created)?;
+    unless_session_over(created)?;
     Ok(())
 }
 
@@ -110,7 +110,7 @@ async fn process_pipeline(
         };
     }
     let released = guard.release().await;
-    actor.unless_session_over(released)?;
+    unless_session_over(released)?;
     Ok(is_drained)
 }
 
@@ -139,19 +139,19 @@ impl Worker {
         // Sync first. A lagging server could show a stale checkpoint, which would make the
         // conditional write fail. It could also omit the latest elements.
         let synced = actor.client.sync(root, SyncMode::Quorum).await;
-        if actor.unless_session_over(synced)?.is_none() {
+        if unless_session_over(synced)?.is_none() {
             return Ok(Progress::Unknown);
         }
         let path = format!("{root}/checkpoint");
         let read = actor.client.get_data(&*path).await;
-        let Some((data, stat)) = actor.unless_session_over(read)? else {
+        let Some((data, stat)) = unless_session_over(read)? else {
             let initial = Checkpoint {
                 next: 0,
                 window_ms: WINDOW_MS,
             };
             let mode = CreateMode::Persistent;
             let created = actor.client.create(path, initial.to_string(), mode).await;
-            actor.unless_session_over(created)?;
+            unless_session_over(created)?;
             return Ok(Progress::Unknown);
         };
         let Some(mut checkpoint) = Checkpoint::parse(data.as_deref().unwrap_or_default()) else {
@@ -163,7 +163,7 @@ impl Worker {
             // No element has been written yet, so there is nothing to process.
             return Ok(Progress::CaughtUp);
         }
-        let Some((mut names, new_elements)) = actor.unless_session_over(listed)? else {
+        let Some((mut names, new_elements)) = unless_session_over(listed)? else {
             return Ok(Progress::Unknown);
         };
         names.sort_unstable();
@@ -210,7 +210,7 @@ impl Worker {
         let reads = paths.iter().map(String::as_str);
         let reads = reads.fold(MultiRead::new(), MultiRead::get_data);
         let read = actor.client.multi_read(reads).await;
-        let Some(results) = actor.unless_session_over(read)? else {
+        let Some(results) = unless_session_over(read)? else {
             return Ok(Progress::Unknown);
         };
         let mut multi = Multi::new();
@@ -231,7 +231,7 @@ impl Worker {
         let (path, text) = (format!("{root}/checkpoint"), checkpoint.to_string());
         if !actor.bugs.writes_checkpoint_with_results() {
             let written = actor.client.multi(multi).await;
-            if actor.unless_session_over(written)?.is_none() {
+            if unless_session_over(written)?.is_none() {
                 return Ok(Progress::Unknown);
             }
             multi = Multi::new();
@@ -243,7 +243,7 @@ impl Worker {
                 if error.is_ambiguous() && !actor.bugs.rereads_after_lost_answer() {
                     self.retry_batch = Some(elements);
                 }
-                actor.unless_session_over(Err::<(), _>(error))?;
+                unless_session_over(Err::<(), _>(error))?;
                 Ok(Progress::Unknown)
             }
         }
@@ -259,7 +259,7 @@ async fn read_elements(
     let paths = names.iter().map(|name| format!("{source}/{name}"));
     let reads = paths.fold(MultiRead::new(), MultiRead::get_data);
     let read = actor.client.multi_read(reads).await;
-    let responses = actor.unless_session_over(read)?.unwrap_or_default();
+    let responses = unless_session_over(read)?.unwrap_or_default();
     let elements = responses.iter().filter_map(data_and_stat);
     let elements = elements.filter_map(|(data, _)| Element::parse(data.as_deref()?));
     let elements: Vec<Element> = elements.collect();

@@ -3,7 +3,7 @@
 //! events of its watch.
 
 use super::{WATCHER_TYPES, require_session};
-use crate::{Actor, SessionOver};
+use crate::{Actor, SessionOver, unless_session_over};
 use std::time::Duration;
 use zabsim_client::{Client, ClientError, Either, Multi, MultiRead, select};
 use zabsim_client::{Watch, WatchStream, Watched};
@@ -45,7 +45,7 @@ pub(super) async fn issue(actor: &mut Actor, op: Op) -> Result<(), SessionOver> 
 /// Decides whether to send a failed request again.
 async fn should_retry(actor: &mut Actor, error: ClientError) -> Result<bool, SessionOver> {
     if !matches!(error, ClientError::ConnectionLoss { .. }) {
-        return actor.unless_session_over::<()>(Err(error)).map(|_| false);
+        return unless_session_over::<()>(Err(error)).map(|_| false);
     }
     Ok(match actor.stream.below(4) {
         0 => false,
@@ -53,7 +53,7 @@ async fn should_retry(actor: &mut Actor, error: ClientError) -> Result<bool, Ses
         // After a quorum sync, the lost request has either taken effect or never will.
         2 => {
             let synced = actor.client.sync("/", SyncMode::Quorum).await;
-            actor.unless_session_over(synced)?.is_some()
+            unless_session_over(synced)?.is_some()
         }
         _ => true,
     })
@@ -73,7 +73,7 @@ async fn follow(actor: &mut Actor, subscription: Subscription) -> Result<bool, S
             if actor.stream.per_mille(500) {
                 let kind = *actor.stream.pick(&WATCHER_TYPES);
                 let removed = actor.client.remove_watches(path, kind).await;
-                actor.unless_session_over(removed)?;
+                unless_session_over(removed)?;
                 read_events(actor, &mut events).await;
             }
             Ok(false)
