@@ -184,23 +184,6 @@ fn parse_client_fault(
     }
 }
 
-/// Converts a program fault to the same fault on numbered clients. Returns `None` if external
-/// clients do not support it.
-pub(crate) fn action_on_clients(fault: &ProgramFault, clients: Vec<u32>) -> Option<Action> {
-    Some(match fault {
-        ProgramFault::Crash => Action::ClientCrash { clients },
-        ProgramFault::Pause => Action::ClientPause { clients },
-        ProgramFault::Reset => Action::ClientMove { clients, to: None },
-        ProgramFault::Cut => Action::ClientCut { clients },
-        ProgramFault::Delay { extra_us } => Action::ClientDelay {
-            clients,
-            extra_us: *extra_us,
-        },
-        ProgramFault::Stall => Action::ClientStall { clients },
-        ProgramFault::ClockJump { .. } | ProgramFault::Expire => return None,
-    })
-}
-
 fn claim_key(what: &str, who: &str) -> ClaimKey {
     ClaimKey {
         what: what.into(),

@@ -5,8 +5,7 @@
 use self::CommandState::{Finished, Pending};
 use super::admin::Admin;
 use super::command_parser::{
-    ClaimExpiry, ClaimKey, Client, Command, Condition, DEFAULT_WAIT_TIMEOUT, action_on_clients,
-    parse,
+    ClaimExpiry, ClaimKey, Client, Command, Condition, DEFAULT_WAIT_TIMEOUT, parse,
 };
 use super::restore;
 use super::tree::Nodes;
@@ -14,7 +13,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use zabsim_model::checks::first_violation;
-use zabsim_simulator::internal::spec::Action;
+use zabsim_simulator::internal::spec::{Action, ProgramFault};
 use zabsim_simulator::internal::{ExternalInput, Live};
 use zabsim_support::USAGE;
 use zabsim_types::internal::run::Verdict;
@@ -115,7 +114,8 @@ impl Control {
                     .into_iter()
                     .map(|client| client_number(live, client))
                     .collect();
-                let action = action_on_clients(&fault, numbers?);
+                let is_supported = !matches!(fault, ProgramFault::Expire);
+                let action = fault.on_clients(numbers?).filter(|_| is_supported);
                 Ok(Finished(match action {
                     Some(action) => inject(live, now, action, duration),
                     None => Response::refused("this fault does not apply to external clients"),

@@ -238,6 +238,14 @@ impl Server {
         }
     }
 
+    /// Adds what is durable now to `before_damage`.
+    fn save_durable_state(&mut self) {
+        let (mut history, current) = (self.disk.history.clone(), self.disk.current);
+        history.drop_unsynced();
+        self.before_damage
+            .push(StateBeforeDamage { history, current });
+    }
+
     /// Resets the state that does not survive a restart.
     fn reset_volatile_state(&mut self) {
         self.role = None;
@@ -451,12 +459,7 @@ impl ObservedEnsemble {
             // The server kept running on a damaged disk, which happens only in scenarios that allow
             // data loss. The damage also destroys the data that the server wrote afterward, so save
             // the durable state again.
-            let mut history = server.disk.history.clone();
-            history.drop_unsynced();
-            let current = server.disk.current;
-            server
-                .before_damage
-                .push(StateBeforeDamage { history, current });
+            server.save_durable_state();
         }
         server.tail_range_at_crash = server.disk.tail_range_after_crash();
         server.disk.discard_pending();
@@ -466,15 +469,10 @@ impl ObservedEnsemble {
     /// Records damage to the server's disk, and saves what was durable before it.
     pub(super) fn on_damage(&mut self, id: ServerId, damage: Damage) {
         let server = self.server_mut(id);
-        let mut history = server.disk.history.clone();
-        history.drop_unsynced();
         // Add to `before_damage` instead of replacing it. The server may have logged more since the
         // previous damage without being resynchronized, for example if it never read the flipped
         // bit.
-        let current = server.disk.current;
-        server
-            .before_damage
-            .push(StateBeforeDamage { history, current });
+        server.save_durable_state();
         server.damaged_since_boot = true;
         match damage {
             Damage::Wipe => (server.has_bit_rot, server.has_bad_reads) = (false, false),

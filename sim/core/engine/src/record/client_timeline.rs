@@ -206,36 +206,18 @@ impl<'a> TimelineBuilder<'a> {
     fn add_history_event(&mut self, event: &'a HistoryEvent, is_crash: bool) {
         let (at, who) = (event.time, event.process);
         match &event.kind {
-            HistoryKind::Invoke { id, request } if is_create_or_delete(request) => {
-                self.pending_creates_and_deletes.insert(
-                    *id,
-                    PendingCall {
-                        since: at,
-                        op: request,
-                    },
-                );
-                if is_scripted(*id) {
-                    self.pending_scripted.insert(
-                        *id,
-                        PendingCall {
-                            since: at,
-                            op: request,
-                        },
-                    );
-                }
-            }
             HistoryKind::Invoke { id, request } => {
-                if matches!(request, Op::Check { .. }) {
+                let call = || PendingCall {
+                    since: at,
+                    op: request,
+                };
+                if is_create_or_delete(request) {
+                    self.pending_creates_and_deletes.insert(*id, call());
+                } else if matches!(request, Op::Check { .. }) {
                     self.pending_checks.insert(*id);
                 }
                 if is_scripted(*id) {
-                    self.pending_scripted.insert(
-                        *id,
-                        PendingCall {
-                            since: at,
-                            op: request,
-                        },
-                    );
+                    self.pending_scripted.insert(*id, call());
                 }
             }
             HistoryKind::Ok {

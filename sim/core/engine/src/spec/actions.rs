@@ -632,7 +632,8 @@ impl Blank for ProgramFault {
 impl ProgramFault {
     /// Returns the same fault for the built-in clients with these numbers, or `None` if they have
     /// no such fault.
-    pub(crate) fn on_clients(&self, clients: Vec<u32>) -> Option<Action> {
+    #[doc(hidden)]
+    pub fn on_clients(&self, clients: Vec<u32>) -> Option<Action> {
         Some(match *self {
             ProgramFault::Crash => Action::ClientCrash { clients },
             ProgramFault::Pause => Action::ClientPause { clients },

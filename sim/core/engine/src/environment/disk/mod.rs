@@ -550,10 +550,7 @@ impl Disk {
 
     /// Replaces the disk with an empty one and drops all in-flight operations.
     pub(crate) fn wipe(&mut self) {
-        self.files.clear();
-        self.queue.clear();
-        self.durable_cache.clear();
-        self.stale_in_cache.clear();
+        self.release();
         self.failed = None;
         self.fail_next_sync = None;
         self.reads_before_bad_read = None;

@@ -14,10 +14,9 @@ use crate::environment::protocol::SaslRelay;
 use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
 use std::collections::VecDeque;
-use zab::PeerState;
 use zabsim_collections::Lookup;
 use zabsim_collections::SortedMap;
-use zabsim_server::{ConnId, Monitor, Serves};
+use zabsim_server::{ConnId, Monitor};
 use zabsim_types::internal::run::Topic;
 use zabsim_types::{
     CallId, ClientFrame, ConnectRequest, ProgramId, ServerId, SessionId, Time, Xid, Zxid,
@@ -377,14 +376,7 @@ impl Simulator {
         let process = &self.servers[usize::from(server.0) - 1];
         let machine = process.state_machine.as_ref();
         let monitor = machine.map_or_else(Monitor::default, |machine| machine.monitor());
-        let mode = match (monitor.serves, process.role.state) {
-            (Serves::Nobody, _) => None,
-            (Serves::Readers, _) => Some("read-only"),
-            (Serves::All, _) if self.servers.len() == 1 => Some("standalone"),
-            (Serves::All, PeerState::Leading) => Some("leader"),
-            (Serves::All, PeerState::Observing) => Some("observer"),
-            (Serves::All, _) => Some("follower"),
-        };
+        let mode = self.server_mode(monitor.serves, process.role.state);
         let connections = self
             .clients
             .external

@@ -6,7 +6,6 @@ use super::{FaultContext, FaultOutcome, Undo};
 use crate::environment::host_event::{CloudFault, NetworkOrder};
 use crate::simulator::Simulator;
 use crate::spec::Target;
-use std::collections::BTreeSet;
 use zabsim_types::internal::run::Topic;
 use zabsim_types::text::rounded_duration;
 
@@ -35,9 +34,7 @@ impl Simulator {
         fault: CloudFault,
     ) -> Option<FaultOutcome> {
         let servers = self.servers.len();
-        let mut hosts = self.resolve(context, target);
-        let programs = self.resolve_programs(context, target, &BTreeSet::new());
-        hosts.extend(programs.into_iter().map(|program| servers + program));
+        let mut hosts = self.resolve_hosts(context, target);
         hosts.first()?;
         // A built-in server makes no lookups, but programs can look it up and connect to it.
         let reaches_programs = !self.programs().is_empty()

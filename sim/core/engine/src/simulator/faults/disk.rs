@@ -65,16 +65,9 @@ impl Simulator {
             &servers,
             "fills the disk of",
             |simulator, server| {
-                simulator
-                    .servers
-                    .disk(server)
-                    .fill(context.injection as u32);
-                simulator.order_host(
-                    server,
-                    HostOrder::FillDisk {
-                        injection: context.injection as u32,
-                    },
-                );
+                let injection = context.injection as u32;
+                simulator.servers.disk(server).fill(injection);
+                simulator.order_host(server, HostOrder::FillDisk { injection });
                 simulator.undo_later(context, Undo::RestoreDiskSpace(server));
             },
         )

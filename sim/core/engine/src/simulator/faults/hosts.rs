@@ -17,6 +17,14 @@ use zabsim_types::ProgramId;
 use zabsim_types::text::duration;
 
 impl Simulator {
+    /// Resolves `target` to host indexes, which number the servers first and then the programs.
+    pub(super) fn resolve_hosts(&mut self, context: FaultContext, target: &Target) -> Vec<usize> {
+        let mut hosts = self.resolve(context, target);
+        let programs = self.resolve_programs(context, target, &BTreeSet::new());
+        hosts.extend(programs.iter().map(|program| self.servers.len() + program));
+        hosts
+    }
+
     /// Returns the indexes of the programs that `target` selects.
     ///
     /// The targets `all` and `rest` include programs only if the fault also has a `HostTarget`, if

@@ -5,7 +5,6 @@ use super::{FaultContext, FaultOutcome};
 use crate::simulator::Simulator;
 use crate::spec::Target;
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use zabsim_types::internal::run::Topic;
 use zabsim_types::timeline::{Preemption, TimelineEvent};
@@ -19,9 +18,7 @@ impl Simulator {
         site: Option<&str>,
     ) -> Option<FaultOutcome> {
         let servers = self.servers.len();
-        let mut hosts = self.resolve(context, target);
-        let programs = self.resolve_programs(context, target, &BTreeSet::new());
-        hosts.extend(programs.into_iter().map(|program| servers + program));
+        let mut hosts = self.resolve_hosts(context, target);
         hosts.first()?;
         hosts.retain(|host| match host.checked_sub(servers) {
             Some(program) => !self.programs()[program].is_protected,

@@ -28,6 +28,18 @@ impl Simulator {
             .server()
     }
 
+    /// The mode that a server reports to four-letter words, or `None` if it serves no client.
+    pub(crate) fn server_mode(&self, serves: Serves, state: PeerState) -> Option<&'static str> {
+        match (serves, state) {
+            (Serves::Nobody, _) => None,
+            (Serves::Readers, _) => Some("read-only"),
+            (Serves::All, _) if self.servers.len() == 1 => Some("standalone"),
+            (Serves::All, PeerState::Leading) => Some("leader"),
+            (Serves::All, PeerState::Observing) => Some("observer"),
+            (Serves::All, _) => Some("follower"),
+        }
+    }
+
     /// A server's status, without traffic counters.
     pub fn server_status(&self, server: ServerId) -> ServerStatus {
         let process = &self.servers[usize::from(server.0) - 1];
@@ -36,14 +48,7 @@ impl Simulator {
             None if process.serves() => (Serves::All, self.committed_nodes()),
             None => (Serves::Nobody, 0),
         };
-        let mode = match (serves, process.role.state) {
-            (Serves::Nobody, _) => None,
-            (Serves::Readers, _) => Some("read-only"),
-            (Serves::All, _) if self.servers.len() == 1 => Some("standalone"),
-            (Serves::All, PeerState::Leading) => Some("leader"),
-            (Serves::All, PeerState::Observing) => Some("observer"),
-            (Serves::All, _) => Some("follower"),
-        };
+        let mode = self.server_mode(serves, process.role.state);
         let links = self.net.live_at(Node::from(server.0) - 1).iter();
         let is_client = |link: &&u32| self.net.initiator(**link) as usize >= self.servers.len();
         ServerStatus {
