@@ -11,13 +11,19 @@ use zabsim_guarantees::internal::history::{Call, Outcome};
 use zabsim_guarantees::internal::stat_of;
 use zabsim_types::{ErrorCode, HistoryKind, Op, Reply, SessionId, Stat, Zxid};
 
+/// The reply to `call`, or `None` if the call failed or got no response.
+fn reply_of<'a>(call: &Call<'a>) -> Option<&'a Reply> {
+    match call.outcome() {
+        Outcome::Ok(reply) => Some(reply),
+        _ => None,
+    }
+}
+
 impl<'a> Mutator<'a> {
     /// Replaces a read's result with a different result from an earlier read of the same node.
     pub(super) fn stale_read(&self, rng: &mut Rng) -> Option<Corrupted> {
         let (call, reads, place) = self.random_read(rng)?;
-        let Outcome::Ok(reply) = call.outcome() else {
-            return None;
-        };
+        let reply = reply_of(call)?;
         let older =
             |at: &&u32| matches!(self.call(**at).outcome(), Outcome::Ok(old) if old != reply);
         let older = reads[..place].iter().rev().find(older)?;
@@ -67,10 +73,7 @@ impl<'a> Mutator<'a> {
         change: impl FnOnce(&mut Stat, &mut Rng) -> Option<&'static str>,
     ) -> Option<Corrupted> {
         let call = self.random_call(rng);
-        let Outcome::Ok(reply) = call.outcome() else {
-            return None;
-        };
-        let mut reply = reply.clone();
+        let mut reply = reply_of(call)?.clone();
         let stat = stat_mut(&mut reply)?;
         let may_be_legal = change(stat, rng);
         let may_be_legal = may_be_legal
@@ -94,9 +97,7 @@ impl<'a> Mutator<'a> {
     /// certainly illegal only if another `Stat` field shows the same transaction's time.
     pub(super) fn wrong_time(&self, rng: &mut Rng) -> Option<Corrupted> {
         let call = self.random_call(rng);
-        let Outcome::Ok(reply) = call.outcome() else {
-            return None;
-        };
+        let reply = reply_of(call)?;
         let stat = *stat_of(reply)?;
         if stat.czxid == Zxid::ZERO {
             return None;
@@ -209,10 +210,7 @@ impl<'a> Mutator<'a> {
         let sessions = &self.history.sessions;
         let other = sessions.get(rng.below(sessions.len()))?.session;
         let call = self.random_call(rng);
-        let Outcome::Ok(reply) = call.outcome() else {
-            return None;
-        };
-        let mut reply = reply.clone();
+        let mut reply = reply_of(call)?.clone();
         let stat = stat_mut(&mut reply)?;
         if stat.ephemeral_owner == other || stat.czxid == Zxid::ZERO {
             return None;
@@ -255,9 +253,7 @@ impl<'a> Mutator<'a> {
             .map(|call| (call.session, call.zxid))
             .collect();
         let with_owners_close = |call: Call<'a>| {
-            let Outcome::Ok(reply) = call.outcome() else {
-                return None;
-            };
+            let reply = reply_of(&call)?;
             read_key(call.op())?;
             let owner = stat_of(reply)?.ephemeral_owner;
             Some((call, reply, *closed.get(&owner)?))

@@ -213,6 +213,11 @@ impl<W: Write> Recorder<W> {
         Time::ZERO.plus(Time::micros(self.began.elapsed()))
     }
 
+    fn open_connection(&mut self, id: u64) -> &mut Connection {
+        let connection = self.connections.get_mut(&id);
+        connection.expect("the connection is open")
+    }
+
     /// Reports unreadable traffic, once per connection.
     fn warn(&mut self, id: u64, reason: String) {
         let connection = self.connections.get_mut(&id);
@@ -251,10 +256,7 @@ impl<W: Write> Recorder<W> {
     /// Records a frame from the client. `number` is its position among the client's frames on this
     /// connection.
     fn on_client_frame(&mut self, id: u64, number: u64, frame: ClientFrame) {
-        let connection = self
-            .connections
-            .get_mut(&id)
-            .expect("the connection is open");
+        let connection = self.open_connection(id);
         let (session, frame) = match (&connection.state, frame) {
             (_, ClientFrame::Connect(request)) => {
                 connection.state = State::Attaching(request);
@@ -313,10 +315,7 @@ impl<W: Write> Recorder<W> {
             }
             ClientFrame::Ping | ClientFrame::Connect(_) => return,
         };
-        let connection = self
-            .connections
-            .get_mut(&id)
-            .expect("the connection is open");
+        let connection = self.open_connection(id);
         connection.waiting.insert(number, waiting);
     }
 
@@ -336,10 +335,7 @@ impl<W: Write> Recorder<W> {
     /// Records a frame from the server. If it is a reply, `number` is its request's key in
     /// `waiting`.
     fn on_server_frame(&mut self, id: u64, number: Option<u64>, frame: ServerFrame) {
-        let connection = self
-            .connections
-            .get_mut(&id)
-            .expect("the connection is open");
+        let connection = self.open_connection(id);
         let waiting = number.and_then(|number| connection.waiting.remove(&number));
         let (session, frame) = match (&connection.state, frame) {
             (State::Attaching(request), ServerFrame::Connected(reply)) => {
@@ -508,10 +504,7 @@ impl<W: Write> Recorder<W> {
 
     /// Records the connection's pending requests as having an unknown outcome.
     fn record_pending_as_lost(&mut self, id: u64, session: SessionId) {
-        let connection = self
-            .connections
-            .get_mut(&id)
-            .expect("the connection is open");
+        let connection = self.open_connection(id);
         for waiting in std::mem::take(&mut connection.waiting).into_values() {
             if let Waiting::Request { call, xid, .. } = waiting {
                 self.record(session, lost_event(call, xid));

@@ -41,6 +41,16 @@ impl<'a> Output<'a> {
         }
     }
 
+    /// Like [`Self::stop`], for a command that needs worker processes. Fails in a library.
+    pub(super) fn stop_for_workers(&self) -> Result<Stop, String> {
+        const ERROR: &str = "this command starts worker processes, so it cannot be called as a \
+                             library\nhint: run the `zabsim` executable";
+        match self.is_binary {
+            true => Stop::on_signals(),
+            false => Err(ERROR.into()),
+        }
+    }
+
     /// Prints text with terminal control sequences and CI workflow commands neutralized.
     ///
     /// Returns false if the write failed. The caller may then stop, but only once it knows its

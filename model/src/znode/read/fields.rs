@@ -165,9 +165,5 @@ impl<'a> Fields<'a> {
 
 /// Formats a value for a message, truncated to 60 characters.
 pub(crate) fn brief(value: &Value) -> String {
-    let text = value.to_string();
-    match text.char_indices().nth(60) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text,
-    }
+    zabsim_types::text::short(value.to_string(), 60)
 }

@@ -10,7 +10,7 @@ use crate::bug_catalog::scripts::{self, with_bugs};
 use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 use zab::InjectedBugs;
 use zabsim_bugs::internal::Bug;
-use zabsim_campaign::{ShrinkRuns, Stop};
+use zabsim_campaign::ShrinkRuns;
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::{self, LIBRARY};
 use zabsim_runner::internal::shrink::{Attempt, Runner};
@@ -53,14 +53,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         bugs.retain(|bug| results.of(*bug).scenario.is_none());
     }
     require_directory(&arguments.into, "a directory with --into")?;
-    if !output.is_binary {
-        return Err(
-            "this command starts worker processes, so it cannot be called as a library\n\
-             hint: run the `zabsim` executable"
-                .to_string(),
-        );
-    }
-    let stop = Stop::on_signals()?;
+    let stop = output.stop_for_workers()?;
     let shrink_runs = ShrinkRuns::with_workers(
         arguments.jobs.map_or_else(cores, usize::from),
         address_space_mib(),

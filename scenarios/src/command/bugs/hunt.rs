@@ -81,14 +81,7 @@ pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         arguments.max_median.is_none_or(quick) && !(arguments.resume && is_done)
     };
     let bugs: Vec<Bug> = bugs.into_iter().filter(is_wanted).collect();
-    if !output.is_binary {
-        return Err(
-            "this command starts worker processes, so it cannot be called as a library\n\
-             hint: run the `zabsim` executable"
-                .to_string(),
-        );
-    }
-    let stop = Stop::on_signals()?;
+    let stop = output.stop_for_workers()?;
     if arguments.first {
         return hunt_first_detection(arguments, &bugs, seeds, &stop, output);
     }

@@ -3,7 +3,7 @@
 
 use super::quoted;
 use super::reader::{FormatError, Table, Value};
-use super::texts::write_list;
+use super::texts::{inline, nonempty_list, write_list};
 use zabsim_simulator::internal::spec::{ContainerSettings, FileSource, Layers, ProcessSettings};
 
 /// Reads the settings of `copies` copies. Only servers can have `zookeeper`.
@@ -109,18 +109,13 @@ fn read_container(value: &Value<'_>) -> Result<ContainerSettings, FormatError> {
 }
 
 fn write_container(container: &ContainerSettings) -> String {
-    let list = |words: &[String]| words.first().map(|_| write_list(words));
-    let keys = [
-        ("read_only", list(&container.read_only)),
+    inline([
+        ("read_only", nonempty_list(&container.read_only)),
         ("init", container.init.then(|| "true".into())),
         ("memory_mib", container.memory_mib.map(|it| it.to_string())),
         ("millicpus", container.millicpus.map(|it| it.to_string())),
-        ("unset", list(&container.unset)),
-    ];
-    let pairs = keys
-        .into_iter()
-        .filter_map(|(key, it)| Some(format!("{key} = {}", it?)));
-    format!("{{ {} }}", Vec::from_iter(pairs).join(", "))
+        ("unset", nonempty_list(&container.unset)),
+    ])
 }
 
 pub(super) fn write(layers: &Layers) -> String {
@@ -145,13 +140,7 @@ pub(super) fn write_settings(settings: &ProcessSettings) -> String {
         ("zookeeper", text(&settings.zookeeper)),
         ("entrypoint", settings.entrypoint.as_deref().map(write_list)),
         ("run", settings.run.as_deref().map(write_list)),
-        (
-            "volumes",
-            settings
-                .volumes
-                .first()
-                .map(|_| write_list(&settings.volumes)),
-        ),
+        ("volumes", nonempty_list(&settings.volumes)),
         ("user", text(&settings.user)),
         ("working_directory", text(&settings.working_directory)),
         ("stop_signal", text(&settings.stop_signal)),

@@ -4,6 +4,7 @@
 
 use super::quoted;
 use super::reader::{FormatError, Value};
+use super::texts::write_list;
 use std::collections::BTreeMap;
 use std::fmt;
 use zabsim_simulator::internal::spec::Plan;
@@ -124,14 +125,9 @@ pub(super) fn write(allowed: &[Allowed]) -> String {
 fn format_allowed(allowed: &Allowed) -> String {
     match allowed {
         Allowed::Data(data) => format!("{{ data = {} }}", quoted(data)),
-        Allowed::Children(names) => format!("{{ children = {} }}", format_names(names)),
+        Allowed::Children(names) => format!("{{ children = {} }}", write_list(names)),
         word => format!("\"{word}\""),
     }
-}
-
-fn format_names(names: &[String]) -> String {
-    let names: Vec<String> = names.iter().map(|name| quoted(name)).collect();
-    format!("[{}]", names.join(", "))
 }
 
 impl fmt::Display for Allowed {
@@ -139,7 +135,7 @@ impl fmt::Display for Allowed {
         match self {
             Allowed::Error(error) => f.write_str(error.name()),
             Allowed::Data(data) => write!(f, "data {}", quoted(data)),
-            Allowed::Children(names) => write!(f, "children {}", format_names(names)),
+            Allowed::Children(names) => write!(f, "children {}", write_list(names)),
             word => {
                 let named = KEYWORDS.iter().find(|(_, known)| known == word);
                 f.write_str(named.map_or("", |(name, _)| *name))
@@ -204,7 +200,7 @@ impl fmt::Display for Actual<'_> {
             Actual::Ok(Reply::Data { data, .. }) => write!(f, "data {}", text::data(data)),
             Actual::Ok(Reply::Children { names, .. }) => {
                 let names: Vec<String> = names.iter().map(|name| name.to_string()).collect();
-                write!(f, "children {}", format_names(&names))
+                write!(f, "children {}", write_list(&names))
             }
             Actual::Ok(_) => f.write_str("ok"),
             Actual::Error(error) => f.write_str(error.name()),

@@ -2,7 +2,7 @@
 //! produces.
 
 use super::reader::{FormatError, Table, Value};
-use super::texts::write_list;
+use super::texts::{inline, nonempty_list};
 use super::{duration_text, optional_list, quoted, target};
 use zabsim_simulator::internal::spec::{
     DEFAULT_NAMESPACE, KubernetesService, PodChange, PodProbe, PodSettings, ProcessSettings,
@@ -92,18 +92,6 @@ fn read_probe(value: &Value<'_>) -> Result<PodProbe, FormatError> {
     }
 }
 
-/// Formats the keys that have a value as an inline table.
-fn inline<const N: usize>(keys: [(&str, Option<String>); N]) -> String {
-    let pairs = keys
-        .into_iter()
-        .filter_map(|(key, it)| Some(format!("{key} = {}", it?)));
-    format!("{{ {} }}", Vec::from_iter(pairs).join(", "))
-}
-
-fn list(words: &[String]) -> Option<String> {
-    words.first().map(|_| write_list(words))
-}
-
 fn time(us: u64) -> Option<String> {
     Some(quoted(&duration_text(us)))
 }
@@ -112,10 +100,10 @@ pub(super) fn write(pod: &PodSettings, write_settings: fn(&ProcessSettings) -> S
     let probe = |probe: &Option<PodProbe>| {
         let probe = probe.as_ref()?;
         Some(inline([
-            ("run", list(&probe.run)),
+            ("run", nonempty_list(&probe.run)),
             ("port", (probe.port > 0).then(|| probe.port.to_string())),
             ("path", probe.path.as_deref().map(quoted)),
-            ("headers", list(&probe.headers)),
+            ("headers", nonempty_list(&probe.headers)),
             ("delay", time(probe.delay_us)),
             ("every", time(probe.every_us)),
             ("timeout", time(probe.timeout_us)),
@@ -140,7 +128,7 @@ pub(super) fn write(pod: &PodSettings, write_settings: fn(&ProcessSettings) -> S
         ("startup", probe(&pod.startup)),
         ("readiness", probe(&pod.readiness)),
         ("liveness", probe(&pod.liveness)),
-        ("pre_stop", list(&pod.pre_stop)),
+        ("pre_stop", nonempty_list(&pod.pre_stop)),
         (
             "pre_stop_delay",
             time(pod.pre_stop_us).filter(|_| pod.pre_stop_us > 0),
