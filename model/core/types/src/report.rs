@@ -459,6 +459,21 @@ pub struct CheckReport {
 }
 
 impl CheckReport {
+    /// Returns the entry of a check that has examined `items`, with its first finding if any.
+    pub fn of(
+        name: impl Into<CheckId>,
+        examined: u64,
+        items: &str,
+        found: Option<&Finding>,
+    ) -> Self {
+        let detail = found.map_or(items, |finding| &finding.diagnosis.message);
+        let ok = found.is_none_or(|finding| finding.verdict == Verdict::Undecided);
+        CheckReport {
+            ok,
+            ..CheckReport::passed(name, examined, detail)
+        }
+    }
+
     /// Returns the entry of a check that has found nothing so far.
     pub fn passed(name: impl Into<CheckId>, examined: u64, detail: impl Into<String>) -> Self {
         CheckReport {

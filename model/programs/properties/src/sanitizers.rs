@@ -19,9 +19,6 @@ use zabsim_types::text::short;
 /// The names of the sanitizers, for which `{tool}` stands in a pattern.
 const TOOLS: &str = "((?:Address|HWAddress|Leak|Memory|Thread|UndefinedBehavior)Sanitizer)";
 
-/// The name of the check.
-pub const CHECK: &str = "sanitizers";
-
 /// The number of lines after the first one that belong to a report, at most.
 const REPORT_LINES_MAX: usize = 200;
 

@@ -6,7 +6,7 @@ use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::{RunSettings, run_as};
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::ProgramKind;
-use zabsim_simulator::internal::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent, ProgramSpec};
+use zabsim_simulator::internal::{HostEvent, ProgramEnd, ProgramEvent, ProgramSpec};
 use zabsim_types::internal::run::Verdict;
 
 /// The seed of the trial. It is fixed, so that every command completes a scenario in the same way.
@@ -67,22 +67,18 @@ impl Trial {
             return Err(problem.into());
         }
         let names = ProgramSpec::all_names(&scenario.programs);
-        let (mut copies, mut is_complete) = (BTreeMap::<_, Observed>::new(), false);
-        for (_, input) in finished.inputs.into_iter().flat_map(|it| it.inputs) {
-            is_complete |= matches!(input, ExternalInput::Heal);
-            let ExternalInput::Program(id, event) = input else {
-                continue;
-            };
-            let copy = copies.entry(names[id.0 as usize - 1].clone()).or_default();
-            match event {
-                ProgramEvent::Host(HostEvent::Listening(port)) => copy.ports.push(port),
-                ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => {
-                    copy.lines.push(line)
-                }
-                ProgramEvent::Ends(end) => copy.end = Some(end),
-                _ => {}
+        let mut copies = BTreeMap::<_, Observed>::new();
+        for recorded in finished.inputs.iter().flat_map(|inputs| inputs.events()) {
+            let copy = copies.entry(names[recorded.copy].clone()).or_default();
+            match recorded.event {
+                ProgramEvent::Host(HostEvent::Listening(port)) => copy.ports.push(*port),
+                ProgramEvent::Ends(end) => copy.end = Some(end.clone()),
+                _ => copy.lines.extend(recorded.line().map(String::from)),
             }
         }
+        let is_complete = finished
+            .inputs
+            .is_some_and(|inputs| inputs.healed_at().is_some());
         Ok((Trial { copies }, is_complete))
     }
 

@@ -41,7 +41,7 @@ pub use zabsim_engine::internal::faults::{
 };
 pub use zabsim_engine::internal::record::recording::{PICTURE, recording_of_saved_run};
 pub use zabsim_engine::internal::record::stored_waits::longest_first;
-pub use zabsim_engine::internal::record::test_record::{TestCheck, TestFinding, TestRecord};
+pub use zabsim_engine::internal::record::test_record::TestRecord;
 pub use zabsim_engine::internal::record::trace::TraceLine;
 pub use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
 pub use zabsim_engine::internal::record::vacancy::first_vacancy;
@@ -60,7 +60,7 @@ pub use crate::run::commands::{ResolvedCommand, ResolvedCommands, pin_commands, 
 pub use crate::run::context::RunContext;
 pub use crate::run::fault_origin::faults_begin;
 pub use crate::run::live::{Live, run_live, run_recorded};
-pub use crate::run::programs::{ProgramRun, run_with_programs};
+pub use crate::run::programs::ProgramRun;
 pub use crate::run::recovery;
 pub use crate::run::run_test;
 pub use crate::run::{RunOptions, run};

@@ -248,35 +248,21 @@ impl Released for RefusalRecord {
     type Engine = engine::RefusalRecord;
 
     fn to_engine(&self) -> engine::RefusalRecord {
-        let RefusalRecord {
-            at_ms,
-            fault,
-            kind,
-            reason,
-        } = self.clone();
-        let generated = implies_generated(&fault);
         engine::RefusalRecord {
-            at_ms,
-            fault,
-            kind,
-            reason,
-            generated,
+            at_ms: self.at_ms,
+            fault: self.fault.clone(),
+            kind: self.kind.clone(),
+            reason: self.reason.clone(),
+            generated: implies_generated(&self.fault),
         }
     }
 
     fn from_engine(engine: &engine::RefusalRecord) -> RefusalRecord {
-        let engine::RefusalRecord {
-            at_ms,
-            fault,
-            kind,
-            reason,
-            ..
-        } = engine.clone();
         RefusalRecord {
-            at_ms,
-            fault,
-            kind,
-            reason,
+            at_ms: engine.at_ms,
+            fault: engine.fault.clone(),
+            kind: engine.kind.clone(),
+            reason: engine.reason.clone(),
         }
     }
 }

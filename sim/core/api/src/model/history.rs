@@ -7,9 +7,10 @@ use send_wrapper::SendWrapper;
 use std::cell::RefCell;
 use std::rc::Rc;
 use zabsim_engine::internal::directed::extension::{check_at_end, current_process_name};
-use zabsim_engine::internal::record::test_record::{TestCheck, TestFinding};
+use zabsim_engine::internal::record::test_record::TestCheck;
 use zabsim_linearizability::{Core, Position, Prefix};
 use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::run::{CheckReport, Class, Finding};
 use zabsim_types::presentation::ShownOperation;
 use zabsim_types::text::short;
 use zabsim_types::{Time, diagnosis};
@@ -127,28 +128,24 @@ impl<M: Model> Log<M> {
         let examined = completed.clone().count();
         let finding = match self.initial.decide(&self.calls) {
             Decision::Legal => None,
-            Decision::Illegal(core) => Some(self.describe(&core)),
-            Decision::Unknown => Some(TestFinding {
-                at: completed.max().unwrap_or_default(),
-                diagnosis: diagnosis!(
+            Decision::Illegal(core) => Some(self.describe(&name, &core)),
+            Decision::Unknown => {
+                let found = diagnosis!(
                     "history-undecided",
                     "the search for a valid order gave up on {} calls, of which {} are open\n\
                      hint: use one history for each independent part, or make fewer calls",
                     self.calls.len(),
                     self.calls.len() - examined
-                ),
-                is_proven: false,
-            }),
+                );
+                let at = completed.max().unwrap_or_default();
+                Some(Finding::new(&*name, Class::Incomplete, at, found))
+            }
         };
-        TestCheck {
-            name,
-            examined: examined as u64,
-            items: "completed calls",
-            finding,
-        }
+        let entry = CheckReport::of(name, examined as u64, "completed calls", finding.as_ref());
+        (entry, finding)
     }
 
-    fn describe(&self, core: &Core) -> TestFinding {
+    fn describe(&self, name: &str, core: &Core) -> Finding {
         let mut indexes = Vec::from_iter(core.calls.iter().map(|index| *index as usize));
         // The last calls to complete are those that reveal the contradiction.
         indexes.sort_by_key(|index| self.origins[*index].until);
@@ -164,15 +161,9 @@ impl<M: Model> Log<M> {
         if operations.len() < core.calls.len() {
             reason += &format!(", of which the last {} are shown", operations.len());
         }
-        TestFinding {
-            at: operations
-                .iter()
-                .filter_map(|shown| shown.until)
-                .max()
-                .unwrap_or_default(),
-            diagnosis: diagnose(reason, operations, self.expected(&core.prefix)),
-            is_proven: true,
-        }
+        let at = operations.iter().filter_map(|shown| shown.until).max();
+        let found = diagnose(reason, operations, self.expected(&core.prefix));
+        Finding::new(name, Class::Safety, at.unwrap_or_default(), found)
     }
 
     fn show(&self, index: usize) -> ShownOperation {

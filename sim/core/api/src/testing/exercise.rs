@@ -62,8 +62,8 @@ impl Exercise {
         }
         self.idle_partitions
             .extend(record.idle_partitions.iter().cloned());
-        for check in &record.checks {
-            *self.checks.entry(check.name.clone()).or_default() |= check.examined > 0;
+        for (check, _) in &record.checks {
+            *self.checks.entry(check.name.to_string()).or_default() |= check.examined > 0;
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::spec::Aim;
 use zabsim_types::Time;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::run::{CheckReport, Finding};
 
 /// The faults, processes and checks of a test's run. It is empty for any other run.
 #[derive(Clone, Debug, Default)]
@@ -27,26 +27,5 @@ pub struct TestRecord {
     pub unchecked_vacancy: Option<String>,
 }
 
-/// The result of a check of the test's own code.
-#[derive(Clone, Debug)]
-pub struct TestCheck {
-    /// The name of the check in reports.
-    pub name: String,
-    /// The number of items that it examined.
-    pub examined: u64,
-    /// The plural noun for those items.
-    pub items: &'static str,
-    /// The problem, or `None` if the check passed.
-    pub finding: Option<TestFinding>,
-}
-
-/// A problem that a [`TestCheck`] has found.
-#[derive(Clone, Debug)]
-pub struct TestFinding {
-    /// The time of the violation.
-    pub at: Time,
-    /// The cause and the message.
-    pub diagnosis: Diagnosis,
-    /// False if the check reached a limit before it could decide.
-    pub is_proven: bool,
-}
+/// The result of a check of the test's own code: its entry in the report, and its finding if any.
+pub type TestCheck = (CheckReport, Option<Finding>);

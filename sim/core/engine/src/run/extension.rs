@@ -24,13 +24,13 @@ pub trait Extension: Send {
     fn stop_hosts(&self, simulator: &mut Simulator) -> BTreeMap<String, Vec<u8>>;
 
     /// Searches for a log that explains the clients' history, if the servers do not use ZAB.
-    /// Appends each check's result to `checks`.
+    /// Appends each check's result to `checks`. The finding is undecided if such a log may exist.
     fn search_log(
         &self,
         simulator: &Simulator,
         options: &Options,
         checks: &mut Vec<CheckReport>,
-    ) -> SearchOutcome;
+    ) -> Result<CommittedLog, Box<Finding>>;
 
     /// Takes the problem of the real machine that has disturbed the run, if any.
     fn take_machine_problem(&self) -> Option<Diagnosis>;
@@ -51,14 +51,4 @@ pub struct RunFacts<'a> {
     pub overloads: &'a [(Time, Time)],
     /// The findings of the simulation, including the accepted ones.
     pub findings: Vec<Finding>,
-}
-
-/// The result of the search for a log.
-pub enum SearchOutcome {
-    /// This log explains the whole history.
-    Explained(CommittedLog),
-    /// No log can explain the history.
-    Violated(Finding),
-    /// The search was inconclusive. The best candidate log has this violation.
-    Undecided(Finding),
 }

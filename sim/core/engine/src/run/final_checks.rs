@@ -1,10 +1,9 @@
 //! Performs the checks at the end of a run, and collects their findings.
 
-use super::extension::{Extension, SearchOutcome};
+use super::extension::Extension;
 use super::history_checks::check_history;
 use super::{custom_schemes, lost_ensembles};
 use crate::environment::{panics, real_time};
-use crate::record::test_record::TestCheck;
 use crate::simulator::{Ending, Simulator};
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
@@ -12,7 +11,8 @@ use zabsim_guarantees::internal::all_overlaps;
 use zabsim_guarantees::{CommittedLog, Options};
 use zabsim_invariants::internal::check_reports;
 use zabsim_types::diagnosis;
-use zabsim_types::internal::run::{CheckKind, CheckReport, Class, Finding};
+use zabsim_types::internal::run::CheckKind::{Limitation, Liveness, OneHolder};
+use zabsim_types::internal::run::{CheckReport, Class, Finding};
 use zabsim_types::text::quoted;
 
 /// The results of the checks at the end of a run.
@@ -80,26 +80,10 @@ impl FinalChecks {
         self.history_time = started.elapsed();
         // A violation in the clients' history takes precedence over one that the backend found.
         (self.findings).extend(backend.report_checks(simulator, &mut self.reports));
-        (simulator.perform_test_checks().into_iter()).for_each(|check| self.add_test_check(check));
-    }
-
-    /// Adds a check of a test's own code. It has the lowest precedence, because a fault of the
-    /// servers or an overlap of claims may explain its finding.
-    fn add_test_check(&mut self, check: TestCheck) {
-        let finding = check.finding.as_ref();
-        self.reports.push(CheckReport {
-            name: check.name.clone().into(),
-            ok: finding.is_none_or(|found| !found.is_proven),
-            examined: check.examined,
-            detail: finding.map_or(check.items.into(), |found| found.diagnosis.message.clone()),
-            cause: None,
-        });
-        if let Some(found) = check.finding {
-            let class = match found.is_proven {
-                true => Class::Safety,
-                false => Class::Incomplete,
-            };
-            (self.findings).push(Finding::new(check.name, class, found.at, found.diagnosis));
+        // A fault of the servers or an overlap of claims may explain a finding of the test's own.
+        for (entry, finding) in simulator.perform_test_checks() {
+            self.reports.push(entry);
+            self.findings.extend(finding);
         }
     }
 
@@ -121,9 +105,9 @@ impl FinalChecks {
         }
         let extension = extension.expect("only real servers can lack ZAB");
         match extension.search_log(simulator, options, &mut self.reports) {
-            SearchOutcome::Explained(witness) => self.log = Some(witness),
-            SearchOutcome::Violated(proven) => return vec![proven],
-            SearchOutcome::Undecided(candidate) => self.findings.push(candidate),
+            Ok(witness) => self.log = Some(witness),
+            Err(proven) if proven.class == Class::Safety => return vec![*proven],
+            Err(doubt) => self.findings.push(*doubt),
         }
         Vec::new()
     }
@@ -142,12 +126,7 @@ impl FinalChecks {
              authentication scheme {}, whose rules zabsim does not know; use `digest` in tests",
             quoted(scheme)
         );
-        let finding = Finding::new(
-            CheckKind::Limitation,
-            Class::Incomplete,
-            simulator.now,
-            found,
-        );
+        let finding = Finding::new(Limitation, Class::Incomplete, simulator.now, found);
         self.findings.push(finding);
         self.reports.truncate(first_report);
         self.cited_events.clear();
@@ -165,35 +144,23 @@ impl FinalChecks {
     ) -> Vec<Finding> {
         let (mut findings, now) = (std::mem::take(&mut self.findings), simulator.now);
         // An `[[accept]]` entry may cover the first overlap, but not a later one.
-        let is_overlap = |finding: &Finding| finding.check.kind == CheckKind::OneHolder;
         if !simulator.clients.accept_external() {
             findings = Vec::from_iter(Finding::decisive(&findings).cloned());
-        } else if findings
-            .iter()
-            .any(|finding| finding.class == Class::Safety)
-        {
-            let overlaps = all_overlaps(simulator.recorder.history(), &options.unaware);
-            let position = findings.iter().position(is_overlap);
-            let later = overlaps.into_iter().skip(usize::from(position.is_some()));
-            let position = position.map_or(findings.len(), |position| position + 1);
-            findings.splice(
-                position..position,
-                later.map(|(at, found)| {
-                    Finding::new(CheckKind::OneHolder, Class::Safety, at, found)
-                }),
-            );
+        } else if findings.iter().any(|found| found.check.kind == OneHolder) {
+            let later = all_overlaps(simulator.recorder.history(), &options.unaware)
+                .into_iter()
+                .skip(1);
+            findings
+                .extend(later.map(|(at, found)| Finding::new(OneHolder, Class::Safety, at, found)));
         }
         let problem = extension.and_then(Extension::take_machine_problem);
         let limitation = simulator.control.limitation().cloned();
         for (class, found) in [(Class::Machine, problem), (Class::Limitation, limitation)] {
-            findings
-                .extend(found.map(|found| Finding::new(CheckKind::Limitation, class, now, found)));
+            findings.extend(found.map(|found| Finding::new(Limitation, class, now, found)));
         }
         findings.extend(match ending {
             Ending::Panicked(found) => Some(Finding::new("panic", Class::Panic, now, found)),
-            Ending::Stuck(found) => {
-                Some(Finding::new(CheckKind::Liveness, Class::Stuck, now, found))
-            }
+            Ending::Stuck(found) => Some(Finding::new(Liveness, Class::Stuck, now, found)),
             Ending::Violated => {
                 assert!(!findings.is_empty(), "a violation has stopped the run");
                 None
@@ -208,33 +175,24 @@ impl FinalChecks {
 /// Reports the liveness phase as a check. The examined items are the leader and every surviving
 /// client.
 fn liveness_report(simulator: &Simulator, ending: &Ending) -> CheckReport {
-    let clients = simulator
+    let examined = simulator
         .clients
         .iter()
         .filter(|client| client.alive)
-        .count() as u64;
-    let (ok, examined, detail) = match ending {
-        Ending::Finished { all_returned: true } => {
-            (true, clients + 1, "all clients finished".to_string())
-        }
-        Ending::Finished {
-            all_returned: false,
-        } => {
-            let detail =
-                "every client received a response; some programs are still running".to_string();
-            (true, clients + 1, detail)
-        }
-        Ending::Stuck(diagnosis) => (false, clients + 1, diagnosis.message.clone()),
-        Ending::LivenessWaived(reason) => (true, 0, format!("not checked: {reason}")),
-        Ending::Violated | Ending::Panicked(_) => {
-            (true, 0, "not checked: the run ended early".to_string())
-        }
+        .count() as u64
+        + 1;
+    let (examined, detail) = match ending {
+        Ending::Finished { all_returned: true } => (examined, "all clients finished"),
+        Ending::Finished { .. } => (
+            examined,
+            "every client received a response; some programs are still running",
+        ),
+        Ending::Stuck(diagnosis) => (examined, &*diagnosis.message),
+        Ending::LivenessWaived(reason) => (0, &*format!("not checked: {reason}")),
+        Ending::Violated | Ending::Panicked(_) => (0, "not checked: the run ended early"),
     };
     CheckReport {
-        name: CheckKind::Liveness.into(),
-        ok,
-        examined,
-        detail,
-        cause: None,
+        ok: !matches!(ending, Ending::Stuck(_)),
+        ..CheckReport::passed(Liveness, examined, detail)
     }
 }

@@ -116,7 +116,7 @@ pub fn run_with_programs(
         aimed: None,
         may_end_early: false,
     };
-    engine::programs::run_with_programs(&plan, seed, clients, options, run).into()
+    engine::programs::run_with_programs(&plan, seed, clients, options, run, None).into()
 }
 
 /// Checks that each required resource gets a holder in time after all faults have ended. The

@@ -14,15 +14,15 @@ use std::sync::Arc;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::record::redaction::Redaction;
 use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::run::extension::Extension;
 use zabsim_engine::internal::run::extension::RunFacts;
-use zabsim_engine::internal::run::extension::{Extension, SearchOutcome};
 use zabsim_engine::internal::simulator::Simulator;
 use zabsim_engine::internal::spec::Plan;
-use zabsim_model::Options;
+use zabsim_model::{CommittedLog, Options};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::circumstances::Acceptance;
 use zabsim_types::internal::circumstances::Accepted;
-use zabsim_types::internal::run::{CheckReport, Topic, Verdict};
+use zabsim_types::internal::run::{CheckReport, Finding, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// The parts of a run's context that the engine does not know. Attaching takes the optional ones.
@@ -88,7 +88,7 @@ impl Extension for HostExtension {
         simulator: &Simulator,
         options: &Options,
         checks: &mut Vec<CheckReport>,
-    ) -> SearchOutcome {
+    ) -> Result<CommittedLog, Box<Finding>> {
         log_search::search(simulator, options, checks)
     }
 

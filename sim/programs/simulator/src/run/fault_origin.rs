@@ -1,7 +1,7 @@
 //! Determines when the faults of a finished run began. The times of faults and branch points count
 //! from then. A run in progress learns this time from its events, in `simulator/branches.rs`.
 
-use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent};
+use zabsim_engine::internal::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
 use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::spec::Plan;
 use zabsim_types::Time;
@@ -12,16 +12,13 @@ use zabsim_types::Time;
 /// the run failed during its warm-up.
 pub fn faults_begin(plan: &Plan, seed: u64, inputs: &[(Time, ExternalInput)]) -> Option<Time> {
     let (mut has_programs, mut waits, mut ready) = (false, false, None);
-    for (at, input) in inputs {
-        let ExternalInput::Program(_, event) = input else {
-            continue;
-        };
+    for CopyEvent { at, event, .. } in CopyEvent::all(inputs) {
         match event {
             ProgramEvent::Host(HostEvent::Declared { delays_faults, .. }) => {
                 has_programs = true;
                 waits |= delays_faults;
             }
-            ProgramEvent::Host(HostEvent::AllReady) => ready = ready.or(Some(*at)),
+            ProgramEvent::Host(HostEvent::AllReady) => ready = ready.or(Some(at)),
             _ => {}
         }
     }

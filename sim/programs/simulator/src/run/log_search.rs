@@ -2,11 +2,10 @@
 //! searches for a log that explains the clients' history, in the same way as for a history that is
 //! imported from a file.
 
-use zabsim_engine::internal::run::extension::SearchOutcome;
 use zabsim_engine::internal::simulator::Simulator;
-use zabsim_model::Options;
 use zabsim_model::internal::{Start, write_history};
 use zabsim_model::znode::{self, Settings};
+use zabsim_model::{CommittedLog, Options};
 use zabsim_types::internal::run::{CheckReport, Class, Finding, Verdict, Violation};
 
 /// Searches for a log and appends each check's result to `checks`.
@@ -14,7 +13,7 @@ pub(super) fn search(
     simulator: &Simulator,
     options: &Options,
     checks: &mut Vec<CheckReport>,
-) -> SearchOutcome {
+) -> Result<CommittedLog, Box<Finding>> {
     let mut file = Vec::new();
     let access = simulator.plan.ensemble.access_control();
     let start = Start { tree: None, access };
@@ -54,12 +53,8 @@ pub(super) fn search(
         }
     });
     match (proven, search_result.doubt) {
-        (Some(violation), _) => {
-            SearchOutcome::Violated(Finding::of(Class::Safety, violation, cause))
-        }
-        (None, Some(doubt)) => {
-            SearchOutcome::Undecided(Finding::of(Class::Incomplete, doubt, cause))
-        }
-        (None, None) => SearchOutcome::Explained(search_result.filled.witness),
+        (Some(violation), _) => Err(Finding::of(Class::Safety, violation, cause).into()),
+        (None, Some(doubt)) => Err(Finding::of(Class::Incomplete, doubt, cause).into()),
+        (None, None) => Ok(search_result.filled.witness),
     }
 }

@@ -9,11 +9,11 @@ pub use zabsim_programs::internal::machine_problem::{
 };
 
 use zabsim_types::cause::Diagnosis;
-pub use zabsim_types::internal::run::MACHINE_PROBLEM as PROBLEM;
+use zabsim_types::internal::run::MACHINE_PROBLEM;
 
 /// Takes the problem that has disturbed the run on this thread, if any.
 pub(super) fn diagnose() -> Option<Diagnosis> {
-    take_problem().map(|problem| Diagnosis::new(PROBLEM, problem))
+    take_problem().map(|problem| Diagnosis::new(MACHINE_PROBLEM, problem))
 }
 
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]

@@ -52,7 +52,7 @@ pub struct ProgramRun<'a> {
 }
 
 /// Lets `run/recovery` observe a run, and change its end.
-pub(super) struct Monitor {
+pub(crate) struct Monitor {
     /// The time at which the faults end, if that is earlier than planned.
     pub(super) heals_at: Option<Time>,
     /// Whether the check commands run, and the programs must meet their goals.
@@ -69,17 +69,7 @@ pub(super) struct Monitor {
 ///
 /// # Panics
 /// Panics under the same conditions as [`run`](crate::run), or if [`validate_programs`] fails.
-pub fn run_with_programs(
-    plan: &Plan,
-    seed: u64,
-    clients: Vec<Program>,
-    options: RunOptions,
-    run: ProgramRun<'_>,
-) -> RunOutcome {
-    run_monitored(plan, seed, clients, options, run, None)
-}
-
-pub(super) fn run_monitored(
+pub(crate) fn run_with_programs(
     plan: &Plan,
     seed: u64,
     clients: Vec<Program>,

@@ -14,7 +14,7 @@ use zabsim_types::{ClientFrame, Time};
 pub(crate) struct ProgramEvents<'a> {
     /// The name and the program of each copy, in the order of their IDs.
     copies: Vec<(String, &'a ProgramSpec)>,
-    inputs: &'a RecordedInputs,
+    pub(crate) inputs: &'a RecordedInputs,
     /// The faults that were injected, in the order of their start.
     pub(crate) faults: Vec<FaultPeriod>,
 }

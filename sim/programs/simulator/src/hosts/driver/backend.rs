@@ -218,21 +218,17 @@ impl ServerBackend for HostBackend {
         checks.retain(|check| check.examined > 0);
         checks.push(report);
         let in_pods = hosts.ensemble.pod_violation.clone();
-        if hosts.pod(0).is_some() {
-            checks.push(CheckReport {
-                name: PODS_CHECK.into(),
-                ok: in_pods.is_none(),
-                examined: simulator
-                    .servers
-                    .iter()
-                    .map(|it| u64::from(it.incarnation) + 1)
-                    .sum(),
-                cause: None,
-                detail: (in_pods.as_ref())
-                    .map_or("starts of servers' pods".into(), |it| it.1.message.clone()),
-            });
-        }
         let in_pods = in_pods.map(|(at, found)| Finding::new(PODS_CHECK, Class::Safety, at, found));
+        if hosts.pod(0).is_some() {
+            let starts = (simulator.servers.iter()).map(|server| u64::from(server.incarnation) + 1);
+            let items = "starts of servers' pods";
+            checks.push(CheckReport::of(
+                PODS_CHECK,
+                starts.sum(),
+                items,
+                in_pods.as_ref(),
+            ));
+        }
         in_pods.or(lost).or_else(|| hosts.sanitizer_finding(checks))
     }
 }

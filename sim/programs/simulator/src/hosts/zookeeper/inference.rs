@@ -106,16 +106,8 @@ impl Observer {
     /// Returns the result of the durability check, and its violation if there is one.
     pub(crate) fn durability(&self, elections: u64) -> (CheckReport, Option<Finding>) {
         let lost = self.lost.clone();
-        let report = CheckReport {
-            name: DURABILITY_CHECK.into(),
-            ok: lost.is_none(),
-            examined: elections,
-            detail: match &lost {
-                Some(lost) => lost.diagnosis.message.clone(),
-                None => "each new leader had all committed transactions".to_string(),
-            },
-            cause: None,
-        };
+        let items = "each new leader had all committed transactions";
+        let report = CheckReport::of(DURABILITY_CHECK, elections, items, lost.as_ref());
         (report, lost)
     }
 }

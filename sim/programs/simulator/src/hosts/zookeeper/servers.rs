@@ -16,7 +16,7 @@ use zabsim_engine::internal::spec::{Plan, RealServerSettings};
 use zabsim_model::CommittedTxn;
 use zabsim_types::Zxid;
 use zabsim_types::internal::run::CheckReport;
-use zabsim_types::internal::run::{CheckKind, Class, Finding};
+use zabsim_types::internal::run::{CheckKind::Sanitizers, Class, Finding};
 
 impl Hosts {
     pub(crate) fn observed(&mut self, server: usize) -> &mut ObservedServer {
@@ -139,15 +139,8 @@ impl Hosts {
         let servers = self.ensemble.servers.iter().zip(&self.names);
         let failures = servers.filter_map(|(server, name)| server.output.sanitizer_failure(name));
         let first = failures.min_by_key(|failure| failure.at)?;
-        checks.push(CheckReport {
-            ok: false,
-            ..CheckReport::passed(CheckKind::Sanitizers, 1, &first.diagnosis.message)
-        });
-        Some(Finding::new(
-            CheckKind::Sanitizers,
-            Class::Safety,
-            first.at,
-            first.diagnosis,
-        ))
+        let finding = Finding::new(Sanitizers, Class::Safety, first.at, first.diagnosis);
+        checks.push(CheckReport::of(Sanitizers, 1, "", Some(&finding)));
+        Some(finding)
     }
 }

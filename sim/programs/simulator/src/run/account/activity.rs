@@ -6,21 +6,18 @@ use crate::evaluation::index::programs::ProgramEvents;
 use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeMap;
 use zabsim_engine::internal::account::Activity;
-use zabsim_engine::internal::environment::external::{ProgramEvent, RecordedInputs};
-use zabsim_engine::internal::spec::{InferredProperty, Plan};
+use zabsim_engine::internal::environment::external::ProgramEvent;
+use zabsim_engine::internal::spec::InferredProperty;
 use zabsim_types::internal::run::RunReport;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
-/// Examines a run of `programs`. `plan` has the run's generated faults. `is_tested` selects the
-/// programs for which faults count.
+/// Examines a run. `is_tested` selects the programs for which faults count.
 pub(super) fn activity_of(
-    (programs, plan): (&[ProgramSpec], &Plan),
+    events: &ProgramEvents<'_>,
     is_tested: impl Fn(&ProgramSpec) -> bool,
     (report, history): (&RunReport, &[HistoryEvent]),
-    inputs: &RecordedInputs,
 ) -> Activity {
-    let mut activity = Activity::default();
-    let events = ProgramEvents::of(programs, plan, report, inputs);
+    let (mut activity, inputs) = (Activity::default(), events.inputs);
     // The first start and the final exit of each tested copy, by its index.
     let mut lifetimes: BTreeMap<usize, (Time, Time)> = BTreeMap::new();
     let zookeeper_clients = events.zookeeper_clients();

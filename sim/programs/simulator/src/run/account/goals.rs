@@ -2,6 +2,7 @@
 
 use super::activity::activity_of;
 use crate::evaluation::checks::properties::{PropertyCheck, property_checks};
+use crate::evaluation::index::programs::ProgramEvents;
 use crate::evaluation::unclaimed::Unclaimed;
 use crate::spec::programs::{ClaimSpec, ProgramSpec};
 use crate::spec::{ClaimOptions, Expectation, ProgramKind};
@@ -164,7 +165,7 @@ impl TestSetup<'_> {
     pub fn activity(
         &self,
         plan: &Plan,
-        run: (&RunReport, &[HistoryEvent]),
+        run @ (report, _): (&RunReport, &[HistoryEvent]),
         inputs: Option<&RecordedInputs>,
     ) -> Option<Activity> {
         let inputs = inputs.filter(|_| !self.programs.is_empty())?;
@@ -175,7 +176,8 @@ impl TestSetup<'_> {
         };
         let has_test = self.programs.iter().any(is_test);
         let is_tested = |program: &ProgramSpec| !has_test || is_test(program);
-        Some(activity_of((self.programs, plan), is_tested, run, inputs))
+        let events = ProgramEvents::of(self.programs, plan, report, inputs);
+        Some(activity_of(&events, is_tested, run))
     }
 }
 

@@ -29,8 +29,8 @@ pub fn has_failed_at_startup(
     run @ (report, _): (&RunReport, &[HistoryEvent]),
     inputs: &RecordedInputs,
 ) -> bool {
-    let activity = activity_of((programs, plan), |_| true, run, inputs);
     let events = ProgramEvents::of(programs, plan, report, inputs);
+    let activity = activity_of(&events, |_| true, run);
     let check = report.violation.as_ref().map(|violation| &violation.check);
     let has_forbidden_line = report.violates(NeverPrints);
     // A program can fail these checks without having done any work.

@@ -7,7 +7,7 @@ use crate::hosts::Preloads;
 use crate::run::context::RunContext;
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
-use crate::run::programs::{Monitor, ProgramRun, advance_while, run_monitored};
+use crate::run::programs::{Monitor, ProgramRun, advance_while, run_with_programs};
 use crate::spec::programs::ProgramSpec;
 use std::any::Any;
 use std::fmt::Debug;
@@ -196,7 +196,7 @@ impl Executor<'_> {
             };
             let (clients, _guard) = (self.clients.create)(plan);
             let (monitor, result) = new_monitor();
-            let outcome = run_monitored(plan, seed, clients, options, run, Some(monitor));
+            let outcome = run_with_programs(plan, seed, clients, options, run, Some(monitor));
             (outcome, result.try_recv().ok())
         };
         // Only the warm-up of the run itself is worth a place in the cache.

@@ -43,11 +43,10 @@ impl Observation {
             simulator.initial_tree().map(|tree| &**tree),
             simulator.servers.log().committed_so_far(),
         );
-        let hosts = activity.hosts.iter();
         let timeouts_us = activity.sessions.values().map(|it| it.timeout_us);
         let tick_us = u64::from(simulator.plan.ensemble.tick_ms) * 1_000;
         let mut seen = Observation {
-            hosts: Vec::from_iter(hosts.map(|it| (it.name.clone(), it.program.clone()))),
+            hosts: index.hosts.clone(),
             subjects: Subjects::new(activity.hosts.iter().map(|it| it.name.clone())),
             faults: simulator.faults.periods(end),
             expiry_us: timeouts_us.max().unwrap_or(0) + tick_us,
@@ -93,7 +92,7 @@ impl Observation {
             let (host, periods) = (session.host, connections.entry(*id).or_default());
             self.starts.extend(periods.first().map(|it| it.0));
             for period in periods {
-                let subject = (Signal::Session, self.hosts[host].1.clone());
+                let subject = (Signal::Session, self.hosts[host].program.clone());
                 self.add(subject, (host, host), *period);
             }
         }
@@ -118,7 +117,7 @@ impl Observation {
                 ProgramEvent::Ends(end) => {
                     lifetimes.entry(host).and_modify(|it| it.1 = at);
                     if *end == ProgramEnd::Exited(0) {
-                        let subject = (Signal::Completion, self.hosts[host].1.clone());
+                        let subject = (Signal::Completion, self.hosts[host].program.clone());
                         self.add(subject, (host, host), (at, self.end));
                     }
                 }
@@ -133,7 +132,7 @@ impl Observation {
             }
         }
         for (host, period) in lifetimes {
-            let subject = (Signal::Process, self.hosts[host].1.clone());
+            let subject = (Signal::Process, self.hosts[host].program.clone());
             self.add(subject, (host, host), period);
         }
     }
@@ -149,7 +148,7 @@ impl Observation {
         for (what, events) in claims {
             let (shape, member) = (self.subjects.of_claim(what), self.member(what.into()));
             for term in holders::terms(&events, what) {
-                let Some(host) = self.hosts.iter().position(|it| it.0 == term.who) else {
+                let Some(host) = self.hosts.iter().position(|host| host.name == term.who) else {
                     continue;
                 };
                 let until = term.until.map_or(self.end, |it| it.min(self.end));
@@ -201,7 +200,7 @@ impl Observation {
             self.add(read, (member, host), now).is_substitute = !is_read;
             if let Some(write) = write.filter(|_| has_succeeded) {
                 // Each node that belongs to its writer has a heartbeat of its own.
-                let is_own = path.ends_with(&format!("/{}", self.hosts[host].0))
+                let is_own = path.ends_with(&format!("/{}", self.hosts[host].name))
                     || (activity.latest_node(path)).is_some_and(|node| node.owner.is_some());
                 let is_heartbeat = is_own && matches!(op, Op::SetData { .. });
                 let member = self.member(if is_heartbeat {

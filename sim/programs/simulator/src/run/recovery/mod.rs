@@ -31,7 +31,7 @@ use crate::evaluation::accept::losses;
 use crate::hosts::Preloads;
 use crate::run::options::RunOptions;
 use crate::run::preloading;
-use crate::run::programs::{ProgramRun, run_monitored};
+use crate::run::programs::{ProgramRun, run_with_programs};
 use control::Control;
 use execution::{Executor, Schedule};
 use observation::Observation;
@@ -84,7 +84,7 @@ pub struct Comparison<'a> {
     seen: Observation,
 }
 
-/// Like [`run_with_programs`](super::programs::run_with_programs), but prepares
+/// Like `run_with_programs`, but prepares
 /// the comparison. `clients` has the programs of the built-in clients, and a way to create them
 /// again.
 pub fn run_for_comparison<'a>(
@@ -106,7 +106,12 @@ pub fn run_for_comparison<'a>(
     };
     (executor.options.context.checkpoints).clone_from(&options.context.checkpoints);
     let continuation = match &basis {
-        Basis::Nothing => return (run_monitored(plan, seed, clients, options, run, None), None),
+        Basis::Nothing => {
+            return (
+                run_with_programs(plan, seed, clients, options, run, None),
+                None,
+            );
+        }
         Basis::Saved(Some(saved)) => saved.continuation.clone(),
         _ => None,
     };
@@ -117,7 +122,7 @@ pub fn run_for_comparison<'a>(
     let (monitor, observations) = continuation
         .map_or(Schedule::Ordinary, Schedule::Replay)
         .monitor(executor.preloads.clone());
-    let mut outcome = run_monitored(plan, seed, clients, options, run, Some(monitor));
+    let mut outcome = run_with_programs(plan, seed, clients, options, run, Some(monitor));
     match (basis, observations.try_recv().ok()) {
         (Basis::Control, Some(seen)) => {
             let comparison = Comparison {

@@ -3,6 +3,7 @@
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
 use crate::evaluation::checks::recovery::ANY_REQUEST;
+use crate::evaluation::index::Host;
 use crate::evaluation::index::activity::Activity;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_engine::internal::spec::Signal;
@@ -18,8 +19,7 @@ pub(super) struct Observation {
     pub(super) notifications: BTreeMap<String, Series>,
     /// The subjects of [`Signal::Watch`] with which a host waits for another copy's ephemeral node.
     pub(super) contended: BTreeSet<String>,
-    /// The name of each host, and that of its program.
-    pub(super) hosts: Vec<(String, String)>,
+    pub(super) hosts: Vec<Host>,
     /// The subjects of [`Signal::Watch`] with a node that is sequential or does not exist.
     pub(super) transient: BTreeSet<String>,
     pub(super) subjects: Subjects,
@@ -75,7 +75,7 @@ impl Observation {
 
     /// Returns the subject for all requests of the program on `host`.
     pub(super) fn any_request(&self, host: usize) -> (Signal, String) {
-        let program = &self.hosts[host].1;
+        let program = &self.hosts[host].program;
         (Signal::Requests, format!("{ANY_REQUEST}{program}"))
     }
 }

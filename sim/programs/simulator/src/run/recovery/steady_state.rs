@@ -35,7 +35,7 @@ pub(super) fn infer(seen: &Observation, is_long: bool) -> Vec<InferredProperty> 
     let has_exited = |host: usize| {
         let series = seen
             .series
-            .get(&(Signal::Process, seen.hosts[host].1.clone()));
+            .get(&(Signal::Process, seen.hosts[host].program.clone()));
         let mut lifetimes = series.into_iter().flat_map(|it| &it.sightings);
         lifetimes.any(|it| it.period.1 < seen.end)
     };
@@ -63,7 +63,7 @@ pub(super) fn infer(seen: &Observation, is_long: bool) -> Vec<InferredProperty> 
         if level.count == 0 || is_redundant || is_finite || consequence == HintLevel::Off {
             continue;
         }
-        let programs = BTreeSet::from_iter(hosts.iter().map(|it| seen.hosts[*it].1.clone()));
+        let programs = BTreeSet::from_iter(hosts.iter().map(|it| seen.hosts[*it].program.clone()));
         properties.push(InferredProperty {
             signal: *signal,
             subject: subject.clone(),

@@ -218,12 +218,14 @@ impl Observation {
         }
         let recent_us =
             property.spread_us + tolerance_us(property.gap_us).min(self.end.since(self.healed) / 2);
-        let mut hosts =
-            Vec::from_iter(self.hosts.iter().zip(last).filter(|((_, program), last)| {
-                property.programs.contains(program)
-                    && last.is_none_or(|it| it.plus(recent_us) < self.end)
-            }));
+        let mut hosts = Vec::from_iter(self.hosts.iter().zip(last).filter(|(host, last)| {
+            property.programs.contains(&host.program)
+                && last.is_none_or(|it| it.plus(recent_us) < self.end)
+        }));
         hosts.sort_by_key(|(_, last)| Reverse(*last));
-        hosts.into_iter().map(|(host, _)| host.0.clone()).collect()
+        hosts
+            .into_iter()
+            .map(|(host, _)| host.name.clone())
+            .collect()
     }
 }

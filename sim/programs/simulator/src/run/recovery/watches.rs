@@ -56,7 +56,8 @@ pub(super) fn add_watches(
         }
     }
     for (path, owner, period) in owned_nodes(activity, connections) {
-        let is_copy = |host: &usize| *host != owner && seen.hosts[*host].1 == seen.hosts[owner].1;
+        let is_copy =
+            |host: &usize| *host != owner && seen.hosts[*host].program == seen.hosts[owner].program;
         if watchers.get(path).is_some_and(|it| it.iter().any(is_copy)) && path_shape(path) == path {
             seen.contended.insert(seen.subjects.of_path(path));
             add(seen, (owner, path), period, false);

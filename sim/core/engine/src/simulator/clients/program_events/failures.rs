@@ -92,7 +92,8 @@ impl Simulator {
         for (index, mut finding) in others.enumerate() {
             // Anything but a deadlock usually follows from an earlier failure.
             let is_deadlock = finding.diagnosis.cause.code == "deadlock";
-            if !all.is_empty() && !(is_deadlock && index == 0 && !follows_deadlock) {
+            let is_independent = is_deadlock && index == 0 && !follows_deadlock;
+            if !all.is_empty() && !is_independent {
                 finding.role = Role::Repeat;
             }
             if is_deadlock || all.iter().all(|other| process(other) != process(&finding)) {

@@ -6,11 +6,13 @@
 //! 3. Each claimed resource must get a holder again, and the processes must stop returning errors.
 
 use crate::record::holders::{Holders, Resource};
-use crate::record::test_record::{TestCheck, TestFinding};
+use crate::record::test_record::TestCheck;
 use crate::record::waits::Wait;
 use crate::simulator::Simulator;
+use crate::spec::Signal;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::facts::ClaimName;
+use zabsim_types::internal::run::{CheckReport, Class, Finding};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::text::quoted;
 use zabsim_types::{Time, diagnosis};
@@ -113,8 +115,9 @@ impl Simulator {
         self.require_recovery(since, quiet_us);
         let holders = self.holders(since);
         if !self.control.is_halted() {
-            let check = self.check_holders(&holders, limit_us, control_run);
-            if check.examined > 0 {
+            let check @ (CheckReport { examined, .. }, _) =
+                self.check_holders(&holders, limit_us, control_run);
+            if examined > 0 {
                 self.test_driver().checks.push(Box::new(|| check));
             }
             self.test_driver().record.end = self.now;
@@ -172,16 +175,13 @@ impl Simulator {
         let last = vacant
             .into_iter()
             .max_by_key(|(_, resource)| resource.vacant_since());
-        TestCheck {
-            name: "lost-holder".into(),
-            examined: holders.count() as u64,
-            items: "claimed resources",
-            finding: last.map(|(what, resource)| TestFinding {
-                at: self.now,
-                diagnosis: self.diagnose_vacancy(what, resource),
-                is_proven: true,
-            }),
-        }
+        let (name, examined) = (Signal::Holder.name(), holders.count() as u64);
+        let found = last.map(|(what, resource)| self.diagnose_vacancy(what, resource));
+        let finding = found.map(|found| Finding::new(name, Class::Safety, self.now, found));
+        (
+            CheckReport::of(name, examined, "claimed resources", finding.as_ref()),
+            finding,
+        )
     }
 
     fn diagnose_vacancy(&self, what: &str, resource: &Resource) -> Diagnosis {
