@@ -56,8 +56,11 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     for remark in remarks(&real) {
         output.note(&remark);
     }
+    let extra_runs = zabsim_simulator::internal::ExtraRuns::default();
     let run = |scenario: &Scenario, seed, seen: &mut Observations| {
-        let finished = run_as(scenario, &name, seed, RunSettings::default());
+        let mut settings = RunSettings::default();
+        settings.context.extra_runs = extra_runs.clone();
+        let finished = run_as(scenario, &name, seed, settings);
         seen.add(seed, before_final_reads(&finished));
         finished.report
     };

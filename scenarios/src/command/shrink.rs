@@ -102,13 +102,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let threads = arguments.jobs.map_or_else(cores, usize::from);
     // A library caller has no `zabsim` binary to spawn as a worker, so use threads.
     if !output.is_binary {
-        return shrink_with(
-            &failure,
-            file,
-            arguments.budget,
-            &Threads(threads, Default::default()),
-            output,
-        );
+        let runner = Threads(threads, Default::default());
+        return shrink_with(&failure, file, arguments.budget, &runner, output);
     }
     let stop = Stop::on_signals()?;
     let mut shrink_runs = ShrinkRuns::with_workers(threads, address_space_mib(), &stop);

@@ -24,12 +24,8 @@ pub(super) fn worker(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         limit_memory(mib)?;
     }
     let requests = BufReader::new(std::io::stdin());
-    serve_sharing(
-        requests,
-        output.out,
-        &arguments.plant,
-        arguments.controls.clone(),
-    )?;
+    let controls = arguments.controls.clone();
+    serve_sharing(requests, output.out, &arguments.plant, controls)?;
     Ok(0)
 }
 

@@ -293,6 +293,37 @@ pub enum OpKind {
     Reconfig,
 }
 
+impl OpKind {
+    /// The name in stored circumstances and sites.
+    #[doc(hidden)]
+    pub const fn name(self) -> &'static str {
+        match self {
+            OpKind::Create => "create",
+            OpKind::Delete => "delete",
+            OpKind::SetData => "setData",
+            OpKind::GetData => "getData",
+            OpKind::Exists => "exists",
+            OpKind::GetChildren => "getChildren",
+            OpKind::Sync => "sync",
+            OpKind::Check => "check",
+            OpKind::Multi => "multi",
+            OpKind::CloseSession => "closeSession",
+            OpKind::GetAcl => "getAcl",
+            OpKind::SetAcl => "setAcl",
+            OpKind::AddAuth => "addAuth",
+            OpKind::WhoAmI => "whoAmI",
+            OpKind::DeleteContainer => "deleteContainer",
+            OpKind::AddWatch => "addWatch",
+            OpKind::RemoveWatches => "removeWatches",
+            OpKind::CheckWatches => "checkWatches",
+            OpKind::MultiRead => "multiRead",
+            OpKind::GetEphemerals => "getEphemerals",
+            OpKind::GetAllChildrenNumber => "getAllChildrenNumber",
+            OpKind::Reconfig => "reconfig",
+        }
+    }
+}
+
 impl Op {
     /// The operation's kind, without its arguments.
     pub const fn kind(&self) -> OpKind {

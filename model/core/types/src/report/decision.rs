@@ -228,7 +228,8 @@ impl RunReport {
             .findings
             .iter()
             .filter(|finding| finding.class > Class::Incomplete || finding.check.is_applications());
-        self.reported().into_iter().chain(others.cloned()).collect()
+        let first = self.cause().and(self.reported());
+        first.into_iter().chain(others.cloned()).collect()
     }
 
     /// Returns the stored violation as a finding that precedes any other, unless that explains it.
@@ -237,7 +238,8 @@ impl RunReport {
             Some(_) => Class::Machine,
             None => Class::Panic,
         };
-        let mut finding = Finding::of(class, self.violation.clone()?, self.cause()?);
+        let cause = self.cause().unwrap_or_default();
+        let mut finding = Finding::of(class, self.violation.clone()?, cause);
         finding.verdict = self.verdict;
         Some(finding)
     }
@@ -252,14 +254,14 @@ impl RunReport {
         }
         let mut all = std::mem::take(&mut self.findings);
         // A report that was loaded or converted has a verdict, but no findings.
-        let is_final = all.is_empty() && self.verdict != Verdict::Pass && self.reported().is_none();
         if all.is_empty() {
             all.extend(self.reported());
         }
         let previous = Finding::decisive(&all).cloned();
         all.extend(findings);
-        let decisive = Finding::decisive(&all).filter(|_| !is_final);
-        if let Some(finding) = decisive.filter(|finding| Some(*finding) != previous.as_ref()) {
+        if let Some(finding) =
+            Finding::decisive(&all).filter(|finding| Some(*finding) != previous.as_ref())
+        {
             // The simulator's findings have only a millisecond, and must follow its events.
             if finding.class > Class::Incomplete {
                 self.add_violation_entry(&finding.check, finding.at);
@@ -268,7 +270,13 @@ impl RunReport {
                 self.add_violation_entry(&finding.check, end);
             }
             (self.verdict, self.violation) = (finding.verdict, Some(finding.violation()));
-            self.checks.iter_mut().for_each(|check| check.cause = None);
+            for check in &mut self.checks {
+                check.cause = None;
+                if check.name == finding.check && finding.class > Class::Incomplete {
+                    check.examined = check.examined.max(1);
+                    check.detail.clone_from(&finding.diagnosis.message);
+                }
+            }
             self.set_cause(finding.joint_cause(&all));
         }
         self.findings = all;
@@ -432,6 +440,16 @@ mod tests {
         let mut disturbed = RunReport::default();
         disturbed.decide(vec![found("limitation", Machine, 1)], Verdict::Undecided);
         assert!(!disturbed.as_expected());
+    }
+
+    #[test]
+    fn a_violated_property_has_examined_something() {
+        let mut report = RunReport::default();
+        let mut entry = crate::report::CheckReport::passed("prints:app", 0, "lines");
+        entry.ok = false;
+        report.checks.push(entry);
+        report.decide(vec![found("prints:app", Property, 1)], Verdict::Fail);
+        assert!(report.has_examined("prints:app"));
     }
 
     #[test]

@@ -461,8 +461,6 @@ fn has_only_programs(top: &Table<'_>) -> bool {
     top.has("program") && !["workload", "hold", "op"].iter().any(|key| top.has(key))
 }
 
-/// Reads a seed as an integer or a string. Large seeds need a string because TOML integers are
-/// signed.
 fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensemble, FormatError> {
     let number =
         |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));

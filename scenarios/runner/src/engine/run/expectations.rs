@@ -68,24 +68,15 @@ impl Problems {
             true => (CheckKind::NotExercised, &self.unexercised),
             false => (CheckKind::Expectation, &self.wrong),
         };
-        let (report, all) = (
-            &mut outcome.report,
-            self.wrong.iter().chain(&self.unexercised),
-        );
+        let report = &mut outcome.report;
+        let all = self.wrong.iter().chain(&self.unexercised);
         report.unmet.extend(all.map(|found| found.message.clone()));
-        let first = decisive
-            .first()
-            .filter(|_| report.verdict() == Verdict::Pass);
-        let finding = first.cloned().map(|mut first| {
+        let (has_passed, end) = (report.verdict() == Verdict::Pass, report.virtual_ms);
+        let finding = decisive.first().filter(|_| has_passed).map(|first| {
             let causes = decisive.iter().map(|found| found.cause.clone());
-            (first.cause, first.message) =
-                (first.cause.with_other_causes(causes), join(&report.unmet));
-            Finding::new(
-                check,
-                Class::Expectation,
-                Time::from_ms(report.virtual_ms),
-                first,
-            )
+            let mut first = first.clone().map_message(|_| join(&report.unmet));
+            first.cause = first.cause.with_other_causes(causes);
+            Finding::new(check, Class::Expectation, Time::from_ms(end), first)
         });
         outcome.decide(Vec::from_iter(finding), expected);
         if !self.notes.is_empty() {
@@ -180,12 +171,7 @@ impl<'a> Expectations<'a> {
     /// violation sets its verdict. If the run has already failed as expected, a violation with a
     /// different verdict counts as an unmet expectation.
     fn check_holders(&self, outcome: &mut RunOutcome, problems: &mut Problems) {
-        let Expectations {
-            generated,
-            ended_early,
-            fault_free,
-            ..
-        } = *self;
+        let (generated, ended_early) = (self.generated, self.ended_early);
         let within: Vec<_> = generated
             .programs
             .iter()
@@ -199,7 +185,7 @@ impl<'a> Expectations<'a> {
         }
         let staleness = outcome.options.staleness.as_ref();
         let disruptions = staleness.map_or(&[][..], |staleness| &staleness.unrest);
-        let programs_end = fault_free.map_or(Time::ZERO, |(_, end)| end);
+        let programs_end = self.fault_free.map_or(Time::ZERO, |(_, end)| end);
         let entries = outcome.report.timeline.iter();
         let preemptions = entries.filter_map(|it| Some((it.at, it.preemption()?.duration_us)));
         let preemptions = Vec::from_iter(preemptions);
@@ -225,14 +211,9 @@ impl<'a> Expectations<'a> {
             .filter(|finding| finding.verdict != verdict);
         (problems.wrong).extend(others.map(|finding| finding.diagnosis));
         if verdict != Verdict::Fail && !ended_early {
-            let vacancies = within.iter().filter_map(|held| {
-                vacancy(
-                    &outcome.history,
-                    &held.what,
-                    held.within_us,
-                    fault_free.as_slice(),
-                )
-            });
+            let (history, periods) = (&outcome.history, self.fault_free.as_slice());
+            let vacancies = (within.iter())
+                .filter_map(|held| vacancy(history, &held.what, held.within_us, periods));
             problems.wrong.extend(vacancies.map(|gap| gap.diagnosis()));
         }
     }

@@ -7,6 +7,7 @@ use crate::environment::{panics, real_time};
 use crate::simulator::{Ending, Simulator};
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
+use zabsim_collections::CompactSort;
 use zabsim_guarantees::internal::all_overlaps;
 use zabsim_guarantees::{CommittedLog, Options};
 use zabsim_invariants::internal::check_reports;
@@ -38,6 +39,7 @@ impl FinalChecks {
         extension: Option<&dyn Extension>,
     ) -> FinalChecks {
         let mut checks = FinalChecks::default();
+        checks.findings.extend(simulator.history_limit_violation());
         // Skip the final checks after a panic, because the servers' state is unreliable, and after
         // recording has stopped, because the history is incomplete. The checks' earlier results
         // remain valid.
@@ -49,7 +51,6 @@ impl FinalChecks {
             let failure = diagnosis!("check-panicked", "a check panicked: {message}");
             *ending = Ending::Panicked(failure.with_error(&message));
         }
-        checks.findings.extend(simulator.history_limit_violation());
         checks.reports.push(liveness_report(simulator, ending));
         checks
     }
@@ -147,11 +148,11 @@ impl FinalChecks {
         if !simulator.clients.accept_external() {
             findings = Vec::from_iter(Finding::decisive(&findings).cloned());
         } else if findings.iter().any(|found| found.check.kind == OneHolder) {
-            let later = all_overlaps(simulator.recorder.history(), &options.unaware)
-                .into_iter()
-                .skip(1);
-            findings
-                .extend(later.map(|(at, found)| Finding::new(OneHolder, Class::Safety, at, found)));
+            let mut overlaps = all_overlaps(simulator.recorder.history(), &options.unaware);
+            overlaps.compact_sort_by_key(|(at, _)| *at);
+            for (at, found) in overlaps.into_iter().skip(1) {
+                findings.push(Finding::new(OneHolder, Class::Safety, at, found));
+            }
         }
         let problem = extension.and_then(Extension::take_machine_problem);
         let limitation = simulator.control.limitation().cloned();

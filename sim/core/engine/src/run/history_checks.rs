@@ -166,12 +166,8 @@ pub(super) fn check_history(
                 "cannot decode a committed transaction: {reason}"
             );
             let found = found.with_error(reason);
-            return vec![Finding::new(
-                "committed-log",
-                Class::Safety,
-                simulator.now,
-                found,
-            )];
+            let finding = Finding::new("committed-log", Class::Safety, simulator.now, found);
+            return vec![finding];
         }
     };
     let witness = log.insert(witness);

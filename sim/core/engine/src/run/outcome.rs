@@ -4,6 +4,7 @@ use crate::environment::external::RecordedInputs;
 use crate::record::redaction::Redaction;
 use crate::record::test_record::TestRecord;
 use crate::record::trace::TraceLine;
+use crate::spec::Inference;
 use crate::spec::limits::Captured;
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -52,6 +53,11 @@ pub struct RunOutcome {
 }
 
 impl RunOutcome {
+    /// Returns the result of the comparison with a fault-free run, if there was one.
+    pub fn inference(&self) -> Option<&Inference> {
+        self.inputs.as_ref()?.inference()
+    }
+
     /// Calls [`RunReport::decide`], and updates the recording.
     pub fn decide(&mut self, findings: Vec<Finding>, expected: Verdict) {
         self.report.decide(findings, expected);

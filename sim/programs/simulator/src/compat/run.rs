@@ -136,7 +136,9 @@ pub fn check_required_holders(
 /// # Panics
 /// Panics if [`validate_programs`](crate::validate_programs) fails for `programs`.
 pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
+    let earlier = outcome.report.violation.clone();
     apply_check(properties::CHECK, programs, &[], outcome);
+    outcome.report.as_expected &= outcome.report.violation == earlier;
 }
 
 /// Applies a check of the engine, which changes only the report.
@@ -167,8 +169,8 @@ fn apply_check(
         ..Requirements::default()
     };
     apply(&[check], &required, &mut outcome);
-    // Callers can set this themselves, and only a new violation changes it.
-    let before = std::mem::replace(&mut released.report, Released::from_engine(&outcome.report));
-    released.report.as_expected =
-        before.as_expected && before.violation == released.report.violation;
+    let as_expected = released.report.as_expected;
+    released.report = Released::from_engine(&outcome.report);
+    // Callers can set this themselves.
+    released.report.as_expected = as_expected;
 }

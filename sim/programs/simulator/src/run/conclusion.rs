@@ -21,11 +21,7 @@ pub fn conclude(
 ) -> Arc<RunCircumstances> {
     // A continuation skips faults and check commands, so the declared requirements do not apply.
     let is_continuation = |outcome: &RunOutcome| {
-        let inference = outcome
-            .inputs
-            .as_ref()
-            .and_then(|inputs| inputs.inference());
-        inference.is_some_and(|inference| inference.continuation.is_some())
+        (outcome.inference()).is_some_and(|found| found.continuation.is_some())
     };
     if !is_continuation(outcome) && outcome.report.machine_problem().is_none() {
         apply(checks::OF_TESTS, required, outcome);
@@ -39,13 +35,7 @@ pub fn conclude(
             comparison.compare(outcome);
         }
     }
-    if let Some(found) = outcome
-        .inputs
-        .as_ref()
-        .and_then(|inputs| inputs.inference())
-    {
-        losses::count(found, &mut outcome.report);
-    }
+    losses::count(outcome);
     apply(&[checks::recovery::CHECK], required, outcome);
     if is_continuation(outcome) {
         add_application_downtime(required, outcome);

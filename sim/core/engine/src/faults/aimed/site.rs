@@ -84,9 +84,7 @@ impl Site {
             true => Class::Update,
             false => Class::Read,
         };
-        let mut verb = format!("{:?}", op.kind());
-        verb[..1].make_ascii_lowercase();
-        Site::new(class, &verb, path.map(|path| &**path))
+        Site::new(class, op.kind().name(), path.map(|path| &**path))
     }
 
     /// Returns the site at which a watch notification for `path` arrives.

@@ -34,13 +34,8 @@ pub fn recording_of_saved_run(report: &RunReport, history: &[HistoryEvent]) -> R
     let clients = history.iter().map(|event| event.process.0);
     let lanes = (report.servers as u8, clients.fold(report.clients, u32::max));
     let end = Time::from_ms(report.virtual_ms);
-    recorder.finish(
-        end,
-        lanes,
-        history,
-        report.violation.clone().map(Into::into),
-        &[],
-    )
+    let violation = report.violation.clone().map(Into::into);
+    recorder.finish(end, lanes, history, violation, &[])
 }
 
 /// Returns the servers and clients in a stored fault's description, as in `crashes s1 s3`. A report

@@ -77,11 +77,7 @@ impl Simulator {
              until then. Run more seeds with a shorter duration, or raise {HISTORY_LIMIT_VARIABLE}",
             self.recorder.history_size.limit_mib
         );
-        Some(Finding::new(
-            CheckKind::HistoryLimit,
-            Class::Incomplete,
-            at,
-            found,
-        ))
+        let check = CheckKind::HistoryLimit;
+        Some(Finding::new(check, Class::Incomplete, at, found))
     }
 }

@@ -10,7 +10,7 @@ use crate::evaluation::checks::recovery::finding_of;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::{AcceptedLoss, Inference, Loss, Signal};
 use zabsim_types::internal::circumstances::Accepted;
-use zabsim_types::internal::run::{CheckId, CheckKind, RunReport};
+use zabsim_types::internal::run::{CheckId, CheckKind};
 
 /// An entry that a failure to recover has used.
 struct Use {
@@ -62,10 +62,11 @@ pub(crate) fn remove_accepted(
 }
 
 /// Counts the accepted losses that a run has recorded.
-pub(crate) fn count(found: &Inference, report: &mut RunReport) {
-    for loss in &found.accepted {
-        let entry = report.accepted.get_mut(loss.entry);
-        if let Some((entry, violation)) = entry.zip(loss.violation.clone()) {
+pub(crate) fn count(outcome: &mut RunOutcome) {
+    let accepted = outcome.inference().map(|found| found.accepted.clone());
+    for loss in accepted.into_iter().flatten() {
+        let entry = outcome.report.accepted.get_mut(loss.entry);
+        if let Some((entry, violation)) = entry.zip(loss.violation) {
             entry.add(violation);
         }
     }

@@ -6,11 +6,15 @@ use super::circumstances::RunCircumstances;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use zabsim_types::internal::circumstances::Accepted;
-use zabsim_types::internal::run::{Class, Finding, ONLY_ACCEPTED, RunReport};
+use zabsim_types::internal::run::{CheckKind, Class, Finding, ONLY_ACCEPTED, RunReport};
 
 /// Returns the index of the first of `entries` that covers `finding`.
 fn entry_for(entries: &[Accepted], run: &RunCircumstances, finding: &Finding) -> Option<usize> {
     let (check, cause) = (&finding.check, &finding.diagnosis.cause);
+    // A sanitizer's report about a real server is no failure of the application.
+    if finding.class < Class::Exit && check.kind != CheckKind::OneHolder {
+        return None;
+    }
     let circumstances = LazyCell::new(|| run.of_violation(check, finding.at, cause));
     entries.iter().position(|Accepted { entry, .. }| {
         entry.covers(check, cause, || &circumstances)

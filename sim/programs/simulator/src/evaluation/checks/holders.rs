@@ -28,10 +28,8 @@ fn run(run: &Run<'_>) -> Results {
     let Some(first) = all_held(programs, held).next().filter(|_| run.has_passed()) else {
         return results;
     };
-    let (end, inputs) = (
-        Time::from_ms(run.outcome.report.virtual_ms),
-        run.outcome.inputs.as_ref(),
-    );
+    let end = Time::from_ms(run.outcome.report.virtual_ms);
+    let inputs = run.outcome.inputs.as_ref();
     let Some(period) = inputs.and_then(|inputs| fault_free_period(programs, held, inputs)) else {
         let what = quoted(&first.what);
         let found = diagnosis!(
@@ -39,12 +37,8 @@ fn run(run: &Run<'_>) -> Results {
             "the holder of {what} was not evaluated: the run ended early"
         );
         let found = found.with("key", "held");
-        (results.findings).push(Finding::new(
-            CheckKind::NotExercised,
-            Class::Vacancy,
-            end,
-            found,
-        ));
+        let finding = Finding::new(CheckKind::NotExercised, Class::Vacancy, end, found);
+        results.findings.push(finding);
         return results;
     };
     let vacancies = all_held(programs, held)

@@ -62,7 +62,7 @@ impl Happening {
     /// Returns the kind, and the text for a host of `program`.
     pub(super) fn describe(&self, program: &str) -> (Kind, String) {
         use Happening::*;
-        let request = |(kind, path): &Request| format!("{} {path}", request_name(*kind));
+        let request = |(kind, path): &Request| format!("{} {path}", kind.name());
         let (kind, predicate) = match self {
             DiskLost => (Kind::DiskDamage, "lost its disk"),
             DiskFull => (Kind::DiskDamage, "had a full disk"),
@@ -98,28 +98,6 @@ impl Happening {
             Printed(line) => (Kind::Line, &*format!("printed '{line}'")),
         };
         (kind, format!("{program} {predicate}"))
-    }
-}
-
-fn request_name(kind: OpKind) -> &'static str {
-    match kind {
-        OpKind::Create => "create",
-        OpKind::Delete => "delete",
-        OpKind::DeleteContainer => "deleteContainer",
-        OpKind::SetData => "setData",
-        OpKind::SetAcl => "setAcl",
-        OpKind::Check => "check",
-        OpKind::GetData => "getData",
-        OpKind::Exists => "exists",
-        OpKind::GetChildren => "getChildren",
-        OpKind::GetAcl => "getAcl",
-        OpKind::GetAllChildrenNumber => "getAllChildrenNumber",
-        OpKind::AddWatch => "addWatch",
-        OpKind::RemoveWatches => "removeWatches",
-        OpKind::CheckWatches => "checkWatches",
-        OpKind::Multi => "multi",
-        OpKind::MultiRead => "multiRead",
-        _ => unreachable!("only a request with a path is a circumstance"),
     }
 }
 

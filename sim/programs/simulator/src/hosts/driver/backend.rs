@@ -221,13 +221,8 @@ impl ServerBackend for HostBackend {
         let in_pods = in_pods.map(|(at, found)| Finding::new(PODS_CHECK, Class::Safety, at, found));
         if hosts.pod(0).is_some() {
             let starts = (simulator.servers.iter()).map(|server| u64::from(server.incarnation) + 1);
-            let items = "starts of servers' pods";
-            checks.push(CheckReport::of(
-                PODS_CHECK,
-                starts.sum(),
-                items,
-                in_pods.as_ref(),
-            ));
+            let (starts, items) = (starts.sum(), "starts of servers' pods");
+            checks.push(CheckReport::of(PODS_CHECK, starts, items, in_pods.as_ref()));
         }
         in_pods.or(lost).or_else(|| hosts.sanitizer_finding(checks))
     }

@@ -107,10 +107,8 @@ pub fn run_for_comparison<'a>(
     (executor.options.context.checkpoints).clone_from(&options.context.checkpoints);
     let continuation = match &basis {
         Basis::Nothing => {
-            return (
-                run_with_programs(plan, seed, clients, options, run, None),
-                None,
-            );
+            let outcome = run_with_programs(plan, seed, clients, options, run, None);
+            return (outcome, None);
         }
         Basis::Saved(Some(saved)) => saved.continuation.clone(),
         _ => None,

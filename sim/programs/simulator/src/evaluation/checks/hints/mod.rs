@@ -59,10 +59,11 @@ fn run(run: &Run<'_>) -> Results {
         raised.extend(misuses.map(|misuse| (hint, misuse)));
     }
     raised.sort_by_key(|(_, misuse)| misuse.at);
-    let mut warned = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     for (hint, misuse) in raised {
         let host = &activity.hosts[misuse.host];
         let summary = format!("{} {}", misuse.message, reference(hint));
+        let is_first = seen.insert((hint, misuse.host));
         if level(hint, misuse.host) == HintLevel::Error && run.has_passed() {
             let found = diagnosis!("misuse", "{} {summary}", host.name)
                 .about_host(&host.name)
@@ -70,10 +71,10 @@ fn run(run: &Run<'_>) -> Results {
                 .with("program", &host.program)
                 .with("path", path_shape(misuse.path));
             results.findings.push(Finding {
-                role: Role::Repeat,
+                role: if is_first { Role::Alone } else { Role::Repeat },
                 ..Finding::new(hint.name(), Class::Misuse, misuse.at, found)
             });
-        } else if warned.insert((hint, misuse.host)) {
+        } else if is_first {
             results.warnings.push(Warning {
                 check: Some(hint.name().into()),
                 ..Warning::new(misuse.at, &host.name, summary)

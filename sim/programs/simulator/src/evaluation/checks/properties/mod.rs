@@ -14,6 +14,7 @@ use crate::evaluation::check::{Check, Results, Run, Warning};
 use crate::spec::ProgramKind;
 use crate::spec::programs::{ProgramSpec, regex};
 use std::collections::BTreeMap;
+use std::iter::repeat;
 use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::record::redaction::Redaction;
 use zabsim_engine::internal::run::RunOutcome;
@@ -171,22 +172,13 @@ fn run(run: &Run<'_>) -> Results {
             ok: first.is_none() && !is_failed_command,
             ..CheckReport::passed(check.clone(), evaluation.examined, detail)
         });
-        for (failures, role) in [
-            (evaluation.failures, Role::Joint),
-            (evaluation.repeats, Role::Repeat),
-        ] {
-            results
-                .findings
-                .extend(failures.into_iter().map(|failure| Finding {
-                    verdict: failure.verdict,
-                    role,
-                    ..Finding::new(
-                        check.clone(),
-                        Class::Property,
-                        failure.at,
-                        failure.diagnosis,
-                    )
-                }));
+        let joint = evaluation.failures.into_iter().zip(repeat(Role::Joint));
+        let repeats = evaluation.repeats.into_iter().zip(repeat(Role::Repeat));
+        for (failure, role) in joint.chain(repeats) {
+            let (at, found) = (failure.at, failure.diagnosis);
+            let mut finding = Finding::new(check.clone(), Class::Property, at, found);
+            (finding.verdict, finding.role) = (failure.verdict, role);
+            results.findings.push(finding);
         }
     }
     results
