@@ -18,8 +18,9 @@ use std::fmt::Write;
 use zabsim_types::Time;
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::facts::{Facts, writes_at};
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{
+    CheckKind, RunReport, RunViolation, TimelineEntry, Topic, Verdict,
+};
 use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::recording::{Evidence, FaultSpan, Lane, Operation, Recording};
 use zabsim_types::text::by_name;

@@ -7,9 +7,9 @@ use crate::violation::{cause, failed_check_command, failed_process, sentence, ti
 use crate::{downtime, timeline, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
-use zabsim_types::internal::run::CheckKind;
 use zabsim_types::internal::run::{
-    CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict, checks_holders,
+    CheckKind, CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict,
+    checks_holders,
 };
 
 /// The value of `Violation::check` for a `zabsim serve` run with an incomplete recording. Only part

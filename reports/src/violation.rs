@@ -6,8 +6,7 @@ use crate::stored;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::facts::{Facts, facts_of};
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::run::{RunReport, RunViolation, Topic, Verdict};
+use zabsim_types::internal::run::{CheckKind, RunReport, RunViolation, Topic, Verdict};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::timeline::TimelineEvent;
 

@@ -5,8 +5,9 @@ use crate::simplify::format_operation;
 use std::collections::BTreeMap;
 use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::text::{self, short};
-use zabsim_types::{CallId, ProcessId, SessionId, Time, Zxid};
-use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, Op, Reply};
+use zabsim_types::{
+    CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId, Time, Zxid,
+};
 
 /// The maximum length of a request or of a response, in characters.
 const CHARS_MAX: usize = 120;

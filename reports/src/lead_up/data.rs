@@ -2,14 +2,12 @@
 //! hosts that may have stored it.
 
 use super::facts::{Facts, Rank};
-use super::host_events::describe;
+use super::host_events::{add_call, describe};
 use super::item::{item_calls, mentions_item};
-use super::nodes::add_call;
 use super::run::{Run, is_failure};
 use super::subjects::Subject;
 use std::collections::BTreeSet;
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::run::{TimelineEntry, Topic};
+use zabsim_types::internal::run::{CheckKind, TimelineEntry, Topic};
 
 /// The maximum numbers of listed requests, lines and power losses.
 const CALLS_MAX: usize = 6;

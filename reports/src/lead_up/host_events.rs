@@ -4,8 +4,8 @@
 //! Such a program is a [`Subject`]. Its *pivot* is the time around which its events are selected,
 //! usually the time of the violation.
 
+use super::calls::Call;
 use super::facts::{Facts, Rank};
-use super::nodes::add_call;
 use super::run::{Run, distance, is_failure, program_lane};
 use super::subjects::Subject;
 use crate::fault_names::named;
@@ -14,8 +14,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
 use zabsim_types::internal::committed_log::TxnKind;
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::run::{TimelineEntry, Topic};
+use zabsim_types::internal::run::{CheckKind, TimelineEntry, Topic};
 use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::recording::Lane;
 use zabsim_types::text::{quoted, rounded_duration};
@@ -314,4 +313,10 @@ fn entries_of<'a>(
 
 pub(super) fn describe(entry: &TimelineEntry) -> String {
     format!("{} {}", entry.who, entry.short_text())
+}
+
+/// Adds a request and its outcome, at the time when the request began.
+pub(super) fn add_call(run: &Run<'_>, call: &Call<'_>, rank: Rank, facts: &mut Facts) {
+    let text = format!("{}: {}", run.name(call.client), call.describe());
+    facts.event(rank, call.since, text);
 }

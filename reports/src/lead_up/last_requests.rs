@@ -3,8 +3,8 @@
 
 use super::calls::Call;
 use super::facts::{Facts, Rank};
-use super::host_events::add_fault;
-use super::nodes::{add_call, last_request};
+use super::host_events::{add_call, add_fault};
+use super::nodes::last_request;
 use super::run::Run;
 use super::subjects::Subject;
 use zabsim_types::internal::run::CheckKind;

@@ -7,7 +7,7 @@
 
 use super::calls::{Call, Outcome};
 use super::facts::{Facts, Rank};
-use super::host_events::{add_fault, add_fault_during, add_session_end};
+use super::host_events::{add_call, add_fault, add_fault_during, add_session_end};
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use super::tree::{author, children, created, exists, latest_node, surplus_children};
@@ -72,12 +72,6 @@ fn cited_nodes<'a>(run: &'a Run<'_>) -> Vec<&'a Znode> {
         }
     }
     nodes
-}
-
-/// Adds a request and its outcome, at the time when the request began.
-pub(super) fn add_call(run: &Run<'_>, call: &Call<'_>, rank: Rank, facts: &mut Facts) {
-    let text = format!("{}: {}", run.name(call.client), call.describe());
-    facts.event(rank, call.since, text);
 }
 
 /// Adds the creation of an ephemeral znode, with the session that owns it.

@@ -3,8 +3,7 @@
 
 use super::calls::Call;
 use super::facts::{Facts, Rank};
-use super::host_events::add_fault;
-use super::nodes::add_call;
+use super::host_events::{add_call, add_fault};
 use super::run::Run;
 use super::subjects::Subject;
 use crate::leader_terms::Term;

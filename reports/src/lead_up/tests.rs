@@ -6,11 +6,14 @@ use super::{ClientHistory, lead_up};
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
-use zabsim_types::recording::{Connection, FaultSpan, Lane, Life, Liveness, ProgramLane};
-use zabsim_types::recording::{Recording, RoleChange, Znode};
+use zabsim_types::recording::{
+    Connection, FaultSpan, Lane, Life, Liveness, ProgramLane, Recording, RoleChange, Znode,
+};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
-use zabsim_types::{CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult};
-use zabsim_types::{ProcessId, Reply, ServerId, SessionId, Time, Xid, Zxid};
+use zabsim_types::{
+    CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, ProcessId, Reply,
+    ServerId, SessionId, Time, Xid, Zxid,
+};
 
 fn zxid(counter: u32) -> Zxid {
     Zxid::new(1, counter)

@@ -3,7 +3,8 @@
 
 use super::calls::{Call, Outcome};
 use super::facts::{Facts, Rank};
-use super::nodes::{add_call, add_holder};
+use super::host_events::add_call;
+use super::nodes::add_holder;
 use super::run::Run;
 use super::subjects::Subject;
 use super::tree::{exists, latest_node};

@@ -15,8 +15,7 @@ use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::downtime::Downtime;
 use zabsim_types::internal::insights::PropertyStatus;
-use zabsim_types::internal::run::CheckId;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{CheckId, RunReport, Verdict};
 
 /// The subdirectory with the scenarios of derived runs that failed or had a new warning.
 pub(super) const DERIVED: &str = "derived";

@@ -17,8 +17,7 @@ use zabsim_simulator::internal::account::{Account, Gap, Rule};
 use zabsim_types::campaign::{FailedRun, Failure};
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_types::internal::run::Verdict;
-use zabsim_types::internal::run::{CheckId, CheckKind};
+use zabsim_types::internal::run::{CheckId, CheckKind, Verdict};
 
 /// Maximum number of failures, and of warnings, reported for one scenario.
 const REPORTED_MAX: usize = 20;

@@ -33,8 +33,7 @@ use zabsim_model::conformance::{
 use zabsim_model::internal::recorded_configuration;
 use zabsim_serve::internal::served::serve_in_steps;
 use zabsim_simulator::internal::spec::{Environment, Plan};
-use zabsim_simulator::internal::{DirectedTest, Rules};
-use zabsim_simulator::internal::{RunOptions, run_test};
+use zabsim_simulator::internal::{DirectedTest, Rules, RunOptions, run_test};
 use zabsim_types::ServerId;
 use zabsim_types::internal::access::AccessControl;
 use zabsim_types::internal::run::{RunReport, Verdict};

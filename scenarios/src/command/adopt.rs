@@ -12,9 +12,9 @@ use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_reports::internal::in_words;
 use zabsim_runner::internal::run::shell_word;
 use zabsim_runner::internal::shrink::{
-    Attempt, FailingRun, Runner, Threads, comment, header_fingerprint, remarks,
+    Attempt, CAUSE_REMARK, FailingRun, Runner, SITUATION_REMARK, Threads, comment,
+    header_fingerprint, is_partly_shrunk, remark, remarks,
 };
-use zabsim_runner::internal::shrink::{CAUSE_REMARK, SITUATION_REMARK, is_partly_shrunk, remark};
 use zabsim_runner::internal::stored::legacy_header_describes;
 use zabsim_runner::internal::verify::situation_comment;
 use zabsim_simulator::internal::parse_seed;

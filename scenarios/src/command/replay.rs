@@ -2,8 +2,7 @@
 
 use super::Output;
 use super::cargo_test::CargoFailure;
-use super::saved_run::excerpt;
-use super::saved_run::{Evidence, Execution, Rerun, SavedRun, first_difference};
+use super::saved_run::{Evidence, Execution, Rerun, SavedRun, excerpt, first_difference};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;

@@ -20,21 +20,21 @@ use zabsim_model::intake::json;
 use zabsim_model::{Options, znode};
 use zabsim_reports::internal::RUN_BYTES_MAX;
 use zabsim_runner::internal::run::znodes::znodes;
-use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, shell_word};
-use zabsim_runner::internal::run::{commands, inputs};
+use zabsim_runner::internal::run::{
+    Finished, InputSource, RunSettings, commands, inputs, run_as, shell_word,
+};
 use zabsim_runner::internal::version::build;
 use zabsim_runner::internal::{divergence, saved_recording};
-use zabsim_simulator::internal::PICTURE;
-use zabsim_simulator::internal::RunContext;
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::limits::{
     Capture, Captured, HISTORY_LIMIT_VARIABLE, StepWindow,
 };
 use zabsim_simulator::internal::spec::{prepare_new_runs, prepare_replay};
-use zabsim_simulator::internal::{RecordedInputs, parse_seed, recording_of_saved_run, short_seed};
+use zabsim_simulator::internal::{
+    PICTURE, RecordedInputs, RunContext, parse_seed, recording_of_saved_run, short_seed,
+};
 use zabsim_support::internal::require_contained;
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::run::{RUN_SCHEMA, RunReport};
+use zabsim_types::internal::run::{CheckKind, RUN_SCHEMA, RunReport};
 use zabsim_types::recording::Recording;
 use zabsim_types::{ProcessId, SessionId, Time, Zxid};
 

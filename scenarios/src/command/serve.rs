@@ -27,10 +27,8 @@ use zabsim_serve::sockets::Sockets;
 use zabsim_serve::{RECORD_BYTES_MAX, Ready, tree};
 use zabsim_simulator::internal::{ExternalSettings, Live, RecordedInputs, seed_text};
 use zabsim_support::clock;
-use zabsim_types::Time;
-use zabsim_types::diagnosis;
-use zabsim_types::internal::run::{CheckKind, Class, Finding};
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{CheckKind, Class, Finding, RunReport, Verdict};
+use zabsim_types::{Time, diagnosis};
 
 /// The default for `--out`.
 const DEFAULT_OUT_DIR: &str = "zabsim-serve";

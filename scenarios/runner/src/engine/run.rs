@@ -30,21 +30,18 @@ use std::path::Path;
 use std::sync::Arc;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
-use zabsim_model::CommittedLog;
-use zabsim_model::Options;
 use zabsim_model::internal::{Start, write_history};
+use zabsim_model::{CommittedLog, Options};
 use zabsim_reports::internal::{SaveError, Saved, save_with};
 use zabsim_simulator::internal::recovery::{Basis, Clients, run_for_comparison};
-use zabsim_simulator::internal::seed_text;
 use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
 use zabsim_simulator::internal::{
     ExternalSettings, Live, Program, RecordedInputs, Requirements, RunCircumstances, RunContext,
-    RunOptions, Runtime, Trace, conclude,
+    RunOptions, Runtime, Trace, conclude, seed_text,
 };
 use zabsim_types::HistoryEvent;
-use zabsim_types::internal::run::AboutParts;
-use zabsim_types::internal::run::{CheckKind, RunReport, Verdict};
+use zabsim_types::internal::run::{AboutParts, CheckKind, RunReport, Verdict};
 use zabsim_types::recording::Recording;
 use zabsim_workloads::internal as workload;
 use znodes::znodes_after;

@@ -11,12 +11,10 @@ use zabsim_driver::internal::{
 };
 use zabsim_format::internal::format::Scenario;
 use zabsim_reports::internal::reason;
-use zabsim_simulator::internal::ExtraRuns;
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::RecordedInputs;
 use zabsim_simulator::internal::verification::{
     self, Condition, ObservedRun, Original, Outcome, Variation, Verifier,
 };
+use zabsim_simulator::internal::{ExtraRuns, ProgramSpec, RecordedInputs};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::run::Verdict;

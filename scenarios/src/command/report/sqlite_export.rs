@@ -2,8 +2,7 @@
 //! individual events.
 
 use super::resolve_within;
-use crate::command::saved_run::excerpt;
-use crate::command::saved_run::{Execution, Reopened, SavedRun};
+use crate::command::saved_run::{Execution, Reopened, SavedRun, excerpt};
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_campaign::internal::{

@@ -45,7 +45,7 @@ fn an_entry_accepts_only_its_own_cause() {
 }
 
 #[test]
-#[should_panic(expected = "invalid [[accept]] entries: missing field `reason`")]
+#[should_panic(expected = "invalid [[accept]] entries: line 1: [[accept]] lacks the key `reason`")]
 fn an_entry_needs_a_reason() {
     _ = paused_leader(1).accept("[[accept]]\nproperty = 'program'");
 }

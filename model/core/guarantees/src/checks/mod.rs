@@ -53,10 +53,9 @@ use replay::history::{At, History};
 use serde::{Deserialize, Serialize};
 use zabsim_collections::LookupSet;
 use zabsim_types::cause::{Cause, Diagnosis};
-use zabsim_types::diagnosis;
 use zabsim_types::internal::api_log::ApiLog;
 use zabsim_types::internal::run::{CheckReport, Violation};
-use zabsim_types::{HistoryEvent, Id, SessionId, Time, Unaware, Zxid};
+use zabsim_types::{HistoryEvent, Id, SessionId, Time, Unaware, Zxid, diagnosis};
 
 /// Facts about a run that the checks cannot infer from its history.
 #[derive(Clone, PartialEq, Eq, Debug)]

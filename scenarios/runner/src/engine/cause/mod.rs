@@ -29,8 +29,7 @@ use search::Period;
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::faults_begin;
 use zabsim_types::Time;
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::run::{RunViolation, TimelineEntry};
+use zabsim_types::internal::run::{CheckKind, RunViolation, TimelineEntry};
 
 /// The smallest budget that suffices to sample evenly spaced moments and to test one rise.
 pub const BUDGET_MIN: u64 = 40;

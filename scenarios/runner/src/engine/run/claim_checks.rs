@@ -10,12 +10,11 @@ use zabsim_model::CommittedLog;
 use zabsim_model::holders::{calm, terms};
 use zabsim_simulator::internal::first_vacancy;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
 use zabsim_types::internal::facts::ClaimName;
 use zabsim_types::internal::run::{CheckKind, Class, Finding, Verdict};
 use zabsim_types::presentation::WaitingClient;
 use zabsim_types::text::{self, quoted};
-use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Reply, SessionId, Time};
+use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Reply, SessionId, Time, diagnosis};
 use zabsim_workloads::Waiting;
 
 /// Returns a violation and its time if the scripted operation with index `op` succeeded after

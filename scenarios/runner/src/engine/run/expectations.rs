@@ -16,14 +16,13 @@ use zabsim_model::holders::vacancy;
 use zabsim_simulator::internal::{
     ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome, fault_free_period, remove_accepted,
 };
-use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
 use zabsim_types::internal::downtime::Subject;
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{CheckKind, CheckReport, Class, Finding, RunReport, Verdict};
 use zabsim_types::phrases::PROCESSED;
 use zabsim_types::text::quoted;
+use zabsim_types::{Time, diagnosis};
 use zabsim_workloads::Script;
 
 /// Maximum number of problems in one message. `RunReport::unmet` lists all missed expectations.

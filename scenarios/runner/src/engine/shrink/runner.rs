@@ -7,10 +7,8 @@ use crate::engine::verify::observed;
 use serde::{Deserialize, Serialize};
 use zabsim_driver::internal::shrink::FailingRun;
 use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::ExtraRuns;
-use zabsim_simulator::internal::RunContext;
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::run::Verdict;
+use zabsim_simulator::internal::{ExtraRuns, RunContext};
+use zabsim_types::internal::run::{CheckKind, Verdict};
 
 /// Executes candidate scenarios in parallel.
 pub trait Runner: Sync {

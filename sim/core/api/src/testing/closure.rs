@@ -8,12 +8,10 @@ use zabsim_engine::internal::directed::{LocalBody, ProcessFaults, TestCode, run_
 use zabsim_engine::internal::environment::executor::{BoxFuture, is_inside_runtime};
 use zabsim_engine::internal::record::vacancy::first_vacancy;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::AIMED_PROFILE;
-use zabsim_engine::internal::spec::RequiredHolder;
+use zabsim_engine::internal::spec::{AIMED_PROFILE, RequiredHolder};
 use zabsim_engine::internal::verification::Variation;
 use zabsim_guarantees::holders::calm;
-use zabsim_types::internal::run::Verdict;
-use zabsim_types::internal::run::{CheckKind, Class, Finding};
+use zabsim_types::internal::run::{CheckKind, Class, Finding, Verdict};
 
 /// The state that the runs of a closure share.
 pub(super) struct Closure<'a> {

@@ -3,8 +3,7 @@
 
 use crate::environment::external::RecordedInputs;
 use crate::environment::host_event::HostEvent;
-use crate::spec::is_hint;
-use crate::spec::{Hint, hint_warnings};
+use crate::spec::{Hint, hint_warnings, is_hint};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use zabsim_types::internal::run::{RunReport, Topic};

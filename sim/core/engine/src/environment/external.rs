@@ -14,9 +14,7 @@
 //! calls [`Live::advance`](crate::Live::advance). The size of these steps does not affect the run.
 
 use super::host_event::{HostEvent, HostOrder};
-use crate::spec::Action;
-use crate::spec::Lapse;
-use crate::spec::{Aim, Inference};
+use crate::spec::{Action, Aim, Inference, Lapse};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;

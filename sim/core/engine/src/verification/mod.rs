@@ -15,8 +15,7 @@ pub use variation::{Original, Variation};
 use crate::spec::mask::may_stand_for;
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{CheckKind, RunReport, Verdict};
 use zabsim_types::internal::symptom::essential;
 
 /// The default number of variations that must reach the situation.

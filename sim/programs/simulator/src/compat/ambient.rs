@@ -2,8 +2,7 @@
 //! starts on its thread. Each released function that starts a run passes [`context`] to the engine.
 
 use crate::checkpoints::Checkpoints;
-use crate::debugger::Debugger;
-use crate::debugger::HostVariable;
+use crate::debugger::{Debugger, HostVariable};
 use crate::run::context::RunContext;
 use crate::run::extra_runs::ExtraRuns;
 use std::cell::RefCell;

@@ -14,14 +14,12 @@ use std::sync::Arc;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::record::redaction::Redaction;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::run::extension::Extension;
-use zabsim_engine::internal::run::extension::RunFacts;
+use zabsim_engine::internal::run::extension::{Extension, RunFacts};
 use zabsim_engine::internal::simulator::Simulator;
 use zabsim_engine::internal::spec::Plan;
 use zabsim_model::{CommittedLog, Options};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::circumstances::Acceptance;
-use zabsim_types::internal::circumstances::Accepted;
+use zabsim_types::internal::circumstances::{Acceptance, Accepted};
 use zabsim_types::internal::run::{CheckReport, Finding, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 

@@ -3,8 +3,7 @@
 //! inputs, so a saved run can be replayed without the programs.
 
 use crate::evaluation::checks::holders::{expectations, recovery_us};
-use crate::hosts::Preloads;
-use crate::hosts::{HostResources, Hosts};
+use crate::hosts::{HostResources, Hosts, Preloads};
 use crate::run::certain_failure::FailureWatch;
 use crate::run::execute::{ExternalClients, simulate_live};
 use crate::run::live::Live;
@@ -15,8 +14,7 @@ use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::simulator::{Simulator, TURN_US_MAX};
-use zabsim_engine::internal::spec::RequiredHolder;
-use zabsim_engine::internal::spec::{FaultSelection, Plan, TIMEOUT_US_MAX};
+use zabsim_engine::internal::spec::{FaultSelection, Plan, RequiredHolder, TIMEOUT_US_MAX};
 use zabsim_machine::internal::supervisor::{Input, Supervisor};
 use zabsim_types::{HistoryKind, ProgramId, SessionChange, Time, Zxid};
 

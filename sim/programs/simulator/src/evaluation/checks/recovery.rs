@@ -4,8 +4,9 @@ use crate::evaluation::check::{Check, Results, Run, Warning};
 use crate::evaluation::index::Index;
 use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::spec::lines::{is_progress_report, readable_line};
-use zabsim_engine::internal::spec::reference;
-use zabsim_engine::internal::spec::{Hint, HintLevel, Inference, InferredProperty, Loss, Signal};
+use zabsim_engine::internal::spec::{
+    Hint, HintLevel, Inference, InferredProperty, Loss, Signal, reference,
+};
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::facts::ClaimName;

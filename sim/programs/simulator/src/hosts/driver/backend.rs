@@ -17,8 +17,7 @@ use zabsim_engine::internal::spec::{
     Action, FIRST_REAL_VERSION, STOP_TIMEOUT_US, Target, Unsynced,
 };
 use zabsim_machine::internal::Loss;
-use zabsim_types::internal::run::{CheckReport, Topic};
-use zabsim_types::internal::run::{Class, Finding};
+use zabsim_types::internal::run::{CheckReport, Class, Finding, Topic};
 use zabsim_types::recording::ServerState;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, OpResult, ServerId, SessionId, SyncMode};

@@ -1,8 +1,7 @@
 //! Lists the result of each declared and inferred property in one run.
 
 use crate::evaluation::checks::{is_property, properties::property_checks};
-use crate::spec::programs::ProgramSpec;
-use crate::spec::programs::declares_claims;
+use crate::spec::programs::{ProgramSpec, declares_claims};
 use std::collections::BTreeMap;
 use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::spec::HintLevel;

@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use zabsim_engine::internal::environment::external::ProgramEvent;
 use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::RequiredHolder;
-use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
+use zabsim_engine::internal::spec::{HintLevel, InferredProperty, RequiredHolder, Signal};
 
 /// Whether the run had faults, and all of them have healed.
 pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -> bool {

@@ -10,9 +10,8 @@ use zabsim_engine::internal::environment::external::{
 use zabsim_engine::internal::environment::host_event::{ClaimChange, HostEvent};
 use zabsim_engine::internal::record::redaction::Redaction;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::Date;
-use zabsim_engine::internal::spec::Lapse;
 use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
+use zabsim_engine::internal::spec::{Date, Lapse};
 use zabsim_model::holders::calm;
 use zabsim_properties::claims::{Claims, Holder};
 use zabsim_properties::internal::sanitizers;
