@@ -16,8 +16,9 @@ use super::conflict::{Conflict, ConflictContext, DiagnosedConflict};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_guarantees::internal::history::Step;
 use zabsim_types::cause::{Cause, Diagnosis};
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, Op, ProcessId, SessionChange, SessionId, WatchEvent, Zxid};
+use zabsim_types::{
+    HistoryKind, Op, ProcessId, SessionChange, SessionId, WatchEvent, Zxid, diagnosis,
+};
 
 impl ConflictContext<'_, '_> {
     /// Finds a violation that holds regardless of the log, if there is one.

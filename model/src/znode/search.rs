@@ -26,10 +26,8 @@ use std::hash::{Hash, Hasher};
 use std::ops::Bound::{Excluded, Unbounded};
 use unchanged::UnchangedSpans;
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_guarantees::internal::backtracking;
 use zabsim_guarantees::internal::history::History;
-use zabsim_guarantees::internal::{Fnv, Mark};
-use zabsim_guarantees::internal::{could_return, write_with_permissions};
+use zabsim_guarantees::internal::{Fnv, Mark, backtracking, could_return, write_with_permissions};
 use zabsim_guarantees::{CommittedTxn, TxnKind};
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 

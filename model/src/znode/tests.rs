@@ -6,8 +6,7 @@ use super::*;
 use crate::intake::source::Source;
 use serde_json::Value;
 use zabsim_guarantees::TxnKind;
-use zabsim_types::HistoryEvent;
-use zabsim_types::{ErrorCode, Op, Reply, Zxid};
+use zabsim_types::{ErrorCode, HistoryEvent, Op, Reply, Zxid};
 
 fn check_history(recording: &Recording) -> CheckedHistory {
     check_recording(recording, &Settings::default()).expect("completions match invocations")

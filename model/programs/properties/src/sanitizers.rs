@@ -11,10 +11,9 @@ use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation};
 use crate::observed::{Line, Observed};
 use regex::Regex;
 use std::sync::LazyLock;
-use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
 use zabsim_types::text::short;
+use zabsim_types::{Time, diagnosis};
 
 /// The names of the sanitizers, for which `{tool}` stands in a pattern.
 const TOOLS: &str = "((?:Address|HWAddress|Leak|Memory|Thread|UndefinedBehavior)Sanitizer)";

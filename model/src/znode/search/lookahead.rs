@@ -16,9 +16,8 @@ use crate::reference::{Life, Model, Trigger, WatchList};
 use crate::znode::constraints::UnansweredUpdate;
 use std::sync::Arc;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
-use zabsim_guarantees::internal::backtracking;
 use zabsim_guarantees::internal::history::{Call, History, Outcome};
-use zabsim_guarantees::internal::stat_of;
+use zabsim_guarantees::internal::{backtracking, stat_of};
 use zabsim_types::{ErrorCode, Op, Reply, SessionId, Stat, WatchKind, ZPath, Zxid, parent_of};
 
 /// The observations of one path.

@@ -6,8 +6,7 @@ use regex::Regex;
 use std::collections::BTreeSet;
 use zabsim_format::internal::format::{Expect, Scenario, zookeeper_workload};
 use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::aliases;
-use zabsim_simulator::internal::spec::{Action, Plan, ProgramKind, Readiness};
+use zabsim_simulator::internal::spec::{Action, Plan, ProgramKind, Readiness, aliases};
 use zabsim_types::internal::circumstances::{ANY_FAULT, Acceptance};
 use zabsim_types::text::{quoted, short};
 

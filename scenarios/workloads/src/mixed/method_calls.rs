@@ -5,8 +5,9 @@
 use super::{WATCHER_TYPES, require_session};
 use crate::{Actor, SessionOver, unless_session_over};
 use std::time::Duration;
-use zabsim_client::{Client, ClientError, Either, Multi, MultiRead, select};
-use zabsim_client::{Watch, WatchStream, Watched};
+use zabsim_client::{
+    Client, ClientError, Either, Multi, MultiRead, Watch, WatchStream, Watched, select,
+};
 use zabsim_types::{Op, SyncMode, ZPath};
 
 /// The maximum number of times that one request is sent. Sending it to set its watch again counts

@@ -29,5 +29,8 @@ fn random_faults_give_the_recorded_trace_hashes() {
         let setup = ensemble(voters).faults("standard", Duration::from_secs(30));
         hashes.extend((1..=25).map(|seed| setup.outcome(seed, start).report.trace_hash));
     }
-    assert_eq!(digest(hashes.iter().map(String::as_str)), "0");
+    assert_eq!(
+        digest(hashes.iter().map(String::as_str)),
+        "4bf2264f908f752e"
+    );
 }

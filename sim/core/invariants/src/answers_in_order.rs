@@ -17,8 +17,7 @@
 use super::CheckId::AnswersInOrder as ID;
 use super::check_log::CheckLog;
 use super::client_connections::{Connection, PendingRequest};
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, ServerFrame, ServerId, SessionId};
+use zabsim_types::{ProcessId, ServerFrame, ServerId, SessionId, diagnosis};
 
 pub(super) const NAME: &str = "answers-in-order";
 pub(super) const ABOUT: &str =

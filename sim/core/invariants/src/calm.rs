@@ -33,8 +33,7 @@ use super::check_log::CheckLog;
 use super::client_connections::Connection;
 use super::observed_ensemble::ObservedEnsemble;
 use zab::PeerState;
-use zabsim_types::diagnosis;
-use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Xid};
+use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Xid, diagnosis};
 
 pub(super) const NAME: &str = "calm";
 pub(super) const ABOUT: &str =

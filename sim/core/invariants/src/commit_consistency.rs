@@ -10,8 +10,7 @@ use super::CheckId::CommitConsistency as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "commit-consistency";
 pub(super) const ABOUT: &str = "a server commits only what a leader has committed, and a \

@@ -15,9 +15,8 @@ use super::CheckId::CommittedDurability as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::Zxid;
-use zabsim_types::ServerId;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "committed-durability";
 pub(super) const ABOUT: &str = "every committed transaction is durable on a quorum.";

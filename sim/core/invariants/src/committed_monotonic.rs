@@ -11,8 +11,7 @@ use super::CheckId::CommittedMonotonic as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "committed-monotonic";
 pub(super) const ABOUT: &str = "a server's commit point never decreases.";

@@ -38,8 +38,7 @@ use super::same_zxid_same_digest;
 use std::collections::BTreeMap;
 use zab::{FileName, Payload, Phase, Zxid};
 use zabsim_collections::Lookup;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "disk-only-recovery";
 pub(super) const ABOUT: &str =

@@ -29,8 +29,7 @@ use super::CheckId::DurabilityBeforeAck as ID;
 use super::check_log::{CheckLog, ZabFacts, presence};
 use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::{Epoch, Message, PeerState, Zxid};
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "durability-before-ack";
 pub(super) const ABOUT: &str =

@@ -13,8 +13,7 @@ use super::check_log::{CheckLog, ZabFacts};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_collections::Lookup;
 use zabsim_server::{Owner, Txn, TxnBody};
-use zabsim_types::diagnosis;
-use zabsim_types::{SessionId, ZPath};
+use zabsim_types::{SessionId, ZPath, diagnosis};
 
 pub(super) const NAME: &str = "ephemeral-owners";
 pub(super) const ABOUT: &str = "the owner of every ephemeral node is in the session table.";

@@ -16,8 +16,7 @@ use super::check_log::{CheckLog, ZabFacts, presence};
 use super::observed_disk::Disk;
 use super::observed_ensemble::ObservedEnsemble;
 use zab::{Epoch, Zxid};
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "epoch-monotonicity";
 pub(super) const ABOUT: &str =

@@ -21,9 +21,8 @@ use super::observed_ensemble::ObservedEnsemble;
 use std::hash::{Hash, Hasher};
 use zab::{Epoch, Message};
 use zabsim_collections::Lookup;
-use zabsim_types::ServerId;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "epoch-promised-once";
 pub(super) const ABOUT: &str =

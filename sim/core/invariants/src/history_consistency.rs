@@ -14,8 +14,7 @@ use super::check_log::{CheckLog, ZabFacts};
 use super::decode::Record;
 use super::observed_ensemble::{ObservedEnsemble, follows};
 use zab::{PeerState, Phase, Zxid};
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "history-consistency";
 pub(super) const ABOUT: &str =

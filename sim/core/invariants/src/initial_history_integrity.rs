@@ -9,8 +9,7 @@ use super::CheckId::InitialHistoryIntegrity as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::{Epoch, Zxid};
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "initial-history-integrity";
 pub(super) const ABOUT: &str =

@@ -10,8 +10,7 @@ use super::CheckId::Integrity as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "integrity";
 pub(super) const ABOUT: &str =

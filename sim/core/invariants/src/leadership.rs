@@ -23,9 +23,8 @@ use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use std::hash::{Hash, Hasher};
 use zab::{Epoch, Message, PeerId, PeerSet};
 use zabsim_collections::Lookup;
-use zabsim_types::ServerId;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "leadership";
 pub(super) const ABOUT: &str =

@@ -13,9 +13,8 @@ use super::client_connections::ClientConnections;
 use super::ephemeral_owners::EphemeralOwners;
 use std::collections::BTreeSet;
 use zabsim_server::{Monitor, TxnBody};
-use zabsim_types::diagnosis;
 use zabsim_types::internal::facts::Subject;
-use zabsim_types::{ServerId, ZPath};
+use zabsim_types::{ServerId, ZPath, diagnosis};
 
 pub(super) const NAME: &str = "listings";
 pub(super) const ABOUT: &str = "at the end of a run, a server lists exactly the committed nodes \

@@ -12,8 +12,7 @@ use super::observed_ensemble::ObservedEnsemble;
 use std::hash::{Hash, Hasher};
 use zab::{Epoch, Zxid};
 use zabsim_collections::Lookup;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "local-primary-order";
 pub(super) const ABOUT: &str =

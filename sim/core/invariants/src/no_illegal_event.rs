@@ -22,9 +22,8 @@ use super::CheckId::NoIllegalEvent as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::{ObservedEnsemble, Server};
 use zab::{DiskOp, IllegalMessage, LinkId, Message, PeerState, Phase, Role};
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
 use zabsim_types::internal::facts::Untyped;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "no-illegal-event";
 pub(super) const ABOUT: &str = "a server sends and receives only the messages that its phase allows, and stops only after a \

@@ -18,8 +18,7 @@
 use super::CheckId::NothingForgotten as ID;
 use super::check_log::CheckLog;
 use super::client_connections::{Connection, PendingRequest};
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "nothing-forgotten";
 pub(super) const ABOUT: &str =

@@ -10,8 +10,7 @@ use super::CheckId::PrefixConsistency as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::{ObservedEnsemble, follows};
 use zab::Zxid;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "prefix-consistency";
 pub(super) const ABOUT: &str = "of any two committed logs, one is a prefix of the other.";

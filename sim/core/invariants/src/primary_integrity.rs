@@ -12,8 +12,7 @@ use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::{Epoch, Zxid};
 use zabsim_collections::SortedMap;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "primary-integrity";
 pub(super) const ABOUT: &str =

@@ -15,8 +15,7 @@ use super::CheckId::PromptReads as ID;
 use super::check_log::CheckLog;
 use super::client_connections::{ClientConnections, PendingRequest};
 use super::observed_ensemble::ObservedEnsemble;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "prompt-reads";
 pub(super) const ABOUT: &str =

@@ -13,8 +13,7 @@ use super::check_log::CheckLog;
 use super::observed_ensemble::ObservedEnsemble;
 use zab::{Phase, Role};
 use zabsim_collections::Lookup;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "readers-served";
 pub(super) const ABOUT: &str =

@@ -11,8 +11,7 @@ use super::CheckId::SameZxidSameBytes as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::decode::Record;
 use super::known_transactions::KnownTxn;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "same-zxid-same-bytes";
 pub(super) const ABOUT: &str = "a zxid identifies the same bytes on every server.";

@@ -10,8 +10,7 @@ use super::CheckId::SameZxidSameDigest as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "same-zxid-same-digest";
 pub(super) const ABOUT: &str = "trees at the same zxid are the same on every server.";

@@ -20,8 +20,7 @@ use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_server::{InitialState, Txn, TxnBody};
-use zabsim_types::diagnosis;
-use zabsim_types::{ConnectReply, ErrorCode, SessionId};
+use zabsim_types::{ConnectReply, ErrorCode, SessionId, diagnosis};
 
 pub(super) const NAME: &str = "session-admission";
 pub(super) const ABOUT: &str =

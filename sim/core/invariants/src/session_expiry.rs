@@ -20,8 +20,7 @@ use super::idle_leader::IdleTick;
 use zab::{PeerId, Time};
 use zabsim_collections::SortedMap;
 use zabsim_server::{InitialState, Txn, TxnBody};
-use zabsim_types::diagnosis;
-use zabsim_types::{ServerId, SessionId};
+use zabsim_types::{ServerId, SessionId, diagnosis};
 
 pub(super) const NAME: &str = "session-expiry";
 pub(super) const ABOUT: &str =

@@ -29,8 +29,7 @@ use super::observed_ensemble::ObservedEnsemble;
 use zab::{PeerState, Phase, Role, Time};
 use zabsim_collections::{Lookup, LookupSet, SortedMap, SortedSet};
 use zabsim_server::{ConnId, SessionStep};
-use zabsim_types::diagnosis;
-use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, SessionId};
+use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, SessionId, diagnosis};
 
 pub(super) const NAME: &str = "session-timeout";
 pub(super) const ABOUT: &str =

@@ -13,8 +13,7 @@ use super::check_log::{CheckLog, ZabFacts};
 use zab::Zxid;
 use zabsim_collections::LookupSet;
 use zabsim_server::{Txn, TxnBody};
-use zabsim_types::diagnosis;
-use zabsim_types::{ErrorCode, Op, SessionId};
+use zabsim_types::{ErrorCode, Op, SessionId, diagnosis};
 
 pub(super) const NAME: &str = "session-upgrades";
 pub(super) const ABOUT: &str = "a local session becomes global if and only if upgrades are enabled \

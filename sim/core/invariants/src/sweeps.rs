@@ -20,8 +20,7 @@ use super::check_log::CheckLog;
 use super::idle_leader::IdleTick;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_server::{InitialState, Owner, Txn, TxnBody};
-use zabsim_types::diagnosis;
-use zabsim_types::{SessionId, ZPath, parent_of};
+use zabsim_types::{SessionId, ZPath, diagnosis, parent_of};
 
 pub(super) const NAME: &str = "sweeps";
 pub(super) const ABOUT: &str = "a leader removes every empty container and expired TTL node within \

@@ -11,8 +11,7 @@ use super::CheckId::TotalOrder as ID;
 use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::{ObservedEnsemble, follows};
 use zab::Zxid;
-use zabsim_types::ServerId;
-use zabsim_types::diagnosis;
+use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "total-order";
 pub(super) const ABOUT: &str =

@@ -4,8 +4,7 @@
 
 use crate::api::membership::{Configuration, Membership};
 use crate::api::{FatalReason, IllegalMessage, StepDownReason};
-use crate::bugs::BreakableRules;
-use crate::bugs::{BugState, rejects_gaps};
+use crate::bugs::{BreakableRules, BugState, rejects_gaps};
 use crate::election::{Configurations, Elected, Election};
 use crate::history::History;
 use crate::marks::mark;

@@ -33,8 +33,7 @@ mod writer;
 
 use crate::api::FatalReason;
 use crate::api::membership::{Configuration, Membership};
-use crate::bugs::BreakableRules;
-use crate::bugs::rejects_gaps;
+use crate::bugs::{BreakableRules, rejects_gaps};
 use crate::log::{self, SegmentSpec};
 use crate::{
     Config, DiskData, DiskError, DiskOp, Effect, Epoch, FileName, InjectedBugs, Note, Payload,

@@ -9,11 +9,10 @@ use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
-use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::bind::Object;
 use zabsim_histories::intake::calls::CallOutcome;
 use zabsim_histories::intake::json::integer;
-use zabsim_histories::intake::name;
+use zabsim_histories::intake::{CallInput, name};
 
 /// The number of earlier reads that a bank read is compared with.
 const EARLIER_READS_MAX: usize = 8;

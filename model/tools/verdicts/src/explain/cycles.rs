@@ -17,10 +17,9 @@ use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::Value;
 use std::collections::{BTreeMap, VecDeque};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
-use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::calls::CallOutcome;
 use zabsim_histories::intake::calls::steps::{Kind, is_step_list};
-use zabsim_histories::intake::name;
+use zabsim_histories::intake::{CallInput, name};
 
 /// A bit set of the transactions in the graph.
 type TransactionSet = u128;

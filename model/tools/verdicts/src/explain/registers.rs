@@ -14,9 +14,8 @@ use super::{
 use serde_json::Value;
 use std::cell::LazyCell;
 use zabsim_collections::CompactSort;
-use zabsim_histories::intake::CallInput;
-use zabsim_histories::intake::brief;
 use zabsim_histories::intake::calls::CallOutcome;
+use zabsim_histories::intake::{CallInput, brief};
 use zabsim_histories::linear::Position;
 
 /// A change of the register's value that the core's calls observed, but that none of them made.

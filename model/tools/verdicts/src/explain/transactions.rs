@@ -10,10 +10,8 @@ use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
-use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::calls::steps::{Kind, Step, is_step_list};
-use zabsim_histories::intake::name;
-use zabsim_histories::intake::{aborted_steps, done, first_values};
+use zabsim_histories::intake::{CallInput, aborted_steps, done, first_values, name};
 
 /// The maximum number of edges in the explanation of a cycle. More are too hard to follow.
 pub(super) const EDGES_MAX: usize = 24;

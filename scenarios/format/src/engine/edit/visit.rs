@@ -7,10 +7,9 @@ pub use zabsim_driver::internal::edit::{
 use crate::engine::format::Scenario;
 use zabsim_driver::internal::Subject;
 use zabsim_driver::internal::edit::visit_duration;
-use zabsim_simulator::internal::ProgramOutline;
-use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS};
 use zabsim_simulator::internal::spec::{Plan, ScriptedOp, Trigger};
+use zabsim_simulator::internal::{ProgramOutline, ProgramSpec};
 use zabsim_types::{CreateMode, Op};
 use zabsim_workloads::Workload;
 

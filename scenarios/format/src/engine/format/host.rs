@@ -6,9 +6,9 @@ use super::layers::{read_run, write_files};
 use super::reader::{FormatError, Table, Value};
 use super::texts::write_list;
 use super::{duration_text, hints, properties, quoted};
-use zabsim_simulator::internal::spec::PatternBudget;
 use zabsim_simulator::internal::spec::{
-    DeliberateExit, FileSystem, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
+    DeliberateExit, FileSystem, HostOptions, PatternBudget, ProgramKind, Readiness, Requirement,
+    RestartPolicy,
 };
 
 /// The keywords of `restart_on`. The first is the default.

@@ -9,9 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use zabsim_simulator::internal::spec::Plan;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
-use zabsim_types::text;
-use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, Reply};
+use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, Reply, diagnosis, text};
 
 /// An allowed outcome of an explicit operation.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -6,8 +6,7 @@ use super::{Scenario, action, duration_text, host, layers, properties, quoted};
 use std::collections::BTreeSet;
 use std::mem::take;
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, RESTART_US_MIN};
-use zabsim_simulator::internal::spec::{Action, ClaimOptions};
-use zabsim_simulator::internal::spec::{PatternBudget, PatternError};
+use zabsim_simulator::internal::spec::{Action, ClaimOptions, PatternBudget, PatternError};
 use zabsim_simulator::internal::{
     COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, WHAT, validate_fault_hosts,
     validate_programs,

@@ -5,8 +5,7 @@ use super::{Scenario, action, claims, duration_text, field, outcome, quoted, tri
 use zabsim_simulator::internal::seed_text;
 use zabsim_simulator::internal::spec::Plan;
 use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS, Setting};
-use zabsim_types::text;
-use zabsim_types::{OpKind, ServerId, SyncMode};
+use zabsim_types::{OpKind, ServerId, SyncMode, text};
 use zabsim_workloads::{MIXED, Workload};
 
 impl Scenario {

@@ -9,11 +9,10 @@ use crate::subject::Subject;
 use std::sync::Arc;
 use zabsim_engine::internal::faults::{fault_free_start_us, validate};
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::ProgramOutline;
-use zabsim_engine::internal::spec::RequiredHolder;
 use zabsim_engine::internal::spec::limits::Capture;
 use zabsim_engine::internal::spec::{
-    AIMED_PROFILE, Aim, Fault, FaultGoal, FaultSelection, Plan, aims_faults,
+    AIMED_PROFILE, Aim, Fault, FaultGoal, FaultSelection, Plan, ProgramOutline, RequiredHolder,
+    aims_faults,
 };
 use zabsim_engine::internal::verification::{ObservedRun, Variation};
 

@@ -56,8 +56,7 @@ use crate::environment::membership::{MembershipHistory, peers};
 use std::collections::BTreeSet;
 use std::fmt;
 use zab::QuorumConfig;
-use zabsim_collections::CompactCollect;
-use zabsim_collections::SortedMap;
+use zabsim_collections::{CompactCollect, SortedMap};
 pub(crate) use zabsim_invariants::Damage;
 use zabsim_types::{ServerId, Zxid};
 

@@ -24,10 +24,8 @@ mod programs;
 mod races;
 mod templates;
 
-use crate::spec::ProgramOutline;
 use crate::spec::limits::RANDOM_FAULT_TICKS_MAX;
-use crate::spec::streams;
-use crate::spec::{Fault, Plan};
+use crate::spec::{Fault, Plan, ProgramOutline, streams};
 use generator::{FaultBurst, GeneratedFault, Generator};
 use templates::{KINDS, Template};
 use xxhash_rust::xxh3::xxh3_64;

@@ -5,8 +5,7 @@
 //! therefore see the same order, and are always complementary.
 
 use super::pattern::Ends;
-use crate::spec::streams;
-use crate::spec::{Action, Fault, HostTarget, Target};
+use crate::spec::{Action, Fault, HostTarget, Target, streams};
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;

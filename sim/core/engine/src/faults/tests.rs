@@ -8,8 +8,7 @@ mod validation;
 
 use super::nemesis::FaultIndex;
 use super::*;
-use crate::spec::Action;
-use crate::spec::{EventPattern, Fault, Plan, Target, Trigger};
+use crate::spec::{Action, EventPattern, Fault, Plan, Target, Trigger};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::{ServerId, Time};
 

@@ -5,8 +5,7 @@
 
 use crate::record::client_timeline::{is_scripted, paths_of};
 use crate::record::operation_text::{describe_op, describe_reply};
-use zabsim_collections::Lookup;
-use zabsim_collections::SortedMap;
+use zabsim_collections::{Lookup, SortedMap};
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{

@@ -7,9 +7,8 @@
 use super::situation::{Condition, Situation};
 use crate::faults::aimed::aimed_kind;
 use crate::faults::validate;
-use crate::spec::ProgramOutline;
 use crate::spec::renaming::{names_host, rename_hosts};
-use crate::spec::{Action, Fault, FaultSelection, Plan, Trigger, streams};
+use crate::spec::{Action, Fault, FaultSelection, Plan, ProgramOutline, Trigger, streams};
 use std::collections::BTreeSet;
 use zabsim_random::internal::Stream;
 

@@ -4,8 +4,7 @@
 
 use super::{ILLEGAL_MESSAGE, Learner, Stage, SyncBuffer, SyncMethod};
 use crate::api::{IllegalMessage, StepDownReason};
-use crate::bugs::BreakableRules;
-use crate::bugs::rejects_gaps;
+use crate::bugs::{BreakableRules, rejects_gaps};
 use crate::core::{Core, Flow, RoleExit};
 use crate::marks::mark;
 use crate::{Delivery, Effect, Epoch, LinkId, Message, Phase, Zxid};

@@ -26,8 +26,7 @@ use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_programs::files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
 use zabsim_random::internal::Stream;
 use zabsim_types::Time;
-use zabsim_types::internal::machine::FileSystem;
-use zabsim_types::internal::machine::Unsynced;
+use zabsim_types::internal::machine::{FileSystem, Unsynced};
 
 const SECTORS: usize = (PAGE_BYTES / SECTOR_BYTES) as usize;
 

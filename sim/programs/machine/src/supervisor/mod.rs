@@ -28,8 +28,7 @@ use rolling_restart::RollingRestart;
 use std::collections::BTreeMap;
 use unit::Phase;
 use zabsim_types::Time;
-use zabsim_types::internal::machine::ProgramEnd;
-use zabsim_types::internal::machine::Unsynced;
+use zabsim_types::internal::machine::{ProgramEnd, Unsynced};
 
 /// The end of a program that receives SIGKILL.
 const KILLED: ProgramEnd = ProgramEnd::Killed(9);

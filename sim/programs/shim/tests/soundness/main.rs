@@ -16,7 +16,8 @@ fn compile(name: &str, cases: &str) -> Result<(), String> {
         r#"#[path = "src/preload"] mod preload {{ mod cases {{ {cases}
         }} {layers} }}
         #[path = "src/protocol/mod.rs"] mod protocol;
-        mod abi {{ include!(concat!(env!("OUT_DIR"), "/abi.rs")); }}"#
+        mod abi {{ include!(concat!(env!("OUT_DIR"), "/abi.rs")); }}
+        mod call_names {{ include!(concat!(env!("OUT_DIR"), "/call_names.rs")); }}"#
     );
     let mut rustc = Command::new(std::env::var_os("RUSTC").unwrap_or("rustc".into()))
         .args(["-", "--edition=2024", "--crate-type=lib", "--cfg=preloaded"])

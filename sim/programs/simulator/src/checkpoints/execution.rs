@@ -6,9 +6,8 @@ use crate::hosts::{CheckpointUse, Hosts};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use zabsim_engine::internal::environment::real_time;
-use zabsim_engine::internal::simulator::CheckpointVisitor;
-use zabsim_engine::internal::simulator::Position;
 use zabsim_engine::internal::simulator::host_interface::HostSet;
+use zabsim_engine::internal::simulator::{CheckpointVisitor, Position};
 use zabsim_engine::internal::spec::{Branching, Plan};
 
 /// The distance between the positions of optional checkpoints, in microseconds.

@@ -7,12 +7,11 @@ use super::patterns::PatternBudget;
 use super::properties::{validate_claim, validate_host};
 use regex::Regex;
 use zabsim_collections::Lookup;
-use zabsim_engine::internal::spec::Action;
-use zabsim_engine::internal::spec::PodChange;
 use zabsim_engine::internal::spec::host_target::HostTarget;
 use zabsim_engine::internal::spec::process::ProcessSettings;
-use zabsim_engine::internal::spec::{Fault, Target};
-use zabsim_engine::internal::spec::{Lapse, ProgramOutline, RequiredHolder};
+use zabsim_engine::internal::spec::{
+    Action, Fault, Lapse, PodChange, ProgramOutline, RequiredHolder, Target,
+};
 use zabsim_properties::Expectation;
 use zabsim_types::text::quoted;
 

@@ -14,9 +14,8 @@
 use super::workflows::{Plan, Workflows};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
 use zabsim_types::workflow::TaskPath;
-use zabsim_types::{ProcessId, RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "configuration-forward",

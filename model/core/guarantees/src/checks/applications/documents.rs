@@ -18,8 +18,7 @@ use crate::checks::replay::history::{At, NEVER};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, RecipeStep, Zxid, parent_of};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "documents",

@@ -13,8 +13,7 @@
 use super::workflows::Workflows;
 use crate::checks::replay::history::NEVER;
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::diagnosis;
-use zabsim_types::parent_of;
+use zabsim_types::{diagnosis, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "every-due-run",

@@ -20,9 +20,8 @@ use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{Lookup, SortedMap};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
-use zabsim_types::parent_of;
 use zabsim_types::pipeline::{Aggregate, Checkpoint, Element};
+use zabsim_types::{diagnosis, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "exactly-once",

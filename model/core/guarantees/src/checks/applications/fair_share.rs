@@ -11,10 +11,9 @@
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
-use zabsim_types::Zxid;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
 use zabsim_types::routing::Routing;
+use zabsim_types::{Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "fair-share",

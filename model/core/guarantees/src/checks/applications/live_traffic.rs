@@ -12,9 +12,8 @@ use crate::checks::replay::history::At;
 use crate::checks::replay::node_lifetimes::{Change, lifetimes_of};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
 use zabsim_types::discovery::READY;
-use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid};
+use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "live-traffic",

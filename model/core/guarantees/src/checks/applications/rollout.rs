@@ -14,8 +14,7 @@ use crate::checks::replay::history::{At, NEVER};
 use crate::checks::replay::node_lifetimes::{Change, lifetimes_of};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid};
+use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "rollout",

@@ -11,8 +11,7 @@ use super::elements::{ChangeKind, each_change};
 use crate::checks::replay::history::RecipeRecord;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "at-least-once",

@@ -11,8 +11,7 @@
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{Lookup, SortedSet};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, RecipeStep, parent_of};
+use zabsim_types::{ProcessId, RecipeStep, diagnosis, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "atomic-commitment",

@@ -20,8 +20,7 @@ use crate::checks::replay::contenders::Contender;
 use crate::checks::replay::node_lifetimes::lifetimes_of;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
-use zabsim_types::{Data, HistoryKind, ProcessId, RecipeEvent, RecipeStep, Zxid};
+use zabsim_types::{Data, HistoryKind, ProcessId, RecipeEvent, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "barrier",

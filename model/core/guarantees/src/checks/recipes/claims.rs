@@ -12,8 +12,9 @@ use crate::checks::{Evidence, Finding};
 use crate::committed_log::{CommittedLog, TxnKind};
 use std::collections::BTreeMap;
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId, Time, Zxid};
+use zabsim_types::{
+    HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId, Time, Zxid, diagnosis,
+};
 
 /// Selects the recipe steps that start and end a claim.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

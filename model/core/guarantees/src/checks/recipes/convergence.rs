@@ -26,8 +26,7 @@ use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "convergence",

@@ -9,8 +9,7 @@
 //! distributed locking" (2016); CURATOR-537.
 
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "fencing",

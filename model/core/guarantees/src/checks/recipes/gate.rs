@@ -12,8 +12,7 @@ use crate::checks::replay::history::At;
 use crate::checks::replay::node_lifetimes::lifetimes_of;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
-use zabsim_types::{Data, GATE_CLOSED, ProcessId, RecipeStep, Zxid};
+use zabsim_types::{Data, GATE_CLOSED, ProcessId, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "gate",

@@ -18,8 +18,7 @@ use super::claims::{Hold, Recipe, collect_holds, deletion_zxid, session_close_zx
 use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use zabsim_collections::{CompactSort, Lookup, SortedMap};
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, RecipeEvent, RecipeStep, Zxid};
+use zabsim_types::{HistoryKind, RecipeEvent, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "k-exclusion",

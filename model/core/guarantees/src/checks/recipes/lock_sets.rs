@@ -9,8 +9,7 @@
 use crate::checks::replay::history::RecipeRecord;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "lock-sets",

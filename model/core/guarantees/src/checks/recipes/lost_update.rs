@@ -15,8 +15,7 @@ use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
-use zabsim_types::{Data, ProcessId, RecipeStep, ZPath};
+use zabsim_types::{Data, ProcessId, RecipeStep, ZPath, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "no-lost-update",

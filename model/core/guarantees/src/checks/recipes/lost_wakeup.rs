@@ -16,8 +16,7 @@ use super::claims::{ContenderIndex, Recipe};
 use crate::checks::replay::history::NEVER;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId};
+use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "no-lost-wakeup",

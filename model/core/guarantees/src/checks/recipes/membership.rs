@@ -10,8 +10,7 @@
 use crate::checks::replay::contenders::Contender;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, Zxid};
+use zabsim_types::{RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "membership",

@@ -10,8 +10,7 @@
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{Lookup, SortedSet};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, RecipeStep, Zxid, parent_of};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "monotone-hashing",

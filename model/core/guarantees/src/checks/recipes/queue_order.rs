@@ -18,8 +18,7 @@ use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
-use zabsim_types::{ProcessId, RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "queue-order",

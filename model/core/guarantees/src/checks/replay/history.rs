@@ -13,11 +13,10 @@ use std::sync::OnceLock;
 use zabsim_collections::{Lookup, LookupSet, SortedMap};
 use zabsim_types::authentication::verified_identity;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
 use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{
     Acl, CallId, HistoryEvent, HistoryKind, Id, Op, Perms, ProcessId, RecipeStep, SessionChange,
-    SessionId, Time, Xid, Zxid,
+    SessionId, Time, Xid, Zxid, diagnosis,
 };
 
 /// An outcome or notification that a client received.

@@ -11,8 +11,7 @@ use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use crate::committed_log::position_near;
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, ProcessId, SessionChange, Zxid};
+use zabsim_types::{HistoryKind, ProcessId, SessionChange, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "durability",

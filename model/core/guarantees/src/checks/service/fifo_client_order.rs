@@ -10,8 +10,7 @@
 
 use super::linearizable_writes::describe_call;
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::diagnosis;
-use zabsim_types::{Xid, Zxid};
+use zabsim_types::{Xid, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "fifo-client-order",

@@ -23,9 +23,8 @@ use crate::checks::replay::{TxnOrigin, UnmatchedCause};
 use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use crate::committed_log::TxnKind;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
 use zabsim_types::text::{self, short};
-use zabsim_types::{ErrorCode, Op, Reply, Zxid, phrases};
+use zabsim_types::{ErrorCode, Op, Reply, Zxid, diagnosis, phrases};
 
 pub(crate) const CHECK: Check = Check {
     name: "linearizable-writes",

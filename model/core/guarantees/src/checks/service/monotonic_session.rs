@@ -20,8 +20,7 @@
 use crate::checks::replay::history::{BySession, Step};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, ProcessId, SessionChange, SessionId, Zxid};
+use zabsim_types::{HistoryKind, ProcessId, SessionChange, SessionId, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "monotonic-session",

@@ -17,8 +17,7 @@ use crate::checks::{Check, Evidence, Finding, stat_of};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::diagnosis;
-use zabsim_types::{ErrorCode, Op, Reply, Stat, Zxid, text};
+use zabsim_types::{ErrorCode, Op, Reply, Stat, Zxid, diagnosis, text};
 
 pub(crate) const CHECK: Check = Check {
     name: "multi-atomicity",

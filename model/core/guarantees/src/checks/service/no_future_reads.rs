@@ -14,8 +14,7 @@ use crate::checks::replay::history::{At, Call};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::partition_near;
 use zabsim_collections::CompactSort;
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, SessionChange, Zxid};
+use zabsim_types::{HistoryKind, SessionChange, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "no-future-reads",

@@ -21,8 +21,7 @@ use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::{At, NEVER};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{CompactSort, SortedMap};
-use zabsim_types::diagnosis;
-use zabsim_types::{Xid, Zxid};
+use zabsim_types::{Xid, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "read-your-writes",

@@ -18,8 +18,7 @@ use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::{TxnKind, sequence_of};
 use crate::reference::rewinds_to;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
-use zabsim_types::diagnosis;
-use zabsim_types::{Op, Reply, Zxid, parent_of};
+use zabsim_types::{Op, Reply, Zxid, diagnosis, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "sequence-names",

@@ -30,9 +30,8 @@ use crate::checks::replay::history::{StatSummary, Step};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::{CommittedLog, TxnKind};
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_types::diagnosis;
 use zabsim_types::{
-    ErrorCode, HistoryKind, Op, ProcessId, ServerId, SessionChange, SessionId, Zxid,
+    ErrorCode, HistoryKind, Op, ProcessId, ServerId, SessionChange, SessionId, Zxid, diagnosis,
 };
 
 pub(crate) const CHECK: Check = Check {

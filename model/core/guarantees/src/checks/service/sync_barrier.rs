@@ -19,8 +19,9 @@
 use super::linearizable_writes::describe_call;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, Op, ProcessId, ServerId, SessionChange, SyncMode, Zxid};
+use zabsim_types::{
+    HistoryKind, Op, ProcessId, ServerId, SessionChange, SyncMode, Zxid, diagnosis,
+};
 
 pub(crate) const CHECK: Check = Check {
     name: "sync-barrier",

@@ -12,8 +12,7 @@
 use super::linearizable_writes::describe_call;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::CompactSort;
-use zabsim_types::diagnosis;
-use zabsim_types::{Time, Zxid};
+use zabsim_types::{Time, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "timeliness",

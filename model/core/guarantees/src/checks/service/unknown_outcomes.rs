@@ -25,8 +25,7 @@ use crate::checks::replay::history::{At, Call, History, NEVER};
 use crate::checks::replay::{Replay, TxnOrigin, Unanswered, UnmatchedCause};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, ProcessId, SessionChange};
+use zabsim_types::{HistoryKind, ProcessId, SessionChange, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "unknown-outcomes",

@@ -59,10 +59,9 @@ use crate::reference::{WatchList, watch_of};
 use client::{Client, Due, Key, Kind, Watch, keys_of};
 use std::cell::OnceCell;
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_types::diagnosis;
 use zabsim_types::{
     AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, Id, Op, ProcessId, Reply, SessionChange,
-    SessionId, Time, WatchEvent, WatchKind, Zxid,
+    SessionId, Time, WatchEvent, WatchKind, Zxid, diagnosis,
 };
 
 pub(crate) const CHECK: Check = Check {

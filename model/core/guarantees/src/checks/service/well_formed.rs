@@ -8,8 +8,7 @@
 
 use crate::checks::replay::history::Step;
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, ProcessId, SessionChange};
+use zabsim_types::{HistoryKind, ProcessId, SessionChange, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "well-formed",

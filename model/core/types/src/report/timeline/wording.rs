@@ -3,8 +3,7 @@
 use super::{ConnectionEnd, HoldEnd, HoldKind, Preemption, TimelineEvent};
 use crate::fault_labels::implies_generated;
 use crate::report::LONE_CHECK;
-use crate::text::quoted;
-use crate::text::rounded_duration;
+use crate::text::{quoted, rounded_duration};
 use std::fmt;
 
 impl fmt::Display for Preemption {

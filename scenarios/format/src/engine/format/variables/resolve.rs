@@ -5,11 +5,10 @@ use crate::engine::format::Scenario;
 use crate::engine::format::compose::Machine;
 use std::collections::BTreeSet;
 use zabsim_compose::internal::{WORDS, split_command};
-use zabsim_simulator::internal::spec::current_source;
 use zabsim_simulator::internal::spec::secrets::{Mask, Secrets};
 use zabsim_simulator::internal::spec::{
     Expectation, FileSource, Layers, PodChange, PollSource, ProcessSettings, Readiness, Relocation,
-    ServerProgram,
+    ServerProgram, current_source,
 };
 use zabsim_simulator::internal::{ProgramSpec, validate_programs};
 

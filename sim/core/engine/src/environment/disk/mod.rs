@@ -38,8 +38,7 @@ mod file;
 #[cfg(test)]
 mod tests;
 
-use crate::spec::streams;
-use crate::spec::{Environment, Unsynced};
+use crate::spec::{Environment, Unsynced, streams};
 use crash_report::CrashReport;
 pub(crate) use file::SECTOR;
 use file::{CrashEffect, File};

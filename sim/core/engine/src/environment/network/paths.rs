@@ -1,8 +1,7 @@
 //! Directed paths between processes, each with its latency and its active faults.
 
 use super::{Datagram, Node};
-use crate::spec::Environment;
-use crate::spec::streams;
+use crate::spec::{Environment, streams};
 use zabsim_random::internal::Stream;
 use zabsim_types::Time;
 

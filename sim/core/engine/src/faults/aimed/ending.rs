@@ -11,8 +11,7 @@ use super::odds::Odds;
 use super::site::{Site, hash};
 use super::usage::Usage;
 use crate::spec::{Aim, SiteOccurrence};
-use zabsim_collections::LookupSet;
-use zabsim_collections::SortedMap;
+use zabsim_collections::{LookupSet, SortedMap};
 use zabsim_random::internal::Stream;
 
 /// The starting odds of the candidates. A successor takes about three steps before it does any work.

@@ -6,8 +6,7 @@ use super::site::{Class, Site, hash};
 use super::usage::Usage;
 use crate::spec::FaultGoal;
 use crate::spec::limits::opportunity::Opportunity;
-use zabsim_collections::LookupSet;
-use zabsim_collections::SortedMap;
+use zabsim_collections::{LookupSet, SortedMap};
 use zabsim_types::internal::fault_coverage::ANY_TIME;
 
 /// The maximum number of opportunities that a run reports.

@@ -5,9 +5,9 @@ use super::kinds::{AIMED_KINDS, AimedKind, Scope, Trait};
 use super::load::Load;
 use super::script::fires_before;
 use super::site::{Class, Site, hash};
-use crate::spec::ProgramOutline;
-use crate::spec::is_deletable;
-use crate::spec::{ALL_SERVERS, FaultSelection, Plan, STOP_TIMEOUT_US};
+use crate::spec::{
+    ALL_SERVERS, FaultSelection, Plan, ProgramOutline, STOP_TIMEOUT_US, is_deletable,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::ServerId;
 use zabsim_types::cause::without_copy_number;

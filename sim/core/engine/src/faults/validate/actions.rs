@@ -1,8 +1,7 @@
 //! Validates the rules that apply only to some actions.
 
 use super::rules::{AllowedTargets, CheckResult, Scope, require};
-use crate::spec::is_deletable;
-use crate::spec::{Action, HostTarget, Target};
+use crate::spec::{Action, HostTarget, Target, is_deletable};
 use zabsim_types::text::quoted;
 
 impl Scope<'_> {

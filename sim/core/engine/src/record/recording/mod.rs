@@ -21,8 +21,7 @@ use labels::Label;
 pub use saved::{PICTURE, recording_of_saved_run};
 use std::collections::VecDeque;
 use window::Window;
-use zabsim_collections::SortedMap;
-use zabsim_collections::{CompactSort, Lookup};
+use zabsim_collections::{CompactSort, Lookup, SortedMap};
 use zabsim_types::recording::{
     Cut, FaultSpan, Lane, Life, Liveness, Message, Place, Recording, RoleChange, ServerState,
     StateChange, Step, StepInput, Word,

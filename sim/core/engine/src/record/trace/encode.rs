@@ -9,8 +9,7 @@
 use super::{FaultStage, ProcessEvent};
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
-use crate::spec::Action;
-use crate::spec::Lapse;
+use crate::spec::{Action, Lapse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zabsim_types::{

@@ -14,8 +14,7 @@ use crate::environment::protocol::SaslRelay;
 use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
 use std::collections::VecDeque;
-use zabsim_collections::Lookup;
-use zabsim_collections::SortedMap;
+use zabsim_collections::{Lookup, SortedMap};
 use zabsim_server::{ConnId, Monitor};
 use zabsim_types::internal::run::Topic;
 use zabsim_types::{

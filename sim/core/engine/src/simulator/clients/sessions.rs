@@ -16,11 +16,10 @@ use zabsim_collections::CompactSort;
 use zabsim_types::internal::api_log::ApiEvent;
 use zabsim_types::{
     CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerFrame,
-    ServerId, SessionChange, SessionId,
+    ServerId, SessionChange, SessionId, diagnosis,
 };
 
 use crate::environment::clock::Clock;
-use zabsim_types::diagnosis;
 
 /// Returns the clock of a client, which has no offset or drift.
 fn client_clock() -> Clock {

@@ -14,8 +14,7 @@ use crate::simulator::clients::test_requests::{
 };
 use crate::simulator::{Ending, Simulator};
 use zabsim_client::Input;
-use zabsim_types::diagnosis;
-use zabsim_types::{ClientFrame, ServerId, Time};
+use zabsim_types::{ClientFrame, ServerId, Time, diagnosis};
 
 /// The simulator's state for a running test.
 pub(super) struct TestDriver {

@@ -10,8 +10,7 @@ use crate::faults::Nemesis;
 use crate::faults::damage_budget::DamageBudget;
 use crate::simulator::servers::Servers;
 use crate::spec::{Plan, quorum_config};
-use zabsim_collections::LookupSet;
-use zabsim_collections::SortedMap;
+use zabsim_collections::{LookupSet, SortedMap};
 use zabsim_types::{ProgramId, ServerId, Time};
 
 /// The pending, active and past faults of a run.

@@ -8,8 +8,7 @@ use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Softwar
 use crate::environment::software::{BuiltInSoftware, PreloadedSoftware};
 use crate::environment::starting_tree::StartingTree;
 use crate::simulator::Simulator;
-use crate::spec::Plan;
-use crate::spec::streams;
+use crate::spec::{Plan, streams};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use zab::QuorumConfig;

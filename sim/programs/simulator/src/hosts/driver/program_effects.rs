@@ -5,10 +5,8 @@
 
 use super::Driver;
 use super::present;
-use crate::hosts::HostResources;
-use crate::hosts::Preloads;
 use crate::hosts::programs::Report;
-use crate::hosts::{Effect, Hosts};
+use crate::hosts::{Effect, HostResources, Hosts, Preloads};
 use crate::spec::programs::ProgramSpec;
 use zabsim_engine::internal::environment::external::ExternalInput;
 use zabsim_engine::internal::environment::host_event::HostEvent;

@@ -17,18 +17,15 @@ use super::host::{Host, SIGTERM};
 use super::identity::Identity;
 use super::name_server;
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 use zabsim_engine::internal::environment::setup_error::SetupError;
-use zabsim_engine::internal::spec::Relocation;
 use zabsim_engine::internal::spec::process::signal_number;
 use zabsim_engine::internal::spec::{
-    Action, DEFAULT_NAMESPACE, FileSystem, IpVersions, Plan, Platform, ProcessSettings,
+    Action, DEFAULT_NAMESPACE, FileSystem, IpVersions, Plan, Platform, ProcessSettings, Relocation,
 };
-use zabsim_machine::internal::Stream;
-use zabsim_machine::internal::{Disk, Files};
+use zabsim_machine::internal::{Disk, Files, Stream};
 use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
 
 /// The path at which every host sees its own directory.

@@ -15,8 +15,9 @@ use std::fmt::Write;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::{env, fs, io};
-use zabsim_engine::internal::spec::streams;
-use zabsim_engine::internal::spec::{Plan, ProcessSettings, RealServerSettings, Relocation};
+use zabsim_engine::internal::spec::{
+    Plan, ProcessSettings, RealServerSettings, Relocation, streams,
+};
 use zabsim_machine::internal::Stream;
 use zabsim_types::internal::access::OPTIONAL_PROVIDERS;
 

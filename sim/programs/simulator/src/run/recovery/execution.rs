@@ -2,8 +2,7 @@
 
 use super::observation::Observation;
 use super::suspicion::{Suspicion, patience_us};
-use crate::hosts::Hosts;
-use crate::hosts::Preloads;
+use crate::hosts::{Hosts, Preloads};
 use crate::run::context::RunContext;
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
@@ -14,9 +13,8 @@ use std::fmt::Debug;
 use std::sync::mpsc;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::RequiredHolder;
 use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_engine::internal::spec::{Continuation, FaultSelection, Plan, Signal};
+use zabsim_engine::internal::spec::{Continuation, FaultSelection, Plan, RequiredHolder, Signal};
 use zabsim_types::Time;
 
 /// The time before the second observation of a continued run, in microseconds. Each observation reads

@@ -5,8 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use zabsim_engine::internal::spec::mask::DISTINCTIVE_BYTES;
-use zabsim_engine::internal::spec::mask::{Mask, Searcher};
+use zabsim_engine::internal::spec::mask::{DISTINCTIVE_BYTES, Mask, Searcher};
 
 struct Automaton(AhoCorasick);
 

@@ -8,8 +8,7 @@
 use super::client::{Client, Due, Key, Kind, Watch, keys_of};
 use super::{Scan, Visibility};
 use crate::reference::WatchList;
-use zabsim_types::diagnosis;
-use zabsim_types::{HistoryEvent, WatchEvent, WatchKind, Zxid};
+use zabsim_types::{HistoryEvent, WatchEvent, WatchKind, Zxid, diagnosis};
 
 impl<'a> Scan<'_, 'a> {
     /// Records the catch-up event `watch_event` from `history_event`, and consumes the matching

@@ -11,8 +11,7 @@
 use super::Scan;
 use super::client::{Client, kinds_of};
 use crate::checks::replay::history::Call;
-use zabsim_types::diagnosis;
-use zabsim_types::{ErrorCode, ProcessId, Reply, WatcherType, ZPath};
+use zabsim_types::{ErrorCode, ProcessId, Reply, WatcherType, ZPath, diagnosis};
 
 impl<'a> Scan<'_, 'a> {
     /// Checks the response to a checkWatches or removeWatches.
