@@ -46,12 +46,14 @@ pub(crate) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Whether the earlier checks have found nothing.
+    /// Whether the earlier checks have found nothing. A failed run may end early, so a check of
+    /// something that must eventually happen needs this.
     pub(crate) fn has_passed(&self) -> bool {
         self.outcome.report.verdict() == Verdict::Pass
     }
 
-    /// Iterates over the programs' starts, exits, lines and other events, in time order.
+    /// Iterates over the programs' starts, exits, lines and other events, in time order. Secrets
+    /// are masked. `index.hosts[event.copy]` names the copy and its program.
     pub(crate) fn events(&self) -> impl Iterator<Item = CopyEvent<'a>> {
         self.outcome.inputs.iter().flat_map(RecordedInputs::events)
     }
@@ -63,7 +65,8 @@ impl<'a> Run<'a> {
         Some(Activity::new(self.index, history, tree, log))
     }
 
-    /// Returns the events together with the programs' settings, and the periods of faults.
+    /// Returns the events together with the programs' settings, and the periods of faults. Returns
+    /// `None` without a plan or recorded inputs.
     pub(crate) fn program_events(&self) -> Option<ProgramEvents<'a>> {
         let (programs, plan) = (self.required.programs, self.required.plan?);
         let (report, inputs) = (&self.outcome.report, self.outcome.inputs.as_ref()?);
