@@ -105,6 +105,12 @@ def recovery_java(part: str) -> None:
     build_jar(f"recovery/{part}.jar", f"tests/recovery/{part}")
 
 
+def recovery_c(part: str, name: str) -> None:
+    (BUILT / "recovery").mkdir(parents=True, exist_ok=True)
+    execute("cc", "-O1", "-g", "-Wall", "-Wextra", "-Werror", "-DTHREADED", "-pthread",
+            "-o", BUILT / "recovery" / name, f"tests/recovery/{part}/{name}.c", "-lzookeeper_mt")
+
+
 def classic_races(language: str) -> None:
     sources, out = ROOT / "tests/races/classic", RACES / "classic" / language
     out.mkdir(parents=True, exist_ok=True)
@@ -148,6 +154,7 @@ SETUPS: dict[str, Callable[..., None]] = {
     "recovery-go": partial(build_go, "tests/recovery", f"{BUILT}/recovery/", "-trimpath", "./..."),
     "causes": partial(build_go, "tests/causes", f"{BUILT}/causes/", "-trimpath", "./..."),
     "recovery-java": recovery_java,
+    "recovery-c": recovery_c,
     "classic-races": classic_races,
     "public-race": public_race,
 }
