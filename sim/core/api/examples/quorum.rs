@@ -1,5 +1,6 @@
 //! Runs a lock and an election on a quorum of three servers while a script injects faults, and
-//! checks the run. Pass a seed to get another run: `cargo run -p zabsim-core --example quorum 7`.
+//! checks the run. Pass a seed to get another run:
+//! `cargo run --profile quick -p zabsim-core --example quorum 7`.
 
 #![expect(clippy::print_stdout, reason = "the example prints its result")]
 
