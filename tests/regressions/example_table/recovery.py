@@ -38,6 +38,4 @@ PARTIAL = group("partial-tuning", "partial-held-out", required=14, seeds=50, jav
 RECOVERY = Suite(
     "Find applications that do not recover from faults. Needs Go 1.24, a JDK and Curator, and "
     "libzookeeper-mt-dev for `partial`.",
-    GENERAL + PARTIAL,
-    # One command has one count of missed twins, so the groups run in separate commands.
-    on_request=tuple(row.name for row in PARTIAL))
+    GENERAL + PARTIAL)

@@ -1,6 +1,7 @@
 """Runs rows as pytest tests. This file is both the plugin and the only test module."""
 
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
@@ -18,7 +19,8 @@ class Session:
     zabsim: Path
     # The directory for the results of campaigns.
     out: Path
-    missed_flaws: int = 0
+    # The number of missed flaws in each group of rows that share an expectation.
+    missed_flaws: Counter[CampaignFails] = field(default_factory=Counter)
 
     def run(self) -> int:
         """Run every row, even after a failure, and return pytest's exit code."""
@@ -40,9 +42,9 @@ class Session:
             result = row.expectation.check(runner, seeds)
         except MissedFlaw as miss:
             assert isinstance(row.expectation, CampaignFails)
-            self.missed_flaws += 1
+            self.missed_flaws[row.expectation] += 1
             flaws = sum(other.expectation == row.expectation for other in self.rows)
-            if flaws - self.missed_flaws < row.expectation.required:
+            if flaws - self.missed_flaws[row.expectation] < row.expectation.required:
                 raise
             pytest.xfail(str(miss))
         cpu_s = reaped_cpu_s() - start_s
