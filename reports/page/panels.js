@@ -304,8 +304,8 @@ class Panels {
       : run.violation ? "The scenario of this run. `zabsim shrink` reduces it to a minimal failing scenario." : "The scenario of this run."]);
     put("script", [plain(run.minimal ?? run.script)]);
     put("reproduce", [plain(run.reproduce)]);
-    const rows = run.checks.map(([name, held, examined, detail]) => make("tr", [
-      make("td", !held ? "VIOLATED" : examined ? "passed" : "idle", held ? (examined ? {} : { class: "off" }) : { class: "behind" }), make("td", name), make("td", examined.toLocaleString("en")), make("td", quoted(detail, 400)),
+    const rows = run.checks.map(([name, held, examined, detail, hasWarned]) => make("tr", [
+      make("td", !held ? "VIOLATED" : hasWarned ? "warned" : examined ? "passed" : "idle", held ? (examined ? {} : { class: "off" }) : { class: "behind" }), make("td", name), make("td", examined.toLocaleString("en")), make("td", quoted(detail, 400)),
     ]));
     put("checks", [heading("", "Check", "Examined", "Details"), ...rows]);
     // The host view's log has the same entries.

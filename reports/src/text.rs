@@ -98,9 +98,10 @@ fn write_checks(report: &RunReport, out: &mut String) {
     let status_of = |check: &CheckReport| match (check.ok, check.examined) {
         (false, _) => "FAILED",
         (true, 0) => "idle",
+        (true, _) if report.has_warned(&check.name) => "warned",
         (true, _) => "ok",
     };
-    for status in ["FAILED", "ok", "idle"] {
+    for status in ["FAILED", "warned", "ok", "idle"] {
         for check in all.iter().filter(|check| status_of(check) == status) {
             let examined = grouped(check.examined);
             line!(

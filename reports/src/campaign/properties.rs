@@ -7,8 +7,8 @@ use zabsim_types::internal::circumstances::describe_use;
 use zabsim_types::internal::insights::{Insights, PropertyCounts, PropertyStatus};
 use zabsim_types::text::short;
 
-/// The headings of the columns that follow the name, the result and the change.
-const COUNTS: [&str; 4] = ["held", "failed", "accepted", "not exercised"];
+/// The headings of the columns that follow the name and the result.
+const COUNTS: [&str; 5] = ["held", "failed", "accepted", "warned", "not exercised"];
 
 /// The maximum number of rows that the text has for properties that held.
 const HELD_ROWS_MAX: usize = 12;
@@ -22,16 +22,18 @@ const NAME_CHARS_MAX: usize = 44;
 struct Row<'a> {
     name: &'a str,
     status: PropertyStatus,
-    counts: [String; 4],
-    /// The change since the earlier campaign, or an empty string.
-    change: String,
+    counts: [String; 5],
+    /// Why it was not checked, the change since the earlier campaign, or an empty string.
+    remark: String,
 }
 
-fn word(status: PropertyStatus) -> &'static str {
+fn word(status: &PropertyStatus) -> &'static str {
     match status {
         PropertyStatus::Held => "held",
         PropertyStatus::Failed => "FAILED",
         PropertyStatus::Accepted => "accepted",
+        PropertyStatus::Warned => "warned",
+        PropertyStatus::Unchecked(_) => "incomplete",
         PropertyStatus::NotExercised => "not exercised",
     }
 }
@@ -42,23 +44,24 @@ fn rows(insights: &Insights) -> Vec<Row<'_>> {
     let mut rows = Vec::from_iter(insights.properties.iter().map(|(name, it)| Row {
         name,
         status: it.status(),
-        counts: [it.held, it.failed, it.accepted, it.not_exercised].map(grouped),
-        change: match earlier.get(name) {
+        counts: it.all().map(grouped),
+        remark: match (it.status(), earlier.get(name)) {
+            (PropertyStatus::Unchecked(reason), _) => visible(&reason),
             _ if earlier.is_empty() => String::new(),
-            None => "new".into(),
-            Some(before) => describe_change(before, it),
+            (_, None) => "new".into(),
+            (_, Some(before)) => describe_change(before, it),
         },
     }));
-    rows.sort_by_key(|it| (it.status == PropertyStatus::Held, it.status as u8));
+    rows.sort_by_key(|row| row.status.clone());
     rows
 }
 
 fn describe_change(before: &PropertyCounts, now: &PropertyCounts) -> String {
-    let runs = before.held + before.failed + before.accepted + before.not_exercised;
+    let runs = before.all().iter().sum::<u64>();
     match before.status() {
         PropertyStatus::Failed => format!("failed in {} of {runs} before", before.failed),
         status if status == now.status() => String::new(),
-        status => format!("{} before", word(status)),
+        status => format!("{} before", word(&status)),
     }
 }
 
@@ -72,10 +75,10 @@ pub(super) fn text(insights: &Insights) -> String {
     let Some(width) = rows.iter().map(|it| name(it).chars().count().max(8)).max() else {
         return String::new();
     };
-    let line = |name: &str, result: &str, counts: [&str; 4], change: &str| {
-        let [held, failed, accepted, other] = counts;
-        let counts = format!("{held:>6} {failed:>6} {accepted:>8} {other:>13}");
-        format!("{name:<width$}  {result:<13} {counts}  {change}")
+    let line = |name: &str, result: &str, counts: [&str; 5], remark: &str| {
+        let [held, failed, accepted, warned, other] = counts;
+        let counts = format!("{held:>6} {failed:>6} {accepted:>8} {warned:>6} {other:>13}");
+        format!("{name:<width$}  {result:<13} {counts}  {remark}")
             .trim_end()
             .to_owned()
             + "\n"
@@ -83,7 +86,7 @@ pub(super) fn text(insights: &Insights) -> String {
     let mut text = format!("\n{}", line("Property", "result", COUNTS, ""));
     for row in &rows {
         let counts = row.counts.each_ref().map(String::as_str);
-        text += &line(&name(row), word(row.status), counts, &row.change);
+        text += &line(&name(row), word(&row.status), counts, &row.remark);
     }
     if omitted > 0 {
         text += &format!("and {omitted} more that held; `zabsim report` lists all\n");
@@ -117,9 +120,9 @@ fn table(rows: &[Row<'_>]) -> Markup {
             } }
             tbody { @for row in rows { tr {
                 td.theirs { (visible(row.name)) }
-                td.failed[row.status == PropertyStatus::Failed] { (word(row.status)) }
+                td.failed[row.status == PropertyStatus::Failed] { (word(&row.status)) }
                 @for count in &row.counts { td.number { (count) } }
-                td { (row.change) }
+                td { (row.remark) }
             } } }
         } }
     }

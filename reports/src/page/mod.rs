@@ -181,8 +181,10 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
         None => (&report.about, &[][..]),
     };
     let checks = report.checks.iter();
-    let checks =
-        checks.map(|check| json!([check.name, check.ok, check.examined, check.display_detail()]));
+    let checks = checks.map(|check| {
+        let (detail, has_warned) = (check.display_detail(), report.has_warned(&check.name));
+        json!([check.name, check.ok, check.examined, detail, has_warned])
+    });
     let violation = report.violation.as_ref().map(|violation| {
         json!({
             "check": violation.check,

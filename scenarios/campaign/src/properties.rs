@@ -30,6 +30,10 @@ impl PropertyTotals {
                 PropertyStatus::Held => counts.held += 1,
                 PropertyStatus::Failed => counts.failed += 1,
                 PropertyStatus::Accepted => counts.accepted += 1,
+                PropertyStatus::Warned => counts.warned += 1,
+                PropertyStatus::Unchecked(reason) => {
+                    counts.reason = counts.reason.take().max(Some(reason.clone()));
+                }
                 PropertyStatus::NotExercised => {}
             }
         }
@@ -43,12 +47,12 @@ impl PropertyTotals {
                     1 => name.clone(),
                     _ => program_key(name, scenario),
                 };
-                let not_exercised = runs - counts.held - counts.failed - counts.accepted;
+                let not_exercised = runs - counts.all().iter().sum::<u64>();
                 (
                     name,
                     PropertyCounts {
                         not_exercised,
-                        ..*counts
+                        ..counts.clone()
                     },
                 )
             })

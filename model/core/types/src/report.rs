@@ -202,6 +202,11 @@ impl RunReport {
         self.noteworthy_checks.push(check);
     }
 
+    /// Whether `check` has given a warning. Repeated deliveries of a queue are only a statistic.
+    pub fn has_warned(&self, check: &CheckId) -> bool {
+        self.noteworthy_checks.contains(check) && check.kind != CheckKind::AtLeastOnce
+    }
+
     /// Whether the check with this name examined anything, such as an output line or an operation.
     pub fn has_examined(&self, name: &str) -> bool {
         self.checks

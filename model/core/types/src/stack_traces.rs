@@ -113,6 +113,52 @@ pub fn is_main_exception(line: &str) -> bool {
     line.starts_with("Exception in thread \"main\"")
 }
 
+/// Returns the name of the thread if a line reports that an uncaught exception or a panic ended it.
+pub fn failed_thread(line: &str) -> Option<&str> {
+    match line.strip_prefix("Exception in thread ") {
+        Some(rest) => match rest.strip_prefix('"') {
+            Some(quoted) => quoted.split('"').next(),
+            None => rest.strip_suffix(':'),
+        },
+        None => line.split('\'').nth(1).filter(|_| is_rust_panic(line)),
+    }
+}
+
+/// A goroutine in the stacks that Go prints on `SIGQUIT`.
+#[derive(PartialEq, Eq, Debug)]
+pub struct Goroutine<'a> {
+    /// The outermost function that is not part of the runtime.
+    pub entry: &'a str,
+    /// The file and line of each frame, if the goroutine waits for a lock or a single channel.
+    pub waits_at: Option<Vec<&'a str>>,
+}
+
+/// Iterates over the goroutines in `stacks`, except those of the runtime.
+pub fn goroutines(stacks: &str) -> impl Iterator<Item = Goroutine<'_>> {
+    const WAITS: [&str; 4] = ["chan ", "sync.", "semacquire", "select (no cases)"];
+    stacks.split("\n\n").filter_map(|block| {
+        let mut lines = block
+            .lines()
+            .skip_while(|line| !line.starts_with("goroutine "));
+        let (_, state) = lines.next()?.split_once('[')?;
+        let frames = lines.take_while(|line| !line.starts_with("created by "));
+        let functions = frames
+            .clone()
+            .filter_map(|line| line.strip_suffix(')')?.rsplit_once('('));
+        let own = functions.map(|(function, _)| function).filter(|function| {
+            !["runtime.", "internal/"]
+                .iter()
+                .any(|start| function.starts_with(start))
+        });
+        let places = frames.filter_map(|line| line.strip_prefix('\t')?.split(" +0x").next());
+        let is_waiting = WAITS.iter().any(|start| state.starts_with(start));
+        Some(Goroutine {
+            entry: own.last()?,
+            waits_at: is_waiting.then(|| places.filter_map(|it| it.split(" fp=").next()).collect()),
+        })
+    })
+}
+
 /// Whether a line starts a Rust panic.
 pub fn is_rust_panic(line: &str) -> bool {
     line.starts_with("thread '") && line.contains(" panicked at ")
@@ -211,6 +257,40 @@ mod tests {
         assert!(!is_jvm_exception("TypeError: x"));
         assert!(!is_jvm_exception("Exiting after java.io.IOException"));
         assert_eq!(leading_exception("TypeError: x"), Some("TypeError"));
+    }
+
+    #[test]
+    fn a_failed_thread_is_named_in_each_language() {
+        for (line, expected) in [
+            (
+                "Exception in thread Thread-1 (export):",
+                Some("Thread-1 (export)"),
+            ),
+            (
+                "Exception in thread \"pool-1\" java.io.IOException: \"a\"",
+                Some("pool-1"),
+            ),
+            (
+                "thread 'flush' (7) panicked at src/main.rs:3:5:",
+                Some("flush"),
+            ),
+            ("Exception in thread pool was handled", None),
+            ("thread 'flush' started", None),
+        ] {
+            assert_eq!(failed_thread(line), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_goroutine_has_its_entry_and_the_place_of_its_wait() {
+        let stacks = "goroutine 1 gp=0xc0 m=nil [sleep]:\ntime.Sleep(0x1)\n\t/t.go:3 +0x1\n\
+            main.main()\n\t/m.go:9 +0x2\nruntime.main()\n\t/p.go:2\n\n\
+            goroutine 2 [force gc (idle)]:\nruntime.gopark(0x0)\n\t/p.go:4\n\n\
+            goroutine 7 [sync.Mutex.Lock, 2 minutes]:\nsync.(*Mutex).Lock(...)\n\t/s.go:4\n\
+            main.(*A).flush(0xc0)\n\t/m.go:5 +0x3 fp=0xc0\ncreated by main.main\n\t/m.go:8 +0x1\n";
+        let found = Vec::from_iter(goroutines(stacks).map(|it| (it.entry, it.waits_at)));
+        let blocked = ("main.(*A).flush", Some(vec!["/s.go:4", "/m.go:5"]));
+        assert_eq!(found, [("main.main", None), blocked]);
     }
 
     #[test]

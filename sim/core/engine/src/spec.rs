@@ -48,7 +48,9 @@ pub(crate) use hints::is_hint;
 pub use hints::reference;
 pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, hint_warnings};
 pub use host_target::HostTarget;
-pub use inference::{AcceptedLoss, Continuation, Inference, InferredProperty, Loss, Signal};
+pub use inference::{
+    AcceptedLoss, Continuation, Inference, InferredProperty, Loss, Omission, Signal,
+};
 pub use outline::ProgramOutline;
 pub use process::{
     ContainerSettings, DEFAULT_NAMESPACE, FileSource, Layers, PodChange, PodProbe, PodSettings,

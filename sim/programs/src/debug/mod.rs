@@ -2,8 +2,8 @@
 //!
 //! Use an [`Inspector`] only between two steps (see [`Program::step`]). It runs none of the
 //! program's code, so a command or thread that it starts makes progress only in later steps.
-//! Listing processes and allowing a tracer leave the program unchanged. After any other operation,
-//! the rest of the run may differ from a run without a debugger.
+//! Listing processes or threads and allowing a tracer leave the program unchanged. After any other
+//! operation, the rest of the run may differ from a run without a debugger.
 
 mod process;
 mod stacks;
@@ -11,11 +11,13 @@ mod stacks;
 pub use process::{Language, Process, SHIM_FILE_NAME};
 pub use stacks::stacks;
 pub use zabsim_shim::protocol::inspection::JAVA_OPTION_VARIABLE;
+pub use zabsim_shim::protocol::internal::ThreadState;
 
 use crate::program::Program;
 use std::io;
 use std::net::Ipv4Addr;
 use zabsim_shim::protocol::inspection::{Reply, Request};
+use zabsim_shim::protocol::internal;
 
 /// Returns the contents of the shim's shared library, or an empty slice on an unsupported platform.
 pub fn shim() -> &'static [u8] {
@@ -62,7 +64,8 @@ fn unexpected() -> io::Error {
 impl Inspector<'_> {
     /// Sends a request to the shim, and returns its reply. A failure reply becomes an error.
     fn request(&mut self, request: Request) -> io::Result<Reply> {
-        match self.0.inspect(request).map_err(io::Error::other)? {
+        let reply = self.0.inspect(&internal::Request::Inspect { request });
+        match reply.map_err(io::Error::other)? {
             Reply::Failed { errno } => Err(io::Error::from_raw_os_error(errno)),
             reply => Ok(reply),
         }
@@ -91,6 +94,12 @@ impl Inspector<'_> {
             Reply::Processes { processes } => Ok(processes.into_iter().map(Process::of).collect()),
             _ => Err(unexpected()),
         }
+    }
+
+    /// Lists the threads of all processes.
+    pub fn threads(&mut self) -> io::Result<Vec<ThreadState>> {
+        let threads = self.0.inspect(&internal::Request::Threads {});
+        threads.map_err(io::Error::other)
     }
 
     /// Lets a debugger that this process starts attach to process `pid`.

@@ -204,22 +204,26 @@ pub enum CauseEvidence {
     None,
 }
 
-/// The result of one property in one run.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The result of one property in one run, the most notable first.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PropertyStatus {
-    /// It was checked, and had no violation.
-    Held,
     /// It had a violation that no entry accepts.
     Failed,
     /// It had only accepted violations.
     Accepted,
+    /// It had a violation that only gives a warning.
+    Warned,
+    /// It was not observed to hold, for this reason.
+    Unchecked(String),
     /// The run gave its check nothing to examine.
     NotExercised,
+    /// It was checked, and had no violation.
+    Held,
 }
 
 /// The number of runs with each [`PropertyStatus`] of one property.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct PropertyCounts {
     /// The runs in which it held.
     pub held: u64,
@@ -227,19 +231,38 @@ pub struct PropertyCounts {
     pub failed: u64,
     /// The runs in which it had only accepted violations.
     pub accepted: u64,
+    /// The runs in which it had a violation that only gives a warning.
+    #[serde(default)]
+    pub warned: u64,
     /// The other runs of its scenario.
     pub not_exercised: u64,
+    /// Why one of those left it unchecked, if any did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 impl PropertyCounts {
     /// Returns the result of all runs together.
     pub fn status(&self) -> PropertyStatus {
-        match (self.failed, self.accepted, self.held) {
-            (1.., _, _) => PropertyStatus::Failed,
-            (_, 1.., _) => PropertyStatus::Accepted,
-            (_, _, 1..) => PropertyStatus::Held,
-            _ => PropertyStatus::NotExercised,
+        match &self.reason {
+            _ if self.failed > 0 => PropertyStatus::Failed,
+            _ if self.accepted > 0 => PropertyStatus::Accepted,
+            _ if self.warned > 0 => PropertyStatus::Warned,
+            Some(reason) => PropertyStatus::Unchecked(reason.clone()),
+            None if self.held > 0 => PropertyStatus::Held,
+            None => PropertyStatus::NotExercised,
         }
+    }
+
+    /// Returns the number of runs with each result, in the order of the fields.
+    pub fn all(&self) -> [u64; 5] {
+        [
+            self.held,
+            self.failed,
+            self.accepted,
+            self.warned,
+            self.not_exercised,
+        ]
     }
 }
 

@@ -4,6 +4,7 @@
 
 use super::HintLevel;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use zabsim_types::Time;
 use zabsim_types::internal::run::Violation;
 
@@ -23,6 +24,8 @@ pub enum Signal {
     Port,
     /// Requests succeed regularly.
     Requests,
+    /// A thread that lasts without faults has not ended with an uncaught exception.
+    Thread,
     /// Copies of a program have exited with code 0.
     Completion,
     /// A line is printed regularly.
@@ -33,13 +36,14 @@ pub enum Signal {
 
 impl Signal {
     /// Every signal. If several are lost, the first is the most telling.
-    pub const ALL: [Signal; 9] = [
+    pub const ALL: [Signal; 10] = [
         Signal::Holder,
         Signal::Ephemeral,
         Signal::Session,
         Signal::Watch,
         Signal::Port,
         Signal::Requests,
+        Signal::Thread,
         Signal::Completion,
         Signal::Output,
         Signal::Process,
@@ -54,6 +58,7 @@ impl Signal {
             Signal::Watch => "lost-watch",
             Signal::Port => "lost-port",
             Signal::Requests => "stalled-requests",
+            Signal::Thread => "lost-thread",
             Signal::Completion => "unfinished-job",
             Signal::Output => "stalled-output",
             Signal::Process => "early-exit",
@@ -85,6 +90,16 @@ pub struct InferredProperty {
     pub programs: Vec<String>,
     /// The consequence of losing the signal.
     pub level: HintLevel,
+    /// Set if each copy showed the signal, and `count` is their number. It is the mean time between
+    /// two of all their requests or lines, in microseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shared_interval_us: Option<u64>,
+    /// Whether the requests found their node, so that one that fails is no progress.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_node: bool,
+    /// The time at which the signal ends without faults, or `None` if it lasts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<Time>,
 }
 
 impl InferredProperty {
@@ -122,6 +137,24 @@ pub struct Loss {
     pub waited_us: u64,
 }
 
+/// Why a property that was not lost was not observed to hold after the faults either.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Omission {
+    /// The run ended before the property was due.
+    NotDue,
+    /// The run could not be continued.
+    NotContinued,
+    /// The long control run does not show it.
+    NotLasting,
+    /// The long control run shows that the work ends too soon to require it.
+    Finite,
+    /// A clock jump may have ended finite work early.
+    ClockJump,
+    /// A program has exited with code 0.
+    Exit,
+}
+
 /// A longer execution of a run, which tells a slow recovery from a missing one.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Continuation {
@@ -141,6 +174,9 @@ pub struct Inference {
     /// The losses that the scenario accepts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<AcceptedLoss>,
+    /// The other properties that were not observed to hold, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unchecked: BTreeMap<String, Omission>,
     /// The problem that kept the properties from being inferred or checked, if any.
     pub obstacle: Option<String>,
     /// Set if the recorded run is a continuation of the run that its seed describes.

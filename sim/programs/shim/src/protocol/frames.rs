@@ -171,11 +171,14 @@ pub enum Request {
         /// The debugger's request.
         request: inspection::Request,
     },
+    /// Send the state of each thread. That does not change the program.
+    Threads {},
 }
 encode_enum!(Request {
     0 Step { resume }
     1 Freeze {}
     2 Inspect { request }
+    3 Threads {}
 });
 
 /// Starts a step, during which the program runs until it needs the simulator.

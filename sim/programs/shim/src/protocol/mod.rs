@@ -26,6 +26,7 @@ mod preemption;
 mod ranges;
 mod relocation;
 mod standby;
+mod threads;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
@@ -49,6 +50,7 @@ pub mod internal {
     pub use super::frames::{Report, Request, Resume, Setup};
     pub use super::pod::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
     pub use super::standby::{AGENT_CLASS, Invocation, Standby};
+    pub use super::threads::ThreadState;
 
     /// A [`watch`](super::watch) word that the shim sets to 1 if a real disk is full.
     pub const DISK_FULL: usize = 52;

@@ -150,6 +150,16 @@ impl Guest {
         self.program.as_mut()
     }
 
+    /// Examines the processes after their current step. `read` must not change them.
+    pub(super) fn inspect<T: Clone + Send + Sync + 'static>(
+        &mut self,
+        what: &str,
+        read: impl FnOnce(&mut Program) -> Option<T>,
+    ) -> Option<T> {
+        self.finish_step();
+        self.tape.exchange(what, || read(self.program.as_mut()?))?
+    }
+
     /// Takes the processes out of the simulation, after their current step.
     pub(super) fn take_program(&mut self) -> Option<Program> {
         self.finish_step();

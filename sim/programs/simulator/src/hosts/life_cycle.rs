@@ -83,7 +83,7 @@ impl Hosts {
         machine_problem::check_space(self.directory.path(), machine_problem::FREE_BYTES_MIN);
         image_cache::check_images_if_due();
         if capture.keeps_host_directories {
-            (0..self.machines.len()).for_each(|host| self.keep_survivor(host, now));
+            (0..self.machines.len()).for_each(|host| self.keep_survivor(host, now, None));
             let directories = self.share_directories();
             capture.update(|captured| captured.host_directories = Some(directories));
         }

@@ -34,6 +34,8 @@ mod step_report;
 mod survivors;
 mod tape;
 mod text_volume;
+mod thread_listing;
+mod thread_states;
 mod unread;
 mod warm_up;
 pub(crate) mod zookeeper;
@@ -44,6 +46,7 @@ pub(crate) use host::{Effect, Host};
 pub(crate) use preloading::Preloads;
 pub(crate) use resources::HostResources;
 pub(crate) use start_cache::StartImages;
+pub(crate) use thread_states::{GoStacks, Thread};
 pub(crate) use zabsim_programs::checkpoint_budget::memory_bytes as checkpoint_budget_bytes;
 
 use crate::debugger::HostVariable;
@@ -103,6 +106,8 @@ pub(crate) struct Hosts {
     session_closers: Lookup<u32, ConnectRequest>,
     /// The processes that have left the simulation at its end.
     survivors: Vec<Survivor>,
+    /// Receives the stacks of the Go programs at the end, if they were requested.
+    go_stacks: Option<std::sync::mpsc::Sender<(usize, String)>>,
     /// The cache that speeds up starts, or `None` in a cold run.
     start_images: Option<StartImages>,
     /// A debugger's additional environment variable for one host, if any.
@@ -138,6 +143,7 @@ impl Hosts {
             aimer: None,
             ensemble: zookeeper::Observer::default(),
             survivors: Vec::new(),
+            go_stacks: None,
             start_images: resources.start_images.clone(),
             variable: resources.variable.clone(),
             directory,

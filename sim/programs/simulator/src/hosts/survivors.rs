@@ -25,7 +25,7 @@ impl Remains for Survivors {
     fn take_stacks(&self) -> Vec<HostStacks> {
         let mut hosts = self.hosts.lock().unwrap_or_else(PoisonError::into_inner);
         let dump = |(host, program): Survivor| HostStacks {
-            text: program.and_then(|mut it| zabsim_programs::debug::stacks(&mut it).ok()),
+            text: (host.text).or_else(|| zabsim_programs::debug::stacks(&mut program?).ok()),
             ..host
         };
         hosts.drain(..).map(dump).collect()
@@ -33,8 +33,9 @@ impl Remains for Survivors {
 }
 
 impl Hosts {
-    /// Takes the processes of `host` out of the simulation, and keeps them.
-    pub(super) fn keep_survivor(&mut self, host: HostId, at: Time) {
+    /// Takes the processes of `host` out of the simulation, and keeps them. `text` has their
+    /// stacks if those have been dumped already.
+    pub(super) fn keep_survivor(&mut self, host: HostId, at: Time, text: Option<String>) {
         if let Some(machine) = &mut self.machines[host] {
             if machine.image.is_some() {
                 super::launch::image::remove_inline_files(&machine.launch.folder);
@@ -47,7 +48,7 @@ impl Hosts {
                 name,
                 at,
                 is_paused,
-                text: None,
+                text,
             };
             self.survivors.push((stacks, machine.guest.take_program()));
         }

@@ -3,8 +3,11 @@
 
 #[path = "resources.rs"]
 mod resources;
+#[path = "thread_states.rs"]
+mod thread_states;
 
 pub(crate) use resources::HostResources;
+pub(crate) use thread_states::{GoStacks, Thread};
 
 use crate::debugger::{HostState, StoppedRun};
 use crate::spec::programs::ProgramSpec;
@@ -82,6 +85,12 @@ impl Hosts {
         match *self {}
     }
     pub(crate) fn listening_ports(&mut self) -> Vec<Vec<u16>> {
+        match *self {}
+    }
+    pub(crate) fn threads(&mut self) -> Vec<Option<Vec<Thread>>> {
+        match *self {}
+    }
+    pub(crate) fn request_go_stacks(&mut self) -> GoStacks {
         match *self {}
     }
     pub(crate) fn take_server_logs(&mut self) -> BTreeMap<String, Vec<u8>> {

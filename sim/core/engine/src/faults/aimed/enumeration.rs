@@ -13,6 +13,7 @@ use super::kinds::{AIMED_KINDS, AimedKind};
 use super::site::{Class, hash};
 use crate::spec::FaultGoal;
 use crate::spec::limits::opportunity::Opportunity;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 use zabsim_random::internal::Stream;
@@ -35,11 +36,17 @@ const PAIR_WEIGHTS: [u64; 4] = [32, 8, 8, 1];
 const CRITICAL_TRIALS: u64 = 4;
 
 impl Opportunity {
+    /// Returns the name of the site in the coverage.
+    fn qualified_site(&self) -> Cow<'_, str> {
+        let qualified = self.recovery.map(|recovery| recovery.qualify(&self.site));
+        qualified.map_or(Cow::Borrowed(&self.site), Cow::Owned)
+    }
+
     /// Identifies the opportunities that are interchangeable.
     pub(super) fn state(&self) -> u64 {
         hash((
             &self.program,
-            &self.site,
+            self.qualified_site(),
             self.context,
             self.previous,
             self.is_critical,
@@ -48,7 +55,7 @@ impl Opportunity {
 
     /// Returns the hashes of the combinations that a fault of `kind` would cover.
     fn pairs(&self, kind: usize) -> [u64; 4] {
-        let at_site = hash((&self.program, &self.site, kind));
+        let at_site = hash((&self.program, self.qualified_site(), kind));
         [
             at_site,
             hash((at_site, self.context)),
@@ -123,7 +130,7 @@ impl<Run: Clone> Enumeration<Run> {
                     .sites
                     .entry((opportunity.class, opportunity.is_critical))
                     .or_default();
-                let site = hash((&opportunity.program, &opportunity.site));
+                let site = hash((&opportunity.program, opportunity.qualified_site()));
                 sites.entry(site).or_default().push(key);
                 let visits = 1;
                 self.states.insert(
@@ -230,6 +237,7 @@ mod tests {
             host: "app-1".into(),
             site: format!("create /{site}"),
             class: Class::Update,
+            recovery: None,
             context: 0,
             previous: None,
             kinds: (0..5).collect(),

@@ -27,7 +27,7 @@ pub(super) const THEMES: [Theme; SEEDS_PER_FAULT_CYCLE as usize] = [
     (Severity::Process, &[]),
     (
         Severity::Session,
-        &["expire", "hold-expire", "split", "isolate"],
+        &["expire", "hold-expire", "split", "isolate", "dns-outage"],
     ),
     (Severity::Process, &["kill", "kill-before"]),
     (Severity::Connection, &["lose-reply"]),
@@ -171,6 +171,7 @@ impl AimedKind {
             "fail-send" | "hold-disconnect" => &["disconnect", "reset"],
             "hold-expire" => &["disconnect", "expire"],
             "refuse" => &["disconnect", "reset", "cut", "isolate"],
+            "dns-outage" => &["disconnect", "reset", "dns-unreachable", "dns-missing"],
             "overload" => &["disconnect", "stall"],
             "server-replace" => &["server-crash"],
             "server-restarts" | "server-reconfig" => &["server-crash", "failover"],
@@ -272,6 +273,7 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "rebuild"           [8, 0, 0, 0, 0, 0]   Session    Ensemble Downtime   Destructive Ensemble BuiltIn;
     "restore"           [8, 0, 0, 0, 0, 0]   Session    Ensemble Survived   Destructive Ensemble BuiltIn;
     "expire-certificate" [8, 0, 0, 0, 0, 0]  Connection Host     Timeout    Destructive Ensemble Tls;
+    "dns-outage"        [10, 0, 0, 0, 0, 0]  Connection Host     Timeout    Cloud Ensemble;
 };
 
 #[cfg(test)]

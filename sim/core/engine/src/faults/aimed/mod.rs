@@ -5,7 +5,7 @@
 //! is as likely as a constant one. Further faults can then fire at the sites that the recovery
 //! reaches. The startup counts as a recovery. Injecting faults by request, and again in the error
 //! handling that this reveals, follows Filibuster (Meiklejohn et al., SoCC 2021). A lasting fault can
-//! end at a site too (`ending.rs`).
+//! end at a site too (`ending.rs`), and an expiry or a restart has a follow-up (`follow_up.rs`).
 //!
 //! Episodes start within the scenario's duration or [`TIMEOUTS_PER_RUN`], and the last one may
 //! outlast both.
@@ -18,6 +18,7 @@ mod choice;
 mod commands;
 mod ending;
 mod enumeration;
+mod follow_up;
 mod kinds;
 mod load;
 mod odds;
@@ -42,6 +43,7 @@ use crate::spec::limits::opportunity::Opportunity;
 use crate::spec::{Aim, FaultSelection, Plan, SiteOccurrence, streams};
 use choice::{Chooser, Victim, take_weighted};
 use ending::OpenFault;
+use follow_up::FollowUp;
 use kinds::{AimedKind, Length, Scope, Severity};
 use odds::Odds;
 use site::Class;
@@ -50,7 +52,6 @@ use steering::{Moment, Steering};
 use usage::{Novelty, SiteUsage};
 use zabsim_collections::SortedMap;
 use zabsim_random::internal::Stream;
-use zabsim_types::internal::fault_coverage::ANY_TIME;
 
 /// The maximum number of faults in an episode.
 const EPISODE_FAULTS_MAX: u32 = 3;
@@ -113,6 +114,9 @@ pub struct Aimer {
     /// The kind that the fault that is being aimed must have, because of a goal or an ending.
     goal: Option<&'static AimedKind>,
     open: Option<OpenFault>,
+    follow_up: FollowUp,
+    /// The kind that the fault that is being aimed must have, because it is a follow-up.
+    follow_up_kind: Option<&'static AimedKind>,
     /// The severity of the latest goal's fault, if any. A more severe fault could hide its damage.
     severity_max: Option<Severity>,
 }
@@ -126,6 +130,8 @@ impl Aimer {
             steering,
             goal: None,
             open: None,
+            follow_up: FollowUp::new(seed),
+            follow_up_kind: None,
             severity_max: None,
             usage: Usage::new(plan, selection),
             stream: Stream::new(seed, streams::AIMED_FAULTS, 0),
@@ -233,6 +239,10 @@ impl Aimer {
         if self.reaches_goal(at) {
             return true;
         }
+        self.follow_up_kind = self.follow_up.choose(&self.usage, copy, site);
+        if self.follow_up_kind.is_some() {
+            return true;
+        }
         if self.remaining == 0 {
             return false;
         }
@@ -316,7 +326,7 @@ impl Aimer {
         site: Option<&Site>,
         situation: &Situation<'_>,
     ) -> Option<Aim> {
-        let goal = self.goal.take();
+        let (goal, follow_up) = (self.goal.take(), self.follow_up_kind.take());
         if let Some(kind) = goal.filter(|it| it.scope == Scope::Fault) {
             return self.end(now_us, copy, site?, kind);
         }
@@ -325,7 +335,7 @@ impl Aimer {
         if goal.is_some() {
             chooser.severity_max = Some(Severity::Process);
         }
-        let choice = chooser.fault(copy, site, goal)?;
+        let choice = chooser.fault(copy, site, goal.or(follow_up))?;
         let (kind, timeout_us) = (choice.kind, chooser.timeout_us(copy));
         let tests_fencing =
             goal.is_some_and(AimedKind::is_pause) && chooser.usage.needs_fencing(copy, site);
@@ -347,6 +357,9 @@ impl Aimer {
             let expiry = (disrupts_us > timeout_us).then_some(Severity::Session);
             self.severity_max = expiry.max(Some(kind.severity));
             self.steering.busy_until_us = now_us + disrupts_us + REACTION_US;
+        }
+        if disrupts_us > timeout_us || kind.severity > Severity::Connection {
+            self.follow_up.await_recovery();
         }
         if disrupts_us > timeout_us / 2 {
             let extended_us = (self.duration_us + disrupts_us).min(TIMEOUTS_PER_RUN * timeout_us);
@@ -410,9 +423,7 @@ impl Aimer {
                 &mut self.stream,
             ));
         }
-        let sites = &mut self.usage.programs[self.usage.copies[copy].program].1;
-        let site = sites.get_mut(site.map_or(ANY_TIME, |site| &site.name))?;
-        site.tried.push(kind.name);
+        self.usage.mark_tried(copy, site, kind)?;
         for victim in choice.victims {
             let until_us = self.faulty_until_us.entry(victim).or_default();
             *until_us = (now_us + lasts_us + REACTION_US).max(*until_us);

@@ -179,7 +179,7 @@ impl Aim {
                     reset(programs, HostTarget::Servers.into()),
                 )]
             }
-            "expire-certificate" => vec![once(0, self.reset(false))],
+            "expire-certificate" | "dns-outage" => vec![once(0, self.reset(false))],
             _ => Vec::new(),
         }
     }
@@ -283,7 +283,10 @@ impl Aim {
                 to: servers,
             },
             "failover" => crash(Target::Leader, any_crash),
-            "dns-unreachable" => dns("unreachable", (0, 0)),
+            "dns-outage" if self.pick([false, true]) => Action::DnsMissing {
+                target: HostTarget::Servers.into(),
+            },
+            "dns-unreachable" | "dns-outage" => dns("unreachable", (0, 0)),
             "dns-slow" => dns("slow", (6 * extra_us.0, 6 * extra_us.1)),
             "dns-stale" => dns("stale", (0, 0)),
             "dns-missing" => Action::DnsMissing { target },

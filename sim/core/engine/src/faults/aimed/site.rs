@@ -28,6 +28,7 @@ const COMPLETED_STEPS: [&str; 10] = [
 
 const EXPIRY: &str = "expiry";
 const CLAIM: &str = "claim";
+const CONNECT: &str = "connect";
 
 /// The start of the name of a connection attempt.
 pub(super) const DIAL: &str = "dial ";
@@ -68,7 +69,7 @@ impl Site {
         let verb = match frame {
             ClientFrame::Ping => return None,
             ClientFrame::Request { op, .. } => return Some(Site::of_operation(op)),
-            ClientFrame::Connect(request) if request.session == SessionId::NONE => "connect",
+            ClientFrame::Connect(request) if request.session == SessionId::NONE => CONNECT,
             ClientFrame::Connect(_) => "reconnect",
             ClientFrame::SetWatches { .. } => "setWatches",
         };
@@ -174,6 +175,15 @@ impl Site {
     /// Whether the step is a send to another program, or ends a transaction on a shared file.
     pub(super) fn uses_store(&self) -> bool {
         self.class == Class::Send || self.name.starts_with("unlock ")
+    }
+
+    pub(super) fn opens_session(&self) -> bool {
+        self.name == CONNECT
+    }
+
+    /// Whether the step is a request to ZooKeeper that names a node.
+    pub(super) fn is_operation(&self) -> bool {
+        matches!(self.class, Class::Update | Class::Read) && self.name.contains(" /")
     }
 
     pub(super) fn is_claim(&self) -> bool {

@@ -90,11 +90,18 @@ impl Steering {
             let until_us = at.now_us + lasts_us + RECOVERY_US;
             self.latest_faults.insert(at.copy, (kind.index(), until_us));
         }
+        let recovery = own
+            .first_in
+            .filter(|_| at.site.is_some() && at.ending.is_none());
+        let key = (
+            own.program,
+            site,
+            recovery.map(|event| event as u8),
+            context,
+            previous,
+        );
         if self.opportunities.len() < OPPORTUNITIES_MAX
-            && (self
-                .seen
-                .insert(hash((own.program, site, context, previous)))
-                || fired.is_some())
+            && (self.seen.insert(hash(key)) || fired.is_some())
         {
             let mut opportunity = Opportunity {
                 at_us: at.now_us,
@@ -102,6 +109,7 @@ impl Steering {
                 host: own.name.clone(),
                 site: site.into(),
                 class,
+                recovery,
                 context,
                 previous,
                 kinds: match at.ending {
@@ -148,6 +156,7 @@ impl Steering {
                 host: own.name.clone(),
                 site: own.latest_request.clone(),
                 class: site.class,
+                recovery: None,
                 context: copy as u64,
                 previous: None,
                 kinds: holds.map(AimedKind::index).collect(),

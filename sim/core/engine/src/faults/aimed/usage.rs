@@ -5,6 +5,7 @@ use super::kinds::{AIMED_KINDS, AimedKind, Scope, Trait};
 use super::load::Load;
 use super::script::fires_before;
 use super::site::{Class, Site, hash};
+use crate::spec::limits::opportunity::Recovery;
 use crate::spec::{
     ALL_SERVERS, FaultSelection, Plan, ProgramOutline, STOP_TIMEOUT_US, is_deletable,
 };
@@ -34,6 +35,13 @@ pub struct CopyUsage {
     pub(super) stop_timeout_us: u64,
     /// The sites that it has reached since its latest start or handshake.
     familiar: BTreeSet<String>,
+    /// Whether it has started, and whether it has asked for a session since its latest start.
+    has_started: bool,
+    has_session: bool,
+    /// The latest event from which it has had to recover, and the requests that it has sent since.
+    recovery: Option<(Recovery, BTreeSet<String>)>,
+    /// Set if its latest site is a request that it had not sent since that event.
+    pub(super) first_in: Option<Recovery>,
     /// The site of its latest request.
     pub(super) latest_request: String,
     /// The time of that request in microseconds.
@@ -56,11 +64,26 @@ impl CopyUsage {
             timeouts_us: BTreeSet::new(),
             stop_timeout_us: STOP_TIMEOUT_US,
             familiar: BTreeSet::new(),
+            has_started: false,
+            has_session: false,
+            recovery: None,
+            first_in: None,
             latest_request: String::new(),
             requested_us: 0,
             latest_sites: [0; 2],
             updated_us: 0,
         }
+    }
+
+    /// Records that the copy has reached `site`, and updates [`Self::first_in`].
+    fn track_recovery(&mut self, site: &Site) {
+        if site.opens_session() && std::mem::replace(&mut self.has_session, true) {
+            self.recovery = Some((Recovery::NewSession, BTreeSet::new()));
+        }
+        let recovery = self.recovery.as_mut().filter(|_| site.is_operation());
+        self.first_in = recovery.and_then(|(event, sent)| {
+            (sent.len() < SITES_MAX && sent.insert(site.name.clone())).then_some(*event)
+        });
     }
 }
 
@@ -131,6 +154,8 @@ pub struct Usage {
     pub(super) load: Load,
     /// The sites at which a fault could end, by the index of their program and their name.
     pub(super) endings: BTreeMap<(usize, String), SiteUsage>,
+    /// Likewise, the first requests of recoveries, by their qualified names.
+    recoveries: BTreeMap<(usize, String), SiteUsage>,
 }
 
 /// What is known about an unmodified program before it runs.
@@ -156,6 +181,7 @@ impl Usage {
             allows_preemptions: plan.has_random_preemptions,
             load: Load::default(),
             endings: BTreeMap::new(),
+            recoveries: BTreeMap::new(),
             copies: Vec::new(),
             programs: Vec::new(),
             servers: servers.filter(is_allowed).collect(),
@@ -216,8 +242,13 @@ impl Usage {
 
     /// Records that `copy` has started or restarted.
     pub fn observe_start(&mut self, copy: usize) {
-        self.copies[copy].familiar.clear();
-        let sites = &mut self.programs[self.copies[copy].program].1;
+        let copy = &mut self.copies[copy];
+        copy.familiar.clear();
+        copy.has_session = false;
+        if std::mem::replace(&mut copy.has_started, true) {
+            copy.recovery = Some((Recovery::Restart, BTreeSet::new()));
+        }
+        let sites = &mut self.programs[copy.program].1;
         sites
             .entry(ANY_TIME.into())
             .or_insert(SiteUsage::new(Class::Timed, 0));
@@ -258,7 +289,14 @@ impl Usage {
         if is_new && sites.len() < SITES_MAX {
             sites.insert(site.name.clone(), SiteUsage::new(site.class, now_us));
         }
+        copy.track_recovery(site);
         let known = sites.get_mut(&site.name)?;
+        if let Some(recovery) = copy.first_in {
+            let entry = self
+                .recoveries
+                .entry((copy.program, recovery.qualify(&site.name)));
+            entry.or_insert_with(|| SiteUsage::new(site.class, now_us));
+        }
         if matches!(site.class, Class::Update | Class::Read) {
             let previous = std::mem::replace(&mut copy.latest_request, site.name.clone());
             copy.requested_us = now_us;
@@ -277,6 +315,27 @@ impl Usage {
             (false, true) => Novelty::Fresh,
             (false, false) => Novelty::Routine,
         })
+    }
+
+    /// Records that a fault of `kind` has fired at the latest `site` of `copy`, or at a time. Returns
+    /// `None` if the site is unknown.
+    pub(super) fn mark_tried(
+        &mut self,
+        copy: usize,
+        site: Option<&Site>,
+        kind: &AimedKind,
+    ) -> Option<()> {
+        let CopyUsage {
+            program, first_in, ..
+        } = self.copies[copy];
+        let known = match site.zip(first_in) {
+            Some((site, recovery)) => self
+                .recoveries
+                .get_mut(&(program, recovery.qualify(&site.name))),
+            None => (self.programs[program].1).get_mut(site.map_or(ANY_TIME, |site| &site.name)),
+        };
+        known?.tried.push(kind.name);
+        Some(())
     }
 
     /// Returns the paths of the application's nodes that the program of `copy` has named.
@@ -377,7 +436,14 @@ impl Usage {
                 };
                 row.faults.insert(kind.name.into(), trial);
             };
-            for (name, site) in sites {
+            let recoveries = self
+                .recoveries
+                .iter()
+                .filter(|((of, _), _)| *of == copy.program);
+            for (name, site) in sites
+                .iter()
+                .chain(recoveries.map(|((_, name), site)| (name, site)))
+            {
                 self.kinds(index, site.class)
                     .for_each(|kind| add(name, site, kind));
             }

@@ -19,6 +19,25 @@ pub(crate) enum Class {
     Send,
 }
 
+/// The event from which a copy is recovering. The code that sends a request for the first time after
+/// that is rarely tested, so the request is a site of its own.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Recovery {
+    /// The process has replaced its session.
+    NewSession,
+    Restart,
+}
+
+impl Recovery {
+    /// Returns the name of `site` in the coverage, during this recovery.
+    pub(crate) fn qualify(self, site: &str) -> String {
+        match self {
+            Recovery::NewSession => format!("{site} in a new session"),
+            Recovery::Restart => format!("{site} after a restart"),
+        }
+    }
+}
+
 /// A moment of a run at which a fault could fire. Kinds are indices in `AIMED_KINDS`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Opportunity {
@@ -29,6 +48,9 @@ pub struct Opportunity {
     pub(crate) host: String,
     pub(crate) site: String,
     pub(crate) class: Class,
+    /// Set if the site is a request that the copy sends for the first time in a recovery.
+    #[serde(default)]
+    pub(crate) recovery: Option<Recovery>,
     /// A hash of the copy's previous site, and of whether it holds a claim.
     pub(crate) context: u64,
     /// The kind of the fault that the copy is suffering or recovering from, if any.

@@ -12,6 +12,7 @@ use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::task::link;
 use crate::protocol::inspection::{ProcessInfo, Reply, Request};
+use crate::protocol::internal::ThreadState;
 
 impl Task {
     /// Serves a debugger's request, and sends the reply.
@@ -75,6 +76,24 @@ impl Task {
             });
         }
         processes
+    }
+
+    /// Lists the threads of the application.
+    pub fn describe_threads(&self) -> Vec<ThreadState> {
+        let threads = self.threads.iter();
+        let own = threads
+            .filter(|(tid, thread)| thread.wait != Wait::Agent && !self.is_runtime_thread(**tid));
+        let states = own.map(|(_, thread)| ThreadState {
+            pid: thread.pid,
+            name: match thread.is_named {
+                true => String::from_utf8_lossy(&thread.name).into_owned(),
+                false => String::new(),
+            },
+            age_ns: self.now.saturating_sub(thread.started_ns),
+            wait_ns: thread.untimed_ns(self.now),
+            longest_wait_ns: thread.longest_untimed_ns.max(thread.untimed_ns(self.now)),
+        });
+        states.collect()
     }
 
     /// Returns the name and native stack of each thread of process `pid`.

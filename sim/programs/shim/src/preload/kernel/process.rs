@@ -68,7 +68,13 @@ pub struct Thread {
     pub is_in_jvm: bool,
     /// Whether the process's first thread created this one. In a JVM, it runs `main`.
     pub is_second: bool,
+    /// The virtual time at which the thread started, in nanoseconds.
+    pub started_ns: u64,
     pub wait: Wait,
+    /// The virtual time at which the current wait began, or `None` if it has a timeout.
+    pub untimed_since_ns: Option<u64>,
+    /// The longest wait without a timeout that has ended, in nanoseconds.
+    pub longest_untimed_ns: u64,
     /// Whether the thread lets the next thread that it wakes run first. A preempted thread does
     /// that, because the other thread may have waited for its lock in the meantime.
     pub yields_on_wake: bool,

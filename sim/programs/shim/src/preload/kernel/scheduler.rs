@@ -38,6 +38,11 @@ impl Scheduler {
 }
 
 impl Thread {
+    /// Returns for how long the thread has waited without a timeout at `now`, in nanoseconds.
+    pub fn untimed_ns(&self, now: u64) -> u64 {
+        (self.untimed_since_ns).map_or(0, |since| now.saturating_sub(since))
+    }
+
     /// Ends the wait of this thread, which becomes runnable.
     pub fn wake(&mut self, reason: Woken) {
         (self.wait, self.deadline, self.woken) = (Wait::Runnable, None, reason);

@@ -57,7 +57,7 @@ impl Task {
     }
 
     /// Whether a thread belongs to a JVM itself. The first thread only waits for the main thread.
-    pub(super) fn is_runtime_thread(&self, tid: Pid) -> bool {
+    pub fn is_runtime_thread(&self, tid: Pid) -> bool {
         let thread = &self.threads[&tid];
         thread.is_in_jvm
             && (tid == thread.pid

@@ -253,6 +253,7 @@ impl Task {
                 Request::Step { resume } => break resume,
                 Request::Freeze {} => self.freeze(),
                 Request::Inspect { request } => self.inspect(&request),
+                Request::Threads {} => send(&self.describe_threads()),
             }
         };
         self.now = self.now.max(step.now);

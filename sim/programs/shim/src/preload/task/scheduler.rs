@@ -162,12 +162,17 @@ impl Task {
                 ..exact
             }
         });
-        let serial = self.next_serial();
+        let (serial, since_ns) = (self.next_serial(), self.now);
         let thread = self.thread();
+        thread.untimed_since_ns = deadline.is_none().then_some(since_ns);
         (thread.wait, thread.deadline, thread.wait_serial) = (wait, deadline, serial);
         (thread.yields_on_wake, thread.spin_passes) = (false, 0);
         self.switch(None);
-        self.thread().woken
+        let now = self.now;
+        let thread = self.thread();
+        thread.longest_untimed_ns = thread.longest_untimed_ns.max(thread.untimed_ns(now));
+        thread.untimed_since_ns = None;
+        thread.woken
     }
 
     /// Releases the files that the running thread's blocking call kept open.

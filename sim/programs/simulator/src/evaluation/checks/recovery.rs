@@ -5,7 +5,7 @@ use crate::evaluation::index::Index;
 use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::spec::lines::{is_progress_report, readable_line};
 use zabsim_engine::internal::spec::{
-    Hint, HintLevel, Inference, InferredProperty, Loss, Signal, reference,
+    Hint, HintLevel, Inference, InferredProperty, Loss, Omission, Signal, reference,
 };
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
@@ -30,7 +30,7 @@ const LISTED_MAX: usize = 5;
 /// A gap in a lasting signal that is too short to mention, in microseconds.
 const HANDOVER_US: u64 = 100_000;
 
-/// Lists each property that held, and gives a finding or a warning for the most telling loss. The
+/// Lists each property that has not failed, and gives a finding or a warning for the most telling loss. The
 /// other losses usually follow from that one.
 pub(crate) const CHECK: Check = Check {
     properties: &[],
@@ -44,10 +44,20 @@ fn run(run: &Run<'_>) -> Results {
     };
     for property in &found.properties {
         let name = property.name();
-        let is_lost = found.losses.iter().any(|loss| loss.property.name() == name)
-            || found.accepted.iter().any(|loss| loss.property == name);
-        (results.entries)
-            .extend((!is_lost).then(|| CheckReport::passed(name, 1, evidence(property))));
+        let loss = found
+            .losses
+            .iter()
+            .find(|loss| loss.property.name() == name);
+        let (examined, detail) = match (loss, found.unchecked.get(&name)) {
+            _ if found.accepted.iter().any(|loss| loss.property == name) => continue,
+            (Some(loss), _) if loss.property.level == HintLevel::Error => continue,
+            (Some(loss), _) => (0, format!("not required: {}", absence(&loss.property))),
+            (None, Some(omission)) => (0, format!("not checked, because {}", reason(*omission))),
+            (None, None) => (1, evidence(property)),
+        };
+        results
+            .entries
+            .push(CheckReport::passed(name, examined, detail));
     }
     let warning = |summary| Warning::new(inputs.end, "", summary);
     results.warnings.extend(found.obstacle.clone().map(warning));
@@ -71,6 +81,18 @@ fn run(run: &Run<'_>) -> Results {
         });
     }
     results
+}
+
+/// Explains why a property was not observed to hold, as a clause.
+pub(crate) fn reason(omission: Omission) -> &'static str {
+    match omission {
+        Omission::NotDue => "the run ended before it was due",
+        Omission::NotContinued => "the run could not be continued",
+        Omission::NotLasting => "it does not last in a longer run without faults",
+        Omission::Finite => "it ends within minutes even without faults",
+        Omission::ClockJump => "a clock jump may have ended this finite work",
+        Omission::Exit => "a program exited with code 0",
+    }
 }
 
 /// Returns the loss that fails the run, if any does. A client that never reconnects also loses its
@@ -180,19 +202,21 @@ pub fn evidence(property: &InferredProperty) -> String {
         (Signal::Watch, _) => format!("{subject} has {count} watchers"),
         (Signal::Port, _) => format!("{hosts} listen{s} on port {subject}"),
         (Signal::Requests, 1) => format!("a host {}", request(property, "s")),
-        (Signal::Requests, _) if subject.starts_with(CLAIM) => {
+        (Signal::Requests, _) if counts_claims(property) => {
             format!("hosts {} with {count} names", request(property, ""))
         }
         (Signal::Requests, _) => format!("{hosts} {}", request(property, "")),
+        (Signal::Thread, 1) => format!("{subject} keeps its thread"),
+        (Signal::Thread, _) => format!("{subject} keeps {count} threads"),
         (Signal::Completion, 1) => format!("{subject} finishes"),
         (Signal::Completion, _) => format!("{count} copies of {subject} finish"),
-        (Signal::Output, _) => format!("a host prints {}", quoted(subject)),
+        (Signal::Output, _) => format!("{hosts} print{s} {}", quoted(subject)),
         (Signal::Process, 1) => format!("{subject} keeps running"),
         (Signal::Process, _) => format!("{count} copies of {subject} keep running"),
     };
     // Round up, so that the statement is true.
     let gap_us = property.gap_us.max(property.spread_us);
-    match gap_us.div_ceil(1_000_000) {
+    let what = match gap_us.div_ceil(1_000_000) {
         _ if gap_us < HANDOVER_US
             && !matches!(property.signal, Signal::Requests | Signal::Output) =>
         {
@@ -200,7 +224,16 @@ pub fn evidence(property: &InferredProperty) -> String {
         }
         seconds if property.signal == Signal::Completion => format!("{what} within {seconds} s"),
         seconds => format!("{what} at least every {seconds} s"),
+    };
+    match property.until {
+        Some(end) => format!("{what} until {end}"),
+        None => what,
     }
+}
+
+/// Whether the `count` of a property of [`Signal::Requests`] is a number of claims.
+fn counts_claims(property: &InferredProperty) -> bool {
+    property.subject.starts_with(CLAIM) && property.shared_interval_us.is_none()
 }
 
 /// Describes the loss of the property, in the past tense.
@@ -219,16 +252,19 @@ fn absence(property: &InferredProperty) -> String {
         (Signal::Session, _) => format!("a copy of {subject} did not reconnect to ZooKeeper"),
         (Signal::Watch, _) => format!("a watch on {subject} was not set again"),
         (Signal::Port, _) => format!("{hosts} listened on port {subject}"),
-        (Signal::Requests, 2..) if subject.starts_with(CLAIM) => {
+        (Signal::Requests, 2..) if counts_claims(property) => {
             format!(
                 "one of the names of {} was not claimed",
                 quoted(&subject[CLAIM.len()..])
             )
         }
         (Signal::Requests, _) => format!("{hosts} continued to {}", request(property, "")),
+        (Signal::Thread, _) => {
+            format!("{subject} lacked a thread that an uncaught exception had ended")
+        }
         (Signal::Completion, 1) => format!("{subject} did not finish"),
         (Signal::Completion, _) => format!("a copy of {subject} did not finish"),
-        (Signal::Output, _) => format!("no host printed {}", quoted(subject)),
+        (Signal::Output, _) => format!("{hosts} printed {}", quoted(subject)),
         (Signal::Process, 1) => format!("{subject} exited with code 0, and stayed down"),
         (Signal::Process, _) => {
             format!("a copy of {subject} exited with code 0, and stayed down")
@@ -244,7 +280,12 @@ fn request(property: &InferredProperty, s: &str) -> String {
     } else if let Some(what) = subject.strip_prefix(CLAIM) {
         format!("claim{s} {}", quoted(what))
     } else if let Some(path) = subject.strip_prefix(READ) {
-        format!("read{s} {path}")
+        let result = if property.needs_node {
+            " successfully"
+        } else {
+            ""
+        };
+        format!("read{s} {path}{result}")
     } else {
         let (verb, path) = subject.split_once(' ').unwrap_or_default();
         format!("{}{s} {path}", verb.replace("setData", "update"))

@@ -172,6 +172,7 @@ fn run(run: &Run<'_>) -> Results {
         match is_fatal {
             true => results.findings.push(finding),
             false => results.warnings.push(Warning {
+                check: Some(finding.check.clone()),
                 finding: Some(finding),
                 ..Warning::new(at, &failure.name, failure.warning())
             }),

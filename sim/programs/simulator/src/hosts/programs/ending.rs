@@ -132,8 +132,9 @@ impl Hosts {
     pub(crate) fn remove_programs(&mut self, now: Time, keeps_survivors: bool) {
         for host in self.program_hosts() {
             self.network.stop(now, host, false);
+            let stacks = self.send_go_stacks(host);
             if keeps_survivors {
-                self.keep_survivor(host, now);
+                self.keep_survivor(host, now, stacks);
             }
             self.machines[host] = None;
         }

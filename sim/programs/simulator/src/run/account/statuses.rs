@@ -1,13 +1,13 @@
 //! Lists the result of each declared and inferred property in one run.
 
-use crate::evaluation::checks::{is_property, properties::property_checks};
+use crate::evaluation::checks::{is_property, properties::property_checks, recovery::reason};
 use crate::spec::programs::{ProgramSpec, declares_claims};
 use std::collections::BTreeMap;
 use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::spec::HintLevel;
 use zabsim_types::internal::circumstances;
 use zabsim_types::internal::insights::PropertyStatus::{
-    self, Accepted, Failed, Held, NotExercised,
+    self, Accepted, Failed, Held, NotExercised, Unchecked, Warned,
 };
 use zabsim_types::internal::run::{CheckId, CheckKind, RunReport, Verdict};
 
@@ -48,6 +48,7 @@ pub fn property_statuses(
         match check.kind {
             _ if is_violated || failures.iter().any(|failure| failure.check == *check) => Failed,
             _ if report.accepted.iter().any(covers) => Accepted,
+            _ if report.has_warned(check) => Warned,
             CheckKind::Program | CheckKind::NeverPrints => Held,
             CheckKind::NoHolder if report.verdict() == Verdict::Pass => Held,
             _ if report.has_examined(check) => Held,
@@ -61,6 +62,9 @@ pub fn property_statuses(
     );
     if let Some(found) = inputs.inference() {
         statuses.extend(found.properties.iter().map(|it| (it.name(), Held)));
+        for (name, omission) in &found.unchecked {
+            statuses.insert(name.clone(), Unchecked(reason(*omission).into()));
+        }
         statuses.extend(
             found
                 .accepted
@@ -70,8 +74,7 @@ pub fn property_statuses(
         for loss in &found.losses {
             match loss.property.level {
                 HintLevel::Error => statuses.insert(loss.property.name(), Failed),
-                // The loss has its own warning.
-                _ => statuses.remove(&loss.property.name()),
+                _ => statuses.insert(loss.property.name(), Warned),
             };
         }
     }

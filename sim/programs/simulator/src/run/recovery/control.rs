@@ -24,6 +24,9 @@ const SEEDS: [u64; 2] = [1, 5];
 /// The length of a control run before its recovery period, in microseconds.
 const DURATION_US: u64 = 60_000_000;
 
+/// What a control run has shown, or the reason why it has not passed.
+pub(super) type ControlResult = Result<SteadyState, String>;
+
 /// A control run that may not have been executed yet.
 pub(super) struct Control<'a> {
     executor: &'a Executor<'a>,
@@ -77,17 +80,17 @@ impl<'a> Control<'a> {
 
     /// Whether the run has been executed, and has passed.
     pub(super) fn has_passed(&self) -> bool {
-        let has_passed = |known: &mut Option<SteadyState>| matches!(known, Some(Ok(_)));
+        let has_passed = |known: &mut Option<ControlResult>| matches!(known, Some(Ok(_)));
         self.cache().with_result(self.key, has_passed)
     }
 
     /// Executes the run, unless that has happened before.
-    pub(super) fn steady_state(&self) -> SteadyState {
+    pub(super) fn steady_state(&self) -> ControlResult {
         self.cache()
             .with_result(self.key, |slot| self.execute_once(slot))
     }
 
-    fn execute_once(&self, slot: &mut Option<SteadyState>) -> SteadyState {
+    fn execute_once(&self, slot: &mut Option<ControlResult>) -> ControlResult {
         if let Some(known) = &*slot {
             return known.clone();
         }
@@ -124,7 +127,7 @@ impl<'a> Control<'a> {
         })
     }
 
-    fn evaluate(&self, outcome: &mut RunOutcome, seen: Option<&Observation>) -> SteadyState {
+    fn evaluate(&self, outcome: &mut RunOutcome, seen: Option<&Observation>) -> ControlResult {
         // The other properties may depend on the faults, the duration or the check commands.
         let mut programs = self.executor.programs.to_vec();
         for host in programs.iter_mut().map(|it| &mut it.host) {
@@ -138,7 +141,10 @@ impl<'a> Control<'a> {
         apply(&[checks::properties::CHECK], &required, outcome);
         let report = &outcome.report;
         if let Some(seen) = seen.filter(|_| report.verdict() == Verdict::Pass) {
-            return Ok(infer(seen, self.extension_us > 0));
+            return Ok(SteadyState {
+                properties: infer(seen, self.extension_us > 0),
+                threads: seen.lasting_threads(),
+            });
         }
         let reason = report
             .violation

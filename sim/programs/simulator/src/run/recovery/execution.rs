@@ -70,7 +70,18 @@ impl Schedule {
             is_rehearsal: false,
             is_complete: matches!(self, Schedule::Ordinary),
             preloads,
-            after_recovery: Box::new(move |live| _ = sender.send(self.follow(live))),
+            after_recovery: Box::new(move |live| {
+                let needs_goroutines = match &self {
+                    Schedule::Ordinary => live.simulator.faults.has_any_fired(),
+                    Schedule::Control { .. } => true,
+                    Schedule::Continuation { suspicion, .. } => suspicion.threads.is_some(),
+                    Schedule::Replay(_) => false,
+                };
+                let mut seen = self.follow(live);
+                let hosts = Hosts::of_mut(live.simulator).filter(|_| needs_goroutines);
+                seen.threads.go_receiver = hosts.map(Hosts::request_go_stacks);
+                _ = sender.send(seen);
+            }),
         };
         (monitor, receiver)
     }

@@ -15,8 +15,8 @@ use zabsim_engine::internal::environment::external::{
     CopyEvent, ExternalInput, ProgramEnd, ProgramEvent,
 };
 use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::spec::Signal;
 use zabsim_engine::internal::spec::lines::plain_line;
+use zabsim_engine::internal::spec::{Action, ProgramFault, Signal};
 use zabsim_model::{TxnKind, holders};
 use zabsim_types::internal::normalized;
 use zabsim_types::text::short;
@@ -35,6 +35,11 @@ impl Observation {
     /// Observes a run whose faults have ended.
     pub(super) fn of(simulator: &mut Simulator) -> Observation {
         let ports = Hosts::of_mut(simulator).map(|it| it.listening_ports());
+        let threads = Hosts::of_mut(simulator).map(Hosts::threads);
+        let has_fired = |is_wanted: fn(&Action) -> bool| {
+            let mut faults = simulator.plan.faults.iter();
+            faults.any(|fault| is_wanted(&fault.action) && simulator.faults.has_fired(&fault.label))
+        };
         let (inputs, end) = (simulator.clients.inputs(), simulator.now);
         let index = Index::new(&simulator.program_lanes(), inputs, end);
         let activity = Activity::new(
@@ -53,10 +58,13 @@ impl Observation {
             origin: simulator.faults.origin().unwrap_or(end),
             healed: simulator.faults.healed_at(),
             end,
+            has_clock_jump: has_fired(moves_clock),
+            has_lost_nodes: has_fired(deletes_nodes),
             ..Observation::default()
         };
         let connections = seen.add_sessions(&activity);
         seen.add_processes(inputs);
+        seen.add_threads(threads.unwrap_or_default(), inputs);
         seen.add_claims(&activity);
         seen.add_ephemerals(&activity, &connections);
         watches::add_watches(&mut seen, &activity, &connections);
@@ -181,6 +189,11 @@ impl Observation {
         // A failed multi has a response without an error.
         let is_error = |(_, effect): (_, &TxnKind)| matches!(effect, TxnKind::Error { .. });
         let has_succeeded = error.is_none() && !call.effects().any(is_error);
+        let has_missed = !self.has_lost_nodes
+            && error.is_some_and(|error| {
+                use ErrorCode::{BadVersion, NodeExists, NotEmpty};
+                !matches!(error, NodeExists | BadVersion | NotEmpty)
+            });
         for (op, path) in call.ops().iter().filter_map(|op| Some((op, op.path()?))) {
             self.add(self.any_request(host), (host, host), now);
             let shape = self.subjects.of_path(path);
@@ -197,7 +210,8 @@ impl Observation {
             // Paths with the names of different hosts are different members.
             let numbered = path_shape(path);
             let member = self.member(directory(&numbered).into());
-            self.add(read, (member, host), now).is_substitute = !is_read;
+            let sighting = self.add(read, (member, host), now);
+            (sighting.is_substitute, sighting.has_missed) = (!is_read, has_missed);
             if let Some(write) = write.filter(|_| has_succeeded) {
                 // Each node that belongs to its writer has a heartbeat of its own.
                 let is_own = path.ends_with(&format!("/{}", self.hosts[host].name))
@@ -213,6 +227,20 @@ impl Observation {
             }
         }
     }
+}
+
+fn moves_clock(action: &Action) -> bool {
+    match action {
+        Action::Program { fault, .. } => matches!(fault, ProgramFault::ClockJump { .. }),
+        action => matches!(action, Action::ClockJump { .. }),
+    }
+}
+
+fn deletes_nodes(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::DeleteNode { .. } | Action::Rebuild | Action::Restore
+    )
 }
 
 /// Removes the numbered components from the end of a subject.

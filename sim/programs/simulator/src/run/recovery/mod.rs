@@ -4,7 +4,7 @@
 //!
 //! 1. A short fault-free *control run* shows the steady state, as a list of properties.
 //! 2. A property is *suspect* if it does not hold at the end of the run, or if it was lost for long
-//!    and came back only after a later fault.
+//!    and came back only after a later fault. If a thread is lost, so is its program's rare work.
 //! 3. A *continuation* executes the run again, without those later faults, until the suspects hold.
 //! 4. If that takes more than a minute, a long control run must confirm them, because finite work
 //!    may finish. A longer continuation then decides.
@@ -12,7 +12,9 @@
 //! A run that passes, or fails another check, is therefore the same as without this module. A run
 //! that does not recover is replaced by its continuation. The result is recorded as the last input.
 
+mod comparison;
 mod control;
+mod excuses;
 mod execution;
 mod extraction;
 mod observation;
@@ -22,36 +24,26 @@ mod shared_controls;
 mod steady_state;
 mod subjects;
 mod suspicion;
+mod threads;
 mod watches;
 
 pub use crate::evaluation::checks::recovery::evidence;
+pub use comparison::Comparison;
 pub use execution::Clients;
 
-use crate::evaluation::accept::losses;
 use crate::hosts::Preloads;
 use crate::run::options::RunOptions;
 use crate::run::preloading;
 use crate::run::programs::{ProgramRun, run_with_programs};
 use control::Control;
 use execution::{Executor, Schedule};
-use observation::Observation;
-use suspicion::Suspicion;
 use zabsim_engine::internal::environment::external::{ExternalInput, RecordedInputs};
 use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{
-    Continuation, HintLevel, Inference, InferredProperty, Plan, Signal,
-};
+use zabsim_engine::internal::spec::{Inference, Plan};
 use zabsim_types::ProgramId;
 use zabsim_types::internal::run::Verdict;
-
-/// The length of the continuation that rules out most slow recoveries, in microseconds.
-const PROBE_US: u64 = 60_000_000;
-
-/// The shortest time for which a program must run before a run is compared, in microseconds. If all
-/// exit sooner, none is left to recover, and a control run could cost far more than the run itself.
-const LIFETIME_US_MIN: u64 = 5_000_000;
 
 /// Where a run gets its inferred properties.
 #[derive(Clone, Debug, Default)]
@@ -77,16 +69,8 @@ impl Basis {
     }
 }
 
-/// The pending comparison of a run with its control runs.
-pub struct Comparison<'a> {
-    executor: Executor<'a>,
-    seed: u64,
-    seen: Observation,
-}
-
-/// Like `run_with_programs`, but prepares
-/// the comparison. `clients` has the programs of the built-in clients, and a way to create them
-/// again.
+/// Like `run_with_programs`, but prepares the comparison. `clients` has the programs of the built-in
+/// clients, and a way to create them again.
 pub fn run_for_comparison<'a>(
     plan: &'a Plan,
     seed: u64,
@@ -157,131 +141,5 @@ fn record(outcome: &mut RunOutcome, found: Inference) {
         let event = HostEvent::Inferred(Box::new(found)).into();
         (inputs.inputs).push((inputs.end, ExternalInput::Program(ProgramId(1), event)));
         outcome.report.inputs = Some(inputs.inputs.len() as u64);
-    }
-}
-
-impl Comparison<'_> {
-    /// Records the inferred properties of a run that has passed its other checks, and their losses.
-    /// Replaces `outcome` if a continuation fails.
-    pub(super) fn compare(self, outcome: &mut RunOutcome) {
-        if requirements::requires_recovery(&self.executor, outcome)
-            && self.seen.lifetime_us() >= LIFETIME_US_MIN
-        {
-            let mut found = Inference::default();
-            found.obstacle = self.try_to_compare(&mut found, outcome).err();
-            record(outcome, found);
-        }
-    }
-
-    fn properties_of(&self, control: &Control<'_>) -> Result<Vec<InferredProperty>, String> {
-        let mut properties = control.steady_state()?;
-        let Executor { programs, held, .. } = &self.executor;
-        requirements::apply_settings(&mut properties, programs, held);
-        Ok(properties)
-    }
-
-    fn try_to_compare(
-        &self,
-        found: &mut Inference,
-        outcome: &mut RunOutcome,
-    ) -> Result<(), String> {
-        if let Some(name) = requirements::lost_program(&self.executor, outcome) {
-            return Err(format!(
-                "recovery was not checked, because an accepted failure ended {name}; \
-                 set `restart` to check it"
-            ));
-        }
-        found.properties = self.properties_of(&Control::new(&self.executor, 0))?;
-        let at_the_end = self.seen.final_suspicion(&found.properties);
-        let hidden = self.seen.hidden_suspicion(&found.properties);
-        for suspicion in at_the_end.into_iter().chain(hidden) {
-            let Some((continued, seen, suspicion)) = self.confirm(suspicion)? else {
-                continue;
-            };
-            // The skipped faults may include the one that undoes an upgrade.
-            if !requirements::requires_recovery(&self.executor, &continued)
-                || requirements::lost_program(&self.executor, &continued).is_some()
-            {
-                continue;
-            }
-            let mut losses = seen.losses(&suspicion);
-            let entries = &outcome.report.accepted;
-            (found.accepted).extend(losses::remove_accepted(&mut losses, &continued, entries));
-            if losses
-                .iter()
-                .any(|it| it.property.level == HintLevel::Error)
-            {
-                found.losses = losses;
-                found.continuation = Some(Continuation {
-                    skips_faults_from: suspicion.skips_faults.then_some(suspicion.at),
-                    end: seen.end,
-                });
-                *outcome = continued;
-                break;
-            }
-            found.losses.extend(losses);
-        }
-        Ok(())
-    }
-
-    /// Returns the full continuation, with the suspects that the long control run has confirmed.
-    /// Returns `None` if no suspect remains before that.
-    fn confirm(
-        &self,
-        mut suspicion: Suspicion,
-    ) -> Result<Option<(RunOutcome, Observation, Suspicion)>, String> {
-        let control = Control::new(&self.executor, suspicion.patience_us());
-        // If the control run is known, the probe is needed only to tell whether a job has stalled.
-        let known = control.has_passed().then(|| self.properties_of(&control));
-        let known = known.transpose()?;
-        if known.is_none_or(|it| !suspicion.completions(&it).is_empty()) {
-            let probe = self.execute_continuation(&suspicion, PROBE_US);
-            if probe.is_ok_and(|(_, seen)| seen.losses(&suspicion).is_empty()) {
-                return Ok(None);
-            }
-        }
-        let mut limit_us = suspicion.patience_us();
-        self.restrict(&mut suspicion, &control)?;
-        // The long run can raise a level, for example because it sees a rare notification recur.
-        if suspicion.patience_us() > limit_us {
-            limit_us = suspicion.patience_us();
-            self.restrict(&mut suspicion, &Control::new(&self.executor, limit_us))?;
-        }
-        if suspicion.properties.is_empty() {
-            return Ok(None);
-        }
-        let (outcome, seen) = self.execute_continuation(&suspicion, limit_us)?;
-        Ok(Some((outcome, seen, suspicion)))
-    }
-
-    /// Keeps the suspects that the long run `control` shows too.
-    fn restrict(&self, suspicion: &mut Suspicion, control: &Control<'_>) -> Result<(), String> {
-        let mut lasting = control.steady_state()?;
-        let jobs = lasting.iter().filter(|it| it.signal == Signal::Completion);
-        let jobs = jobs.map(|it| it.subject.clone()).collect();
-        requirements::apply_settings(&mut lasting, &self.executor.programs, self.executor.held);
-        suspicion.restrict_to(&lasting, jobs);
-        Ok(())
-    }
-
-    fn execute_continuation(
-        &self,
-        suspicion: &Suspicion,
-        limit_us: u64,
-    ) -> Result<(RunOutcome, Observation), String> {
-        let schedule = Schedule::Continuation {
-            suspicion: suspicion.clone(),
-            limit_us,
-        };
-        let (outcome, seen) = (self.executor).execute(self.executor.plan, self.seed, schedule);
-        let report = &outcome.report;
-        match seen.filter(|_| report.verdict() != Verdict::Undecided) {
-            Some(seen) => Ok((outcome, seen)),
-            None => Err(format!(
-                "{} may be lost, but the run cannot continue for long enough to confirm that: {}",
-                suspicion.properties[0].name(),
-                (report.violation.as_ref()).map_or("it ends early", |it| &it.message)
-            )),
-        }
     }
 }

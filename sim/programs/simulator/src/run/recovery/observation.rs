@@ -2,6 +2,7 @@
 
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
+use super::threads::Threads;
 use crate::evaluation::checks::recovery::ANY_REQUEST;
 use crate::evaluation::index::Host;
 use crate::evaluation::index::activity::Activity;
@@ -37,6 +38,11 @@ pub(super) struct Observation {
     pub(super) end: Time,
     /// The number of each named member.
     pub(super) members: BTreeMap<String, usize>,
+    pub(super) threads: Threads,
+    /// Whether a fault has moved a program's wall clock.
+    pub(super) has_clock_jump: bool,
+    /// Whether an operator has deleted nodes, which the programs may be unable to create again.
+    pub(super) has_lost_nodes: bool,
 }
 
 /// The periods in which each session was connected.
@@ -50,6 +56,17 @@ impl Observation {
         lifetimes.map(|it| it.1.since(it.0)).max().unwrap_or(0)
     }
 
+    /// Returns the last two thirds of the time from the start of the faults to `end`. That excludes
+    /// the startup.
+    pub(super) fn window_until(&self, end: Time) -> Period {
+        (self.origin.plus(end.since(self.origin) / 3), end)
+    }
+
+    /// Iterates over the hosts that run one of `programs`.
+    pub(super) fn copies_of<'a>(&'a self, programs: &'a [String]) -> impl Iterator<Item = usize> {
+        (0..self.hosts.len()).filter(|host| programs.contains(&self.hosts[*host].program))
+    }
+
     /// Adds a sighting of a member on a host.
     pub(super) fn add(
         &mut self,
@@ -58,12 +75,7 @@ impl Observation {
         period: Period,
     ) -> &mut Sighting {
         let sightings = &mut self.series.entry(subject).or_default().sightings;
-        sightings.push(Sighting {
-            member,
-            host,
-            period,
-            is_substitute: false,
-        });
+        sightings.push(Sighting::new(member, host, period));
         sightings.last_mut().expect("it was just added")
     }
 

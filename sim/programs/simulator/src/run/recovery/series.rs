@@ -17,6 +17,20 @@ pub(super) struct Sighting {
     /// Whether this is another way to do the same job, such as polling instead of a watch. It
     /// satisfies a property, but no property is inferred from it.
     pub(super) is_substitute: bool,
+    /// Whether this is a request that did not reach its node, for example because that was missing.
+    pub(super) has_missed: bool,
+}
+
+impl Sighting {
+    pub(super) fn new(member: usize, host: usize, period: Period) -> Sighting {
+        Sighting {
+            member,
+            host,
+            period,
+            is_substitute: false,
+            has_missed: false,
+        }
+    }
 }
 
 /// The sightings of one subject, such as the ephemeral nodes `/live/*`.
@@ -36,6 +50,20 @@ impl Series {
         Series {
             sightings: cut.collect(),
         }
+    }
+
+    /// Returns the series without the requests that missed their nodes.
+    pub(super) fn without_misses(mut self) -> Series {
+        self.sightings.retain(|sighting| !sighting.has_missed);
+        self
+    }
+
+    /// Returns the series with the hosts as its members.
+    pub(super) fn by_host(mut self) -> Series {
+        for sighting in &mut self.sightings {
+            sighting.member = sighting.host;
+        }
+        self
     }
 
     pub(super) fn hosts(&self) -> BTreeSet<usize> {
@@ -109,12 +137,7 @@ pub(super) mod tests {
     pub(in crate::run::recovery) fn series(
         sightings: impl IntoIterator<Item = (usize, u64, u64)>,
     ) -> Series {
-        let sighting = |(member, from, until)| Sighting {
-            member,
-            host: member,
-            period: seconds(from, until),
-            is_substitute: false,
-        };
+        let sighting = |(member, from, until)| Sighting::new(member, member, seconds(from, until));
         Series {
             sightings: sightings.into_iter().map(sighting).collect(),
         }

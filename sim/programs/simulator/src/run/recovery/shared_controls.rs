@@ -3,7 +3,7 @@
 //! They share a file with one JSON line for each result. A worker that lacks a result locks the file
 //! until it has added that result. The file is only a cache, so a worker ignores its errors.
 
-use super::steady_state::SteadyState;
+use super::control::ControlResult;
 use crate::run::extra_runs::ExtraRuns;
 use std::fs::{File, TryLockError};
 use std::io::{Read, Write};
@@ -37,14 +37,14 @@ impl SharedControls {
     }
 
     /// Returns the result of the control run with this key, if a worker has added it.
-    pub(super) fn find(&mut self, key: u128) -> Option<SteadyState> {
+    pub(super) fn find(&mut self, key: u128) -> Option<ControlResult> {
         let (mut text, prefix) = (String::new(), format!("{key:x} "));
         self.0.read_to_string(&mut text).ok()?;
         let mut results = text.lines().filter_map(|it| it.strip_prefix(&prefix));
         results.find_map(|it| serde_json::from_str(it).ok())
     }
 
-    pub(super) fn add(&mut self, key: u128, result: &SteadyState) {
+    pub(super) fn add(&mut self, key: u128, result: &ControlResult) {
         let json = serde_json::to_string(result).expect("properties contain no maps");
         // The first newline ends a line that a killed worker left unfinished.
         _ = self.0.write_all(format!("\n{key:x} {json}\n").as_bytes());

@@ -1,11 +1,14 @@
 //! Infers properties from the observation of a fault-free run.
 //!
 //! Only the last two thirds of the run count, which excludes the startup. A signal is *steady* if it
-//! lasts or recurs until the end. Signals are counted over all hosts, so that roles may move.
+//! lasts or recurs until the end. Signals are counted over all hosts, so that roles may move. Work
+//! that every copy does is counted by copy.
 
 use super::observation::Observation;
 use super::series::{Period, Series, covered_us};
-use crate::evaluation::checks::recovery::ANY_REQUEST;
+use super::threads::ThreadGroup;
+use crate::evaluation::checks::recovery::{ANY_REQUEST, READ};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
@@ -19,8 +22,12 @@ pub(super) const JITTER_US: u64 = 2_000_000;
 /// The most properties of one signal. Those with the shortest gaps are kept.
 const PROPERTIES_MAX: usize = 32;
 
-/// The inferred properties, or the reason why there are none.
-pub(super) type SteadyState = Result<Vec<InferredProperty>, String>;
+/// What a fault-free run has shown.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct SteadyState {
+    pub(super) properties: Vec<InferredProperty>,
+    pub(super) threads: Vec<ThreadGroup>,
+}
 
 /// Returns how long a signal may be absent if its longest fault-free gap is `gap_us`.
 pub(super) fn tolerance_us(gap_us: u64) -> u64 {
@@ -28,58 +35,112 @@ pub(super) fn tolerance_us(gap_us: u64) -> u64 {
 }
 
 /// Returns the properties of the fault-free run `seen`, the most telling first. With `is_long`, the
-/// run has lasted for long enough to show that a session is never used.
+/// run has lasted for long enough to show that a session is never used, and when finite work ends.
 pub(super) fn infer(seen: &Observation, is_long: bool) -> Vec<InferredProperty> {
-    let start = seen.origin.plus(seen.end.since(seen.origin) / 3);
-    let window = (start, seen.end);
-    let has_exited = |host: usize| {
-        let series = seen
-            .series
-            .get(&(Signal::Process, seen.hosts[host].program.clone()));
-        let mut lifetimes = series.into_iter().flat_map(|it| &it.sightings);
-        lifetimes.any(|it| it.period.1 < seen.end)
-    };
     let mut properties = Vec::new();
-    for ((signal, subject), series) in &seen.series {
-        let is_completion = *signal == Signal::Completion;
-        // A job that takes most of the long run could not start again and finish in time.
-        let completions = is_completion
-            .then(|| series.within((seen.origin, if is_long { start } else { seen.end })));
-        let series = completions.unwrap_or_else(|| series.within(window));
-        let (hosts, is_event) = (series.hosts(), *signal == Signal::Requests);
-        let level = match is_completion {
-            true => completion_level(&series, seen.origin),
-            false => steady_level(&series, is_event, window),
-        };
-        let Some(mut level) = level else {
-            continue;
-        };
-        if *signal == Signal::Session && is_long {
-            level.count = level.count.min(session_users(seen, &hosts, window));
-        }
-        let is_redundant = subject.starts_with(ANY_REQUEST) && is_event && level.count < 2;
-        let is_finite = !is_completion && hosts.iter().copied().any(has_exited);
-        let consequence = default_level(seen, *signal, subject, window);
-        if level.count == 0 || is_redundant || is_finite || consequence == HintLevel::Off {
-            continue;
-        }
-        let programs = BTreeSet::from_iter(hosts.iter().map(|it| seen.hosts[*it].program.clone()));
-        properties.push(InferredProperty {
-            signal: *signal,
-            subject: subject.clone(),
-            count: level.count,
-            gap_us: level.gap_us,
-            spread_us: level.spread_us,
-            programs: Vec::from_iter(programs),
-            level: consequence,
+    for (key, series) in &seen.series {
+        let exit = first_exit(seen, series);
+        let over = |end| property_until(seen, key, end, is_long);
+        properties.extend(match key.0 {
+            // Threads are compared only if one is missing.
+            Signal::Thread => None,
+            Signal::Completion => over(seen.end),
+            signal if signal == Signal::Process || !is_long => {
+                over(seen.end).filter(|_| exit.is_none())
+            }
+            _ => over(exit.unwrap_or(seen.end)).or_else(|| {
+                let all = series.within((seen.origin, exit.unwrap_or(seen.end)));
+                over(
+                    all.sightings
+                        .iter()
+                        .map(|sighting| sighting.period.1)
+                        .max()?,
+                )
+            }),
         });
     }
-    properties.sort_by_key(|it| (it.signal, it.gap_us + it.spread_us));
+    properties.sort_by_key(|it| (it.signal, it.until.is_some(), it.gap_us + it.spread_us));
     let signals = properties.chunk_by(|one, other| one.signal == other.signal);
     let mut kept = Vec::from_iter(signals.flat_map(|it| it.iter().take(PROPERTIES_MAX)));
     // This order does not depend on timing, so one bug keeps its fingerprint.
     kept.sort_by_key(|it| (it.signal, it.subject.starts_with(ANY_REQUEST), &it.subject));
     kept.into_iter().cloned().collect()
+}
+
+/// Returns the time of the first exit of the programs that show `series` after their startup.
+fn first_exit(seen: &Observation, series: &Series) -> Option<Time> {
+    let late = series.within(seen.window_until(seen.end)).hosts();
+    let hosts = if late.is_empty() {
+        series.hosts()
+    } else {
+        late
+    };
+    let key = |host: usize| (Signal::Process, seen.hosts[host].program.clone());
+    let processes = hosts
+        .into_iter()
+        .filter_map(|host| seen.series.get(&key(host)));
+    let ends = processes
+        .flat_map(|series| &series.sightings)
+        .map(|lifetime| lifetime.period.1);
+    ends.filter(|end| *end < seen.end).min()
+}
+
+/// Returns the property of the series with this `key`, if that is steady until `end`.
+fn property_until(
+    seen: &Observation,
+    key @ (signal, subject): &(Signal, String),
+    end: Time,
+    is_long: bool,
+) -> Option<InferredProperty> {
+    let (signal, window, all) = (*signal, seen.window_until(end), &seen.series[key]);
+    let is_event = signal == Signal::Requests;
+    let mut needs_node = false;
+    let (series, mut level) = if signal == Signal::Completion {
+        // A job that takes most of the long run could not start again and finish in time.
+        let exits = all.within((seen.origin, if is_long { window.0 } else { end }));
+        let level = completion_level(&exits, seen.origin)?;
+        (exits, level)
+    } else {
+        let mut series = all.within(window);
+        if is_event && subject.starts_with(READ) {
+            let found = series.clone().without_misses();
+            needs_node = steady_level(&found, true, window).is_some();
+            series = if needs_node { found } else { series };
+        }
+        let level = steady_level(&series, is_event, window)?;
+        (series, level)
+    };
+    let hosts = series.hosts();
+    let programs = BTreeSet::from_iter(hosts.iter().map(|host| seen.hosts[*host].program.clone()));
+    let programs = Vec::from_iter(programs);
+    let (copies, mut shared_interval_us) = (seen.copies_of(&programs).count() as u32, None);
+    if matches!(signal, Signal::Requests | Signal::Output) && level.count < copies {
+        let interval_us = window
+            .1
+            .since(window.0)
+            .div_ceil(series.sightings.len() as u64);
+        let by_copy = steady_level(&series.by_host(), true, window);
+        if let Some(by_copy) = by_copy.filter(|level| level.count == copies) {
+            (level, shared_interval_us) = (by_copy, Some(interval_us));
+        }
+    }
+    if signal == Signal::Session && is_long {
+        level.count = level.count.min(session_users(seen, &hosts, window));
+    }
+    let is_redundant = subject.starts_with(ANY_REQUEST) && is_event && level.count < 2;
+    let consequence = default_level(seen, signal, subject, window);
+    (level.count > 0 && !is_redundant && consequence != HintLevel::Off).then(|| InferredProperty {
+        signal,
+        subject: subject.clone(),
+        count: level.count,
+        gap_us: level.gap_us,
+        spread_us: level.spread_us,
+        programs,
+        level: consequence,
+        shared_interval_us,
+        needs_node,
+        until: (end < seen.end).then_some(end),
+    })
 }
 
 /// Returns the consequence of a loss. Only a signal that a correct program needs can fail a run.
@@ -103,21 +164,23 @@ fn default_level(seen: &Observation, signal: Signal, subject: &str, window: Peri
     }
 }
 
-/// Returns how many of a program's `hosts` need their sessions. A lazy client that no longer uses
-/// its session need not replace it.
+/// Returns how many of a program's `hosts` need their sessions. A lazy client without requests,
+/// nodes or watches need not replace its session.
 fn session_users(seen: &Observation, hosts: &BTreeSet<usize>, window: Period) -> u32 {
-    let users = |signals: &[Signal]| {
-        let all = seen.series.iter().filter(|(it, _)| signals.contains(&it.0));
-        let cut = all.map(|(_, series)| series.within(window));
-        let users = cut
-            .filter(|it| recurs(it, window))
-            .flat_map(|it| it.hosts());
-        BTreeSet::from_iter(users.filter(|it| hosts.contains(it))).len() as u32
-    };
-    match users(&[Signal::Ephemeral, Signal::Requests]) {
-        0 => 0,
-        _ => users(&[Signal::Ephemeral, Signal::Requests, Signal::Watch]),
-    }
+    let uses = seen
+        .series
+        .iter()
+        .filter(|((signal, subject), _)| match signal {
+            Signal::Ephemeral | Signal::Requests => true,
+            // A lock leaves a watch on a numbered node behind.
+            Signal::Watch => !(subject.contains('*') && seen.transient.contains(subject)),
+            _ => false,
+        });
+    let uses = uses.map(|(_, series)| series.within(window));
+    let users = uses
+        .filter(|series| recurs(series, window))
+        .flat_map(|series| series.hosts());
+    BTreeSet::from_iter(users.filter(|host| hosts.contains(host))).len() as u32
 }
 
 /// The number of members that steadily show a signal. The fields are those of [`InferredProperty`].

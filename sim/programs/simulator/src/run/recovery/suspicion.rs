@@ -3,8 +3,9 @@
 use super::observation::Observation;
 use super::series::{Period, Series, covered_us, union};
 use super::steady_state::{JITTER_US, tolerance_us};
+use super::threads::ThreadGroup;
 use std::cmp::Reverse;
-use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Loss, Signal};
+use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Loss, Omission, Signal};
 use zabsim_types::Time;
 
 /// The fault-free time in which a healthy client usually reconnects, in microseconds.
@@ -14,8 +15,9 @@ const RECONNECT_US: u64 = 3_000_000;
 /// backoff in common use, which is Kubernetes' five minutes.
 const FAILURE_PATIENCE_US: u64 = 1_200_000_000;
 
-/// How long a run continues before a loss gives a warning, in microseconds.
-const WARNING_PATIENCE_US: u64 = 360_000_000;
+/// How long a run continues before a loss gives a warning, in microseconds. That exceeds the longest
+/// backoff, so finite work is required only if it has at least this much time left.
+pub(super) const WARNING_PATIENCE_US: u64 = 360_000_000;
 
 /// Returns how long a run waits for a property with this level, in microseconds.
 pub(super) fn patience_us(level: HintLevel) -> u64 {
@@ -35,9 +37,29 @@ pub(super) struct Suspicion {
     pub(super) skips_faults: bool,
     /// The programs that finish without faults, or `None` until the long control run has shown that.
     jobs: Option<Vec<String>>,
+    /// The threads of the long control run, if the suspicion rests on the loss of one of them.
+    pub(super) threads: Option<Vec<ThreadGroup>>,
 }
 
 impl Suspicion {
+    /// Suspects `properties` that do not hold at the time `at`. Returns `None` if there are none.
+    pub(super) fn new(properties: Vec<InferredProperty>, at: Time) -> Option<Suspicion> {
+        (!properties.is_empty()).then_some(Suspicion {
+            properties,
+            at,
+            skips_faults: false,
+            jobs: None,
+            threads: None,
+        })
+    }
+
+    /// Whether the long control run has shown that `program` does not finish soon.
+    pub(super) fn has_ruled_out_job(&self, program: &String) -> bool {
+        self.jobs
+            .as_ref()
+            .is_some_and(|jobs| !jobs.contains(program))
+    }
+
     /// Returns those of `lasting` that require a suspected program to finish. Its work was steady in
     /// the short control run, but has ended in the long one.
     pub(super) fn completions(&self, lasting: &[InferredProperty]) -> Vec<InferredProperty> {
@@ -58,15 +80,33 @@ impl Suspicion {
     }
 
     /// Requires no more than the properties `lasting`, at their levels. The long control run has
-    /// shown them, and that `jobs` finish.
-    pub(super) fn restrict_to(&mut self, lasting: &[InferredProperty], jobs: Vec<String>) {
+    /// shown them, and that `jobs` finish. Returns the names of the dropped suspects.
+    pub(super) fn restrict_to(
+        &mut self,
+        lasting: &[InferredProperty],
+        jobs: Vec<String>,
+    ) -> Vec<(String, Omission)> {
         self.jobs = Some(jobs);
         let completions = self.completions(lasting);
+        let (mut dropped, needed_until) = (Vec::new(), self.at.plus(WARNING_PATIENCE_US));
         self.properties.retain_mut(|suspect| {
-            let Some(other) = lasting.iter().find(|it| it.name() == suspect.name()) else {
-                return false;
+            let other = match lasting.iter().find(|it| it.name() == suspect.name()) {
+                Some(other) if other.until.is_none_or(|end| end >= needed_until) => other,
+                None if suspect.signal == Signal::Thread => return true,
+                other => {
+                    let omission = other.map_or(Omission::NotLasting, |_| Omission::Finite);
+                    dropped.push((suspect.name(), omission));
+                    return false;
+                }
             };
-            suspect.count = suspect.count.min(other.count);
+            // The number of copies cannot be compared with a number of nodes or claims.
+            let intervals_us = [suspect.shared_interval_us, other.shared_interval_us];
+            (suspect.count, suspect.shared_interval_us) = match intervals_us {
+                [Some(_), None] | [None, Some(_)] => (1, None),
+                [one, two] => (suspect.count.min(other.count), one.max(two)),
+            };
+            suspect.needs_node &= other.needs_node;
+            suspect.until = other.until;
             suspect.gap_us = suspect.gap_us.max(other.gap_us);
             suspect.spread_us = suspect.spread_us.max(other.spread_us);
             suspect.level = other.level;
@@ -79,16 +119,35 @@ impl Suspicion {
             let running = lasting.iter().filter(|it| it.signal == Signal::Process);
             self.properties.extend(running.cloned());
         }
+        dropped
     }
 }
 
 impl Observation {
-    fn series_of(&self, property: &InferredProperty) -> &Series {
-        static EMPTY: Series = Series {
-            sightings: Vec::new(),
-        };
+    /// Returns the sightings that count for `property`.
+    pub(super) fn series_of(&self, property: &InferredProperty) -> Series {
         let key = (property.signal, property.subject.clone());
-        self.series.get(&key).unwrap_or(&EMPTY)
+        let mut series = self.series.get(&key).cloned().unwrap_or_default();
+        if property.needs_node {
+            series = series.without_misses();
+        }
+        // The end of finite work can release a standby, which shows no recovery.
+        if let Some(end) = property.until {
+            (series.sightings).retain(|sighting| sighting.period.0.plus(JITTER_US) < end);
+        }
+        match property.shared_interval_us {
+            Some(_) => series.by_host(),
+            None => series,
+        }
+    }
+
+    /// Whether `property` was observed to hold after the time `at`, or in the last minutes of finite
+    /// work.
+    pub(super) fn has_held_after(&self, property: &InferredProperty, at: Time) -> bool {
+        let last_minutes = |end: Time| Time(end.0.saturating_sub(WARNING_PATIENCE_US));
+        let at = property.until.map_or(at, |end| at.min(last_minutes(end)));
+        let last = self.periods_of(property).last().map(|period| period.1);
+        last > Some(at.plus(property.spread_us)) || self.has_moved(property)
     }
 
     /// Returns the disjoint periods in which `property` held, in order.
@@ -113,15 +172,14 @@ impl Observation {
     pub(super) fn final_suspicion(&self, properties: &[InferredProperty]) -> Option<Suspicion> {
         let is_overdue = |property: &&InferredProperty| {
             let last = self.periods_of(property).last().map(|it| it.1);
-            last < Some(self.end) && self.deadline(property, last) < self.end
+            last < Some(self.end)
+                && self.deadline(property, last) < self.end
+                && !self.has_moved(property)
         };
-        let properties = Vec::from_iter(properties.iter().filter(is_overdue).cloned());
-        (!properties.is_empty()).then_some(Suspicion {
-            properties,
-            at: self.end,
-            skips_faults: false,
-            jobs: None,
-        })
+        Suspicion::new(
+            properties.iter().filter(is_overdue).cloned().collect(),
+            self.end,
+        )
     }
 
     /// Returns the earliest damage that outlasted its fault, and that ended only after a later fault
@@ -153,11 +211,10 @@ impl Observation {
         }
         let next = hidden.iter().map(|it| it.0).min()?;
         let properties = hidden.iter().filter(|it| it.0 == next);
+        let properties = properties.map(|it| it.1.clone()).collect();
         Some(Suspicion {
-            properties: properties.map(|it| it.1.clone()).collect(),
-            at: Time(next.0 - 1),
             skips_faults: true,
-            jobs: None,
+            ..Suspicion::new(properties, Time(next.0 - 1))?
         })
     }
 
@@ -178,15 +235,17 @@ impl Observation {
             let is_lost = match property.signal {
                 Signal::Process => since < Some(self.end),
                 _ => {
-                    since <= Some(suspicion.at.plus(property.spread_us))
-                        && !self.is_excused(property, suspicion)
+                    !self.has_held_after(property, suspicion.at)
+                        && self.excuse(property, suspicion).is_none()
                 }
             };
             is_lost.then(|| Loss {
                 due: due.min(self.end),
                 property: property.clone(),
                 since: since.map(|it| Time(it.0.saturating_sub(property.spread_us))),
-                hosts: self.culprits(property),
+                hosts: (self.culprits(property).iter())
+                    .map(|host| self.hosts[*host].name.clone())
+                    .collect(),
                 remaining: (self.series_of(property)).count_at(self.end, property.spread_us),
                 waited_us: self.end.since(self.healed),
             })
@@ -194,38 +253,22 @@ impl Observation {
         losses.collect()
     }
 
-    /// Whether a program that has exited with code 0, which a scenario allows, explains the loss of
-    /// `property`. The activity of other programs may depend on it, but their state does not.
-    fn is_excused(&self, property: &InferredProperty, suspicion: &Suspicion) -> bool {
-        use Signal::{Ephemeral, Holder, Port, Session};
-        let is_state = matches!(property.signal, Holder | Ephemeral | Session | Port);
-        let exits = self.series.keys().filter(|it| it.0 == Signal::Completion);
-        exits.map(|it| &it.1).any(|program| {
-            let is_early = suspicion
-                .jobs
-                .as_ref()
-                .is_some_and(|it| !it.contains(program));
-            is_early && (!is_state || property.programs.contains(program))
-        })
-    }
-
     /// Returns the hosts that have stopped showing a signal, the latest first. Those that never
     /// showed it come last.
-    fn culprits(&self, property: &InferredProperty) -> Vec<String> {
+    pub(super) fn culprits(&self, property: &InferredProperty) -> Vec<usize> {
+        let mut hosts = Vec::from_iter(self.copies_of(&property.programs));
+        if property.signal == Signal::Thread {
+            hosts.retain(|host| self.has_failed_thread(*host));
+            return hosts;
+        }
         let mut last = vec![None; self.hosts.len()];
         for sighting in &self.series_of(property).sightings {
             last[sighting.host] = last[sighting.host].max(Some(sighting.period.1));
         }
         let recent_us =
             property.spread_us + tolerance_us(property.gap_us).min(self.end.since(self.healed) / 2);
-        let mut hosts = Vec::from_iter(self.hosts.iter().zip(last).filter(|(host, last)| {
-            property.programs.contains(&host.program)
-                && last.is_none_or(|it| it.plus(recent_us) < self.end)
-        }));
-        hosts.sort_by_key(|(_, last)| Reverse(*last));
+        hosts.retain(|host| last[*host].is_none_or(|at| at.plus(recent_us) < self.end));
+        hosts.sort_by_key(|host| Reverse(last[*host]));
         hosts
-            .into_iter()
-            .map(|(host, _)| host.name.clone())
-            .collect()
     }
 }

@@ -68,12 +68,9 @@ pub(super) fn add_watches(
             .notifications
             .entry(seen.subjects.of_path(path))
             .or_default();
-        series.sightings.push(Sighting {
-            member: 0,
-            host: host_of(session),
-            period: (at, at),
-            is_substitute: false,
-        });
+        series
+            .sightings
+            .push(Sighting::new(0, host_of(session), (at, at)));
     }
 }
 

@@ -107,6 +107,7 @@ impl Task {
             name: parent.name.clone(),
             is_in_jvm: parent.is_in_jvm && is_thread,
             is_second: self.tid == self.pid,
+            started_ns: self.now,
             mask: parent.mask,
             alternate_stack: if is_thread {
                 Stack::default()

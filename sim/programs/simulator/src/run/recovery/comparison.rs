@@ -1,0 +1,298 @@
+//! Compares a run with its control runs, and confirms each suspicion with a continuation.
+
+use super::control::Control;
+use super::execution::{Executor, Schedule};
+use super::observation::Observation;
+use super::suspicion::{Suspicion, patience_us};
+use super::threads::{ThreadGroup, thread_property};
+use super::{record, requirements};
+use crate::evaluation::accept::losses;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::spec::{
+    Continuation, HintLevel, Inference, InferredProperty, Omission, Signal,
+};
+use zabsim_types::internal::run::Verdict;
+
+/// The length of the continuation that rules out most slow recoveries, in microseconds.
+const PROBE_US: u64 = 60_000_000;
+
+/// The shortest time for which a program must run before a run is compared, in microseconds. If all
+/// exit sooner, none is left to recover, and a control run could cost far more than the run itself.
+const LIFETIME_US_MIN: u64 = 5_000_000;
+
+/// The pending comparison of a run with its control runs.
+pub struct Comparison<'a> {
+    pub(super) executor: Executor<'a>,
+    pub(super) seed: u64,
+    pub(super) seen: Observation,
+}
+
+impl Comparison<'_> {
+    /// Records the inferred properties of a run that has passed its other checks, and their losses.
+    /// Replaces `outcome` if a continuation fails.
+    pub(in crate::run) fn compare(self, outcome: &mut RunOutcome) {
+        if requirements::requires_recovery(&self.executor, outcome)
+            && self.seen.lifetime_us() >= LIFETIME_US_MIN
+        {
+            let mut found = Inference::default();
+            found.obstacle = self.try_to_compare(&mut found, outcome).err();
+            let lost = found.losses.iter().map(|loss| loss.property.name());
+            for name in lost.chain(found.accepted.iter().map(|loss| loss.property.clone())) {
+                found.unchecked.remove(&name);
+            }
+            record(outcome, found);
+        }
+    }
+
+    /// Returns those of `properties` that the scenario requires, at its levels.
+    fn required(&self, mut properties: Vec<InferredProperty>) -> Vec<InferredProperty> {
+        let Executor { programs, held, .. } = &self.executor;
+        requirements::apply_settings(&mut properties, programs, held);
+        properties
+    }
+
+    fn try_to_compare(
+        &self,
+        found: &mut Inference,
+        outcome: &mut RunOutcome,
+    ) -> Result<(), String> {
+        if let Some(name) = requirements::lost_program(&self.executor, outcome) {
+            return Err(format!(
+                "recovery was not checked, because an accepted failure ended {name}; \
+                 set `restart` to check it"
+            ));
+        }
+        let control = Control::new(&self.executor, 0).steady_state()?;
+        found.properties = self.required(control.properties);
+        mark_unobserved(found, &self.seen);
+        let at_the_end = self.seen.final_suspicion(&found.properties);
+        let suspects = at_the_end
+            .iter()
+            .flat_map(|suspicion| &suspicion.properties);
+        (found.unchecked).extend(suspects.map(|suspect| (suspect.name(), Omission::NotContinued)));
+        let hidden = self.seen.hidden_suspicion(&found.properties);
+        for suspicion in at_the_end.into_iter().chain(hidden) {
+            self.pursue(suspicion, found, outcome)?;
+            if found.continuation.is_some() {
+                return Ok(());
+            }
+        }
+        match self.thread_suspicion(&control.threads, &found.properties)? {
+            Some(suspicion) => self.pursue(suspicion, found, outcome),
+            None => Ok(()),
+        }
+    }
+
+    /// Suspects the programs that lack some of the `threads` of the short control run. Their work may
+    /// be rarer than any of the `known` properties.
+    fn thread_suspicion(
+        &self,
+        threads: &[ThreadGroup],
+        known: &[InferredProperty],
+    ) -> Result<Option<Suspicion>, String> {
+        let mut programs = self.seen.programs_with_lost_threads(threads);
+        programs.retain(|name| !self.required(vec![thread_property(name, "", 1)]).is_empty());
+        if programs.is_empty() {
+            return Ok(None);
+        }
+        let long = Control::new(&self.executor, patience_us(HintLevel::Error)).steady_state()?;
+        let programs = &programs & &self.seen.programs_with_lost_threads(&long.threads);
+        let mut suspects = self.required(long.properties);
+        suspects.retain(|rare| {
+            let covers =
+                |other: &InferredProperty| other.name() == rare.name() && other.count >= rare.count;
+            rare.level == HintLevel::Error
+                && rare.signal != Signal::Completion
+                && !known.iter().any(covers)
+        });
+        suspects.extend(self.required(self.seen.failed_threads(&long.threads)));
+        suspects.retain(|suspect| suspect.programs.iter().any(|name| programs.contains(name)));
+        let mut suspicion = Suspicion::new(suspects, self.seen.end);
+        if let Some(suspicion) = &mut suspicion {
+            suspicion.threads = Some(long.threads);
+        }
+        Ok(suspicion)
+    }
+
+    /// Adds the suspects that are really lost to `found`. If one fails the run, replaces `outcome` by
+    /// the continuation that shows it.
+    fn pursue(
+        &self,
+        mut suspicion: Suspicion,
+        found: &mut Inference,
+        outcome: &mut RunOutcome,
+    ) -> Result<(), String> {
+        let Some((continued, seen)) = self.confirm(&mut suspicion, found)? else {
+            return Ok(());
+        };
+        // The skipped faults may include the one that undoes an upgrade.
+        if !requirements::requires_recovery(&self.executor, &continued)
+            || requirements::lost_program(&self.executor, &continued).is_some()
+        {
+            return Ok(());
+        }
+        let mut losses = seen.losses(&suspicion);
+        // Rare work can be absent by chance, so the thread must still be lost too.
+        if let Some(threads) = &suspicion.threads {
+            let programs = seen.programs_with_lost_threads(threads);
+            losses.retain(|loss| {
+                loss.property
+                    .programs
+                    .iter()
+                    .any(|name| programs.contains(name))
+            });
+        }
+        let entries = &outcome.report.accepted;
+        (found.accepted).extend(losses::remove_accepted(&mut losses, &continued, entries));
+        if losses
+            .iter()
+            .any(|loss| loss.property.level == HintLevel::Error)
+        {
+            found.losses = losses;
+            found.continuation = Some(Continuation {
+                skips_faults_from: suspicion.skips_faults.then_some(suspicion.at),
+                end: seen.end,
+            });
+            if suspicion.skips_faults {
+                mark_unobserved(found, &seen);
+            }
+            *outcome = continued;
+        } else {
+            found.losses.extend(losses);
+        }
+        Ok(())
+    }
+
+    /// Keeps the suspects that the long control run confirms, and returns the full continuation.
+    /// Returns `None` if no suspect remains before that.
+    fn confirm(
+        &self,
+        suspicion: &mut Suspicion,
+        found: &mut Inference,
+    ) -> Result<Option<(RunOutcome, Observation)>, String> {
+        let control = Control::new(&self.executor, suspicion.patience_us());
+        // If the control run is known, the probe is needed only if that changes the suspects. The
+        // report would otherwise depend on the runs that came before.
+        let known = control.has_passed().then(|| control.steady_state());
+        let known = known
+            .transpose()?
+            .map(|state| self.required(state.properties));
+        let is_settled = |lasting: &Vec<InferredProperty>| {
+            let mut restricted = suspicion.clone();
+            restricted.restrict_to(lasting, Vec::new());
+            let is_kept =
+                |suspect| (restricted.properties.iter()).any(|other| are_alike(suspect, other));
+            suspicion.completions(lasting).is_empty() && suspicion.properties.iter().all(is_kept)
+        };
+        if !known.as_ref().is_some_and(is_settled) {
+            let probe = self.execute_continuation(suspicion, PROBE_US, found);
+            if probe.is_ok_and(|(_, seen)| seen.losses(suspicion).is_empty()) {
+                return Ok(None);
+            }
+        }
+        let mut limit_us = suspicion.patience_us();
+        self.restrict(suspicion, &control, found)?;
+        // The long run can raise a level, for example because it sees a rare notification recur.
+        if suspicion.patience_us() > limit_us {
+            limit_us = suspicion.patience_us();
+            self.restrict(suspicion, &Control::new(&self.executor, limit_us), found)?;
+        }
+        if suspicion.properties.is_empty() {
+            return Ok(None);
+        }
+        self.execute_continuation(suspicion, limit_us, found)
+            .map(Some)
+    }
+
+    /// Keeps the suspects that the long run `control` shows too.
+    fn restrict(
+        &self,
+        suspicion: &mut Suspicion,
+        control: &Control<'_>,
+        found: &mut Inference,
+    ) -> Result<(), String> {
+        let lasting = control.steady_state()?.properties;
+        let jobs = lasting.iter().filter(|it| it.signal == Signal::Completion);
+        let jobs = jobs.map(|job| job.subject.clone()).collect();
+        for (name, omission) in suspicion.restrict_to(&self.required(lasting), jobs) {
+            found
+                .unchecked
+                .entry(name)
+                .and_modify(|known| *known = omission);
+        }
+        // A report must not state more than was required.
+        for suspect in suspicion
+            .properties
+            .iter()
+            .filter(|_| suspicion.threads.is_none())
+        {
+            let mut listed = found.properties.iter_mut();
+            if let Some(listed) = listed.find(|listed| listed.name() == suspect.name())
+                && !are_alike(listed, suspect)
+            {
+                listed.clone_from(suspect);
+            }
+        }
+        Ok(())
+    }
+
+    /// Continues the run, and records which suspects were observed to hold again.
+    fn execute_continuation(
+        &self,
+        suspicion: &Suspicion,
+        limit_us: u64,
+        found: &mut Inference,
+    ) -> Result<(RunOutcome, Observation), String> {
+        let schedule = Schedule::Continuation {
+            suspicion: suspicion.clone(),
+            limit_us,
+        };
+        let (outcome, seen) = (self.executor).execute(self.executor.plan, self.seed, schedule);
+        let report = &outcome.report;
+        let Some(seen) = seen.filter(|_| report.verdict() != Verdict::Undecided) else {
+            return Err(format!(
+                "{} may be lost, but the run cannot continue for long enough to confirm that: {}",
+                suspicion.properties[0].name(),
+                (report.violation.as_ref()).map_or("it ends early", |it| &it.message)
+            ));
+        };
+        for suspect in suspicion
+            .properties
+            .iter()
+            .filter(|_| !suspicion.skips_faults)
+        {
+            if seen.has_held_after(suspect, suspicion.at) {
+                found.unchecked.remove(&suspect.name());
+            } else if let Some(excuse) = seen.excuse(suspect, suspicion) {
+                found
+                    .unchecked
+                    .entry(suspect.name())
+                    .and_modify(|known| *known = excuse);
+            }
+        }
+        Ok((outcome, seen))
+    }
+}
+
+/// Whether two properties require the same, apart from their timing.
+fn are_alike(one: &InferredProperty, other: &InferredProperty) -> bool {
+    let demands = |property: &InferredProperty| {
+        let is_by_copy = property.shared_interval_us.is_some();
+        (
+            property.name(),
+            property.count,
+            is_by_copy,
+            property.needs_node,
+        )
+    };
+    demands(one) == demands(other)
+}
+
+/// Marks exactly those properties as unchecked that `seen` does not show after its faults.
+fn mark_unobserved(found: &mut Inference, seen: &Observation) {
+    let properties = found.properties.iter();
+    let unobserved = properties.filter(|property| !seen.has_held_after(property, seen.healed));
+    found.unchecked = unobserved
+        .map(|property| (property.name(), Omission::NotDue))
+        .collect();
+}
