@@ -6,8 +6,26 @@ use std::collections::BTreeSet;
 const CLAIM_WORDS: [&str; 6] = ["acquired", "elected", "lead", "lock", "master", "primary"];
 
 /// Word prefixes in a line that announces the release of a lock or leadership.
-const RELEASE_WORDS: [&str; 7] = [
-    "gave", "gives", "lost", "releas", "resign", "step", "unlock",
+const RELEASE_WORDS: [&str; 12] = [
+    "demot",
+    "drop",
+    "gave",
+    "giv",
+    "longer",
+    "lost",
+    "releas",
+    "relinquish",
+    "resign",
+    "revok",
+    "step",
+    "unlock",
+];
+
+/// Words that show that a line about a lock or leadership comes from its holder. A line without one
+/// may announce a release in words that `RELEASE_WORDS` lacks.
+const HOLDING_WORDS: [&str; 17] = [
+    "acquired", "am", "became", "elected", "got", "has", "have", "holding", "holds", "leading",
+    "leads", "locked", "now", "obtained", "promoted", "took", "won",
 ];
 
 /// The maximum number of words in a suggested pattern.
@@ -70,11 +88,12 @@ fn names_locks(lines: &[&str], from: &str, until: &str) -> bool {
 /// Suggests a claim of a single role.
 fn suggest_role(name: &str, lines: &[&str]) -> String {
     let release = |line: &&str| phrase_around_keyword(name, line, &RELEASE_WORDS);
+    let mention = |line: &&str| phrase_around_keyword(name, line, &CLAIM_WORDS);
     let start = |line: &&str| {
-        phrase_around_keyword(name, line, &CLAIM_WORDS).filter(|_| release(line).is_none())
+        mention(line).filter(|phrase| shows_holding(phrase) && release(line).is_none())
     };
-    // Every copy may print "waiting for the lock", but only the holder prints that it has the lock.
-    // A tie goes to the later phrase, because waiting comes first.
+    // Every copy may print "now waiting for the lock", but only the holder prints that it has the
+    // lock. A tie goes to the later phrase, because waiting comes first.
     let mut counts: Vec<(String, usize)> = Vec::new();
     let mut rest = lines.iter().skip_while(|line| start(line).is_none());
     for phrase in rest
@@ -90,15 +109,21 @@ fn suggest_role(name: &str, lines: &[&str]) -> String {
     let Some((from, _)) = counts.iter().rev().min_by_key(|(_, count)| *count) else {
         return String::new();
     };
-    let until = rest
-        .find_map(release)
-        .map(|until| format!(", until = '{until}'"));
+    // A program may keep its role throughout a run without faults.
+    let until = rest.find_map(release);
+    let until = until.as_deref().unwrap_or("THE LINE THAT ENDS THE ROLE");
     format!(
         "# Its output suggests an exclusive role. Fail if two copies hold it concurrently.\n\
          # For several locks, replace `what` with a (?<what>...) group in both patterns.\n\
-         # claims = {{ what = \"role\", from = '{from}'{} }}\n",
-        until.unwrap_or_default()
+         # claims = {{ what = \"role\", from = '{from}', until = '{until}' }}\n"
     )
+}
+
+/// Whether `phrase` says that its author has a lock or leadership.
+fn shows_holding(phrase: &str) -> bool {
+    let phrase = phrase.to_ascii_lowercase();
+    let has = |words: &[&str]| phrase.split(' ').any(|word| words.contains(&word));
+    has(&HOLDING_WORDS) && !has(&["no", "not"])
 }
 
 /// Returns the alphabetic words around a keyword in `line`, or `None` if it has no keyword. The
@@ -151,7 +176,27 @@ mod tests {
             "lock is busy",
             "lock is busy",
         ];
-        assert!(suggest_claim("app", &contended).contains("from = 'has the lock' }"));
+        let unfinished = "from = 'has the lock', until = 'THE LINE THAT ENDS THE ROLE' }";
+        assert!(suggest_claim("app", &contended).contains(unfinished));
+    }
+
+    #[test]
+    fn a_release_never_starts_a_claim() {
+        let lines = [
+            "holding the compaction lock",
+            "giving up the compaction lock",
+        ];
+        let pair = format!("from = '{}', until = '{}' }}", lines[0], lines[1]);
+        assert!(suggest_claim("app", &lines.repeat(3)).contains(&pair));
+        for unknown in [
+            "done with the lock",
+            "not holding the lock",
+            "left leadership",
+        ] {
+            assert_eq!(suggest_claim("app", &[unknown]), "");
+            let suggestion = suggest_claim("app", &[lines[0], unknown]);
+            assert!(suggestion.contains("from = 'holding the"), "{suggestion}");
+        }
     }
 
     #[test]
