@@ -1,9 +1,9 @@
 """Random faults that fire while a program recovers, with a session timeout of 30 s."""
 
 import json
+import sys
 
 import pytest
-from raw_scenarios import python
 
 KAZOO = """
 import logging, socket, sys, threading, time
@@ -62,8 +62,8 @@ keep_registered(lambda: None)
 def campaign(project, text, twin, first, code, **keys):
     """Run 40 seeds, and return the campaign's directory."""
     project.write("app.py", KAZOO + text)
-    program = python("{here}/app.py", "{servers}", twin, kind="service", restart="1s")
-    program["run"][:2] = ["python3", "-B"]
+    command = [sys.executable, "-B", "{here}/app.py", "{servers}", twin]
+    program = {"name": "app", "run": command, "kind": "service", "restart": "1s"}
     project.scenario(program, servers=3, tick="2s", duration="120s", **keys)
     project.zabsim("campaign", "app.toml", "--seeds", f"{first}..{first + 39}", "--no-shrink",
                    "--fail-fast", "--out", twin, code=code)

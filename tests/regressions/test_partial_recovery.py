@@ -8,6 +8,8 @@ from images import KILL, fault
 from looping_app import EXPIRE_ALL, app
 from test_recovery import CLAIM, run, warnings
 
+EXCLUSIVE = {"what": "job", "from": "^begin", "until": "^end"}
+
 
 def entry(report, name):
     [found] = [check for check in report["checks"] if check["name"] == name]
@@ -24,6 +26,54 @@ def test_every_copy_must_repeat_the_work_of_every_copy(project):
     assert report["violation"]["check"] == "stalled-requests"
     affected = report["violation"]["message"].splitlines()[1]
     assert [name in affected for name in ("app-1", "app-2", "app-3")] == [True, False, True]
+
+
+STALLED = {
+    "a copy with a small share of the work": """
+        def step(zk, second):
+            create(zk, '/batch', 0)
+            fresh and (name != 'app-1' or second % 3 == 0) and zk.call(SET, '/batch', 0, -1)
+        run(step)""",
+    "a copy that always owns all partitions": """
+        def step(zk, _):
+            create(zk, '/batch', 0)
+            name == 'app-1' and [create(zk, path) for path in ['/part-1', '/part-2']]
+            fresh and zk.call(SET, '/batch', 0, -1)
+        run(step)""",
+    "a rare request that keeps failing": """
+        def step(zk, second):
+            zk.call(EXISTS, '/', False)
+            create(zk, '/report', 0)
+            if second % 28 == 0:
+                zk.call(CREATE, '/report/r-', 0, OPEN_ACL if fresh else [], 2)
+        run(step)""",
+}
+
+
+@pytest.mark.parametrize("name", STALLED)
+def test_the_work_of_other_copies_hides_no_stalled_one(project, name):
+    run(project, app(STALLED[name].replace("fresh", "True"), copies=3))
+    report = run(project, app(STALLED[name], copies=3), code=1)
+    assert report["violation"]["check"] == "stalled-requests"
+
+
+def test_another_program_does_not_stand_in_for_a_stalled_copy(project):
+    consumer = app("run(lambda zk, _: zk.call(EXISTS, '/jobs' if fresh else '/', False))", copies=3)
+    producer = app("run(lambda zk, _: create(zk, '/jobs', 0) or zk.call(SET, '/jobs', 0, -1))",
+                   name="producer", copies=1)
+    assert "read /jobs" in run(project, consumer, producer, code=1)["violation"]["message"]
+
+
+def test_a_hint_that_allows_a_lost_node_applies_to_its_readers(project):
+    text = "run(lambda zk, _: (fresh and create(zk, '/started'), zk.call(EXISTS, '/started', False)))"
+    run(project, app(text, copies=1, hints={"lost-ephemeral:/started": "off"}), faults=[EXPIRE_ALL])
+
+
+def test_a_hint_that_allows_idle_copies_applies_to_each_kind_of_request(project):
+    text = "run(lambda zk, _: fresh and zk.call(EXISTS, '/', False))"
+    program = app(text, hints={"stalled-requests:any request of app": "off"})
+    run(project, program)
+    run(project, program, faults=[EXPIRE_ALL], code=1)
 
 
 MOVED = {
@@ -46,6 +96,8 @@ MOVED = {
                 zk.call(SET, '/reports', 0, -1)
         run(step, 15)""",
 }
+MOVED["shards with names"] = MOVED["one report for all of a copy's shards"].replace(
+    "['/1', '/2']", "['/eu', '/us']").replace("shard[1] == name[-1]", "'.eu'[int(name[-1])] == shard[1]")
 
 
 @pytest.mark.parametrize("name", MOVED)
@@ -91,7 +143,7 @@ def finite(seconds, ending, works="fresh"):
                 {ending}
             elif {works}:
                 print('begin\\nend')
-        run(step)""", copies=1, claims=CLAIM)
+        run(step)""", copies=1, claims=EXCLUSIVE)
 
 
 @pytest.mark.parametrize("ending", ["sys.exit()", "pass"])
@@ -173,6 +225,37 @@ def test_a_lost_thread_fails_however_rare_its_work_is(project, period, reaction,
     assert (report["violation"] or {}).get("check") == check
     if check:
         assert report["trace_hash"] in project.zabsim("replay", "saved")
+
+
+def test_a_timer_that_starts_itself_again_must_survive(project):
+    program = app("""
+        import threading
+        def export():
+            assert fresh
+            threading.Timer(40, export).start()
+            other = Session(server)
+            create(other, '/export', 0) or other.call(SET, '/export', 0, -1)
+        export()
+        run(lambda zk, _: zk.call(EXISTS, '/', False))""", copies=1)
+    report = run(project, program, faults=[EXPIRE_ALL], duration="30s", code=1)
+    assert "/export" in report["violation"]["message"]
+
+
+def test_a_replaced_thread_is_healthy_although_others_are_gone(project):
+    program = app("""
+        import threading
+        def start(target):
+            threading.Thread(target=target, daemon=True).start()
+        def seed():
+            while fresh:
+                time.sleep(1)
+        def work():
+            seed()
+            start(lambda: time.sleep(9999))
+            raise OSError
+        start(seed), start(work)
+        run(lambda zk, _: zk.call(EXISTS, '/', False))""", copies=1)
+    run(project, program, faults=[EXPIRE_ALL])
 
 
 GO_TIMER = """

@@ -64,7 +64,7 @@ def test_each_signal_fails_only_the_program_that_stays_broken(project, name):
 
     report = run(project, app(text.format(recovers=False), claims=CLAIM), faults=[injected], code=1)
     assert report["violation"]["check"] == name.partition(":")[0]
-    assert f'hints = {{ "{name}" = "off"' in report["violation"]["message"]
+    assert f'"{name}" = "off"' in report["violation"]["message"]
 
 
 @pytest.mark.parametrize("injected", [EXPIRE, EXPIRE_ALL])

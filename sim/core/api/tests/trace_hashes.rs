@@ -31,6 +31,6 @@ fn random_faults_give_the_recorded_trace_hashes() {
     }
     assert_eq!(
         digest(hashes.iter().map(String::as_str)),
-        "4bf2264f908f752e"
+        "3ea9450a258df8c3"
     );
 }

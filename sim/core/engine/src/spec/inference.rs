@@ -4,7 +4,7 @@
 
 use super::HintLevel;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::Time;
 use zabsim_types::internal::run::Violation;
 
@@ -90,10 +90,9 @@ pub struct InferredProperty {
     pub programs: Vec<String>,
     /// The consequence of losing the signal.
     pub level: HintLevel,
-    /// Set if each copy showed the signal, and `count` is their number. It is the mean time between
-    /// two of all their requests or lines, in microseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shared_interval_us: Option<u64>,
+    /// Each copy's part, if every copy of the programs showed the signal, and otherwise empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shares: Vec<CopyShare>,
     /// Whether the requests found their node, so that one that fails is no progress.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_node: bool,
@@ -102,7 +101,21 @@ pub struct InferredProperty {
     pub until: Option<Time>,
 }
 
+/// The part that one copy has in work that every copy does.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct CopyShare {
+    /// The mean time between two of its requests or lines, in microseconds.
+    pub interval_us: u64,
+    /// The kinds of claims and ephemeral nodes of which it has none or all.
+    pub exceptional_roles: BTreeSet<String>,
+}
+
 impl InferredProperty {
+    /// Whether `count` is the number of copies, each of which must show the signal.
+    pub fn is_by_copy(&self) -> bool {
+        !self.shares.is_empty()
+    }
+
     /// Returns the name under which reports list the property, and `hints` sets its level.
     pub fn name(&self) -> String {
         format!("{}:{}", self.signal.name(), self.subject)

@@ -35,9 +35,9 @@ pub struct CopyUsage {
     pub(super) stop_timeout_us: u64,
     /// The sites that it has reached since its latest start or handshake.
     familiar: BTreeSet<String>,
-    /// Whether it has started, and whether it has asked for a session since its latest start.
     has_started: bool,
-    has_session: bool,
+    /// The time of its first request for a session since its latest start, in microseconds.
+    first_session_us: Option<u64>,
     /// The latest event from which it has had to recover, and the requests that it has sent since.
     recovery: Option<(Recovery, BTreeSet<String>)>,
     /// Set if its latest site is a request that it had not sent since that event.
@@ -65,7 +65,7 @@ impl CopyUsage {
             stop_timeout_us: STOP_TIMEOUT_US,
             familiar: BTreeSet::new(),
             has_started: false,
-            has_session: false,
+            first_session_us: None,
             recovery: None,
             first_in: None,
             latest_request: String::new(),
@@ -76,8 +76,12 @@ impl CopyUsage {
     }
 
     /// Records that the copy has reached `site`, and updates [`Self::first_in`].
-    fn track_recovery(&mut self, site: &Site) {
-        if site.opens_session() && std::mem::replace(&mut self.has_session, true) {
+    fn track_recovery(&mut self, site: &Site, now_us: u64) {
+        // Sessions that open together belong to several clients, and replace no session.
+        const STARTUP_US: u64 = 1_000_000;
+        if site.opens_session()
+            && now_us > *self.first_session_us.get_or_insert(now_us) + STARTUP_US
+        {
             self.recovery = Some((Recovery::NewSession, BTreeSet::new()));
         }
         let recovery = self.recovery.as_mut().filter(|_| site.is_operation());
@@ -244,7 +248,7 @@ impl Usage {
     pub fn observe_start(&mut self, copy: usize) {
         let copy = &mut self.copies[copy];
         copy.familiar.clear();
-        copy.has_session = false;
+        copy.first_session_us = None;
         if std::mem::replace(&mut copy.has_started, true) {
             copy.recovery = Some((Recovery::Restart, BTreeSet::new()));
         }
@@ -289,7 +293,7 @@ impl Usage {
         if is_new && sites.len() < SITES_MAX {
             sites.insert(site.name.clone(), SiteUsage::new(site.class, now_us));
         }
-        copy.track_recovery(site);
+        copy.track_recovery(site, now_us);
         let known = sites.get_mut(&site.name)?;
         if let Some(recovery) = copy.first_in {
             let entry = self

@@ -233,7 +233,7 @@ pub fn evidence(property: &InferredProperty) -> String {
 
 /// Whether the `count` of a property of [`Signal::Requests`] is a number of claims.
 fn counts_claims(property: &InferredProperty) -> bool {
-    property.subject.starts_with(CLAIM) && property.shared_interval_us.is_none()
+    property.subject.starts_with(CLAIM) && !property.is_by_copy()
 }
 
 /// Describes the loss of the property, in the past tense.

@@ -3,8 +3,7 @@
 use super::control::Control;
 use super::execution::{Executor, Schedule};
 use super::observation::Observation;
-use super::suspicion::{Suspicion, patience_us};
-use super::threads::{ThreadGroup, thread_property};
+use super::suspicion::Suspicion;
 use super::{record, requirements};
 use crate::evaluation::accept::losses;
 use zabsim_engine::internal::run::RunOutcome;
@@ -45,7 +44,7 @@ impl Comparison<'_> {
     }
 
     /// Returns those of `properties` that the scenario requires, at its levels.
-    fn required(&self, mut properties: Vec<InferredProperty>) -> Vec<InferredProperty> {
+    pub(super) fn required(&self, mut properties: Vec<InferredProperty>) -> Vec<InferredProperty> {
         let Executor { programs, held, .. } = &self.executor;
         requirements::apply_settings(&mut properties, programs, held);
         properties
@@ -63,7 +62,7 @@ impl Comparison<'_> {
             ));
         }
         let control = Control::new(&self.executor, 0).steady_state()?;
-        found.properties = self.required(control.properties);
+        found.properties = self.required(control.properties.clone());
         mark_unobserved(found, &self.seen);
         let at_the_end = self.seen.final_suspicion(&found.properties);
         let suspects = at_the_end
@@ -77,41 +76,16 @@ impl Comparison<'_> {
                 return Ok(());
             }
         }
-        match self.thread_suspicion(&control.threads, &found.properties)? {
-            Some(suspicion) => self.pursue(suspicion, found, outcome),
-            None => Ok(()),
+        let known = found.properties.clone();
+        for suspect in [Self::suspect_failing_work, Self::suspect_work_of_threads] {
+            if let Some(suspicion) = suspect(self, &control, &known)? {
+                self.pursue(suspicion, found, outcome)?;
+            }
+            if found.continuation.is_some() {
+                break;
+            }
         }
-    }
-
-    /// Suspects the programs that lack some of the `threads` of the short control run. Their work may
-    /// be rarer than any of the `known` properties.
-    fn thread_suspicion(
-        &self,
-        threads: &[ThreadGroup],
-        known: &[InferredProperty],
-    ) -> Result<Option<Suspicion>, String> {
-        let mut programs = self.seen.programs_with_lost_threads(threads);
-        programs.retain(|name| !self.required(vec![thread_property(name, "", 1)]).is_empty());
-        if programs.is_empty() {
-            return Ok(None);
-        }
-        let long = Control::new(&self.executor, patience_us(HintLevel::Error)).steady_state()?;
-        let programs = &programs & &self.seen.programs_with_lost_threads(&long.threads);
-        let mut suspects = self.required(long.properties);
-        suspects.retain(|rare| {
-            let covers =
-                |other: &InferredProperty| other.name() == rare.name() && other.count >= rare.count;
-            rare.level == HintLevel::Error
-                && rare.signal != Signal::Completion
-                && !known.iter().any(covers)
-        });
-        suspects.extend(self.required(self.seen.failed_threads(&long.threads)));
-        suspects.retain(|suspect| suspect.programs.iter().any(|name| programs.contains(name)));
-        let mut suspicion = Suspicion::new(suspects, self.seen.end);
-        if let Some(suspicion) = &mut suspicion {
-            suspicion.threads = Some(long.threads);
-        }
-        Ok(suspicion)
+        Ok(())
     }
 
     /// Adds the suspects that are really lost to `found`. If one fails the run, replaces `outcome` by
@@ -134,7 +108,7 @@ impl Comparison<'_> {
         let mut losses = seen.losses(&suspicion);
         // Rare work can be absent by chance, so the thread must still be lost too.
         if let Some(threads) = &suspicion.threads {
-            let programs = seen.programs_with_lost_threads(threads);
+            let programs = seen.programs_with_damaged_threads(threads);
             losses.retain(|loss| {
                 loss.property
                     .programs
@@ -221,11 +195,7 @@ impl Comparison<'_> {
                 .and_modify(|known| *known = omission);
         }
         // A report must not state more than was required.
-        for suspect in suspicion
-            .properties
-            .iter()
-            .filter(|_| suspicion.threads.is_none())
-        {
+        for suspect in suspicion.properties.iter().filter(|_| !suspicion.is_rare) {
             let mut listed = found.properties.iter_mut();
             if let Some(listed) = listed.find(|listed| listed.name() == suspect.name())
                 && !are_alike(listed, suspect)
@@ -277,11 +247,10 @@ impl Comparison<'_> {
 /// Whether two properties require the same, apart from their timing.
 fn are_alike(one: &InferredProperty, other: &InferredProperty) -> bool {
     let demands = |property: &InferredProperty| {
-        let is_by_copy = property.shared_interval_us.is_some();
         (
             property.name(),
             property.count,
-            is_by_copy,
+            property.is_by_copy(),
             property.needs_node,
         )
     };

@@ -144,6 +144,7 @@ impl<'a> Control<'a> {
             return Ok(SteadyState {
                 properties: infer(seen, self.extension_us > 0),
                 threads: seen.lasting_threads(),
+                successes: seen.successes(),
             });
         }
         let reason = report

@@ -2,7 +2,8 @@
 
 use super::observation::Observation;
 use super::suspicion::{Suspicion, WARNING_PATIENCE_US};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
 use zabsim_engine::internal::spec::{InferredProperty, Omission, Signal};
 
 /// The share of an idle copy's work that the others must have added to theirs, in percent. It is
@@ -12,47 +13,72 @@ const TAKEOVER_PERCENT: u64 = 25;
 impl Observation {
     /// Whether the work of some copies has stopped only because it has moved to others.
     pub(super) fn has_moved(&self, property: &InferredProperty) -> bool {
-        let copies = self.copies_of(&property.programs).count();
-        let has_other_roles = || {
-            let idle = self.culprits(property);
-            (idle.iter()).all(|host| self.has_exceptional_share(*host, copies))
+        let copies = Vec::from_iter(self.copies_of(&property.programs));
+        let shares = BTreeMap::from_iter(copies.iter().copied().zip(&property.shares));
+        let has_other_role = |host: &usize| {
+            let usual = shares.get(host).map(|share| &share.exceptional_roles);
+            !(self.exceptional_roles(*host)).is_subset(usual.unwrap_or(&BTreeSet::new()))
         };
+        let have_other_roles = || self.culprits(property).iter().all(has_other_role);
         if property.signal == Signal::Thread {
-            return has_other_roles();
-        }
-        let Some(interval_us) = property.shared_interval_us else {
+            return have_other_roles();
+        } else if !property.is_by_copy() {
             return false;
-        };
+        }
         let start = self.healed.plus(self.end.since(self.healed) / 3);
         let recent = self.series_of(property).within((start, self.end));
-        let busy = recent.hosts().len() as u64;
-        if busy == 0 || busy >= copies as u64 {
+        let busy = recent.hosts();
+        if busy.is_empty() || busy.len() >= copies.len() {
             return false;
         }
+        let required = shares.iter().map(|(host, share)| {
+            let percent = if busy.contains(host) {
+                100
+            } else {
+                TAKEOVER_PERCENT
+            };
+            percent * self.end.since(start) / share.interval_us.max(1)
+        });
         // The window may contain one more event of each host than its rate accounts for.
-        let events = recent.sightings.len() as u64 - busy;
-        let percent = (100 * busy + TAKEOVER_PERCENT * (copies as u64 - busy)) / copies as u64;
-        100 * events * interval_us >= percent * self.end.since(start) || has_other_roles()
+        let events = (recent.sightings.len() - busy.len()) as u64;
+        100 * events >= required.sum() || have_other_roles()
     }
 
-    /// Whether the `copies` have divided claims or ephemeral nodes of one kind so that `host` has
-    /// none although there are enough for all, or has all of several.
-    fn has_exceptional_share(&self, host: usize, copies: usize) -> bool {
+    /// Returns the kinds of roles of which `host` has none although there are enough for all copies,
+    /// or has all of several. All claims are one kind, and so are the ephemeral children of a node.
+    pub(super) fn exceptional_roles(&self, host: usize) -> BTreeSet<String> {
         let program = &self.hosts[host].program;
-        let mut roles = (self.series.iter())
-            .filter(|((signal, _), _)| matches!(signal, Signal::Holder | Signal::Ephemeral));
-        copies > 1
-            && roles.any(|(_, series)| {
-                let current = series.sightings.iter().filter(|sighting| {
-                    sighting.period.1 == self.end && self.hosts[sighting.host].program == *program
-                });
-                let own = current
-                    .clone()
-                    .filter(|sighting| sighting.host == host)
-                    .count();
-                let all = BTreeSet::from_iter(current.map(|sighting| sighting.member)).len();
-                own == 0 && all >= copies || own == all && all > 1
-            })
+        let mut kinds = BTreeMap::<&str, BTreeMap<usize, bool>>::new();
+        for ((signal, subject), series) in &self.series {
+            let parent = subject.rsplit_once('/').map_or("", |(parent, _)| parent);
+            // A kind of its own keeps other roles from hiding that numbered ones have moved.
+            let names = match signal {
+                Signal::Holder => [Signal::Holder.name(), subject],
+                Signal::Ephemeral => [parent, subject],
+                _ => continue,
+            };
+            for role in series.sightings.iter().filter(|sighting| {
+                sighting.period.1 == self.end && self.hosts[sighting.host].program == *program
+            }) {
+                for name in names {
+                    *kinds
+                        .entry(name)
+                        .or_default()
+                        .entry(role.member)
+                        .or_default() |= role.host == host;
+                }
+            }
+        }
+        let copies = self.copies_of(slice::from_ref(program)).count();
+        let exceptions = kinds.into_iter().filter_map(|(kind, roles)| {
+            match roles.values().filter(|is_own| **is_own).count() {
+                _ if copies == 1 => None,
+                0 if roles.len() >= copies => Some(format!("none of {kind}")),
+                own if own == roles.len() && own > 1 => Some(format!("all of {kind}")),
+                _ => None,
+            }
+        });
+        exceptions.collect()
     }
 
     /// Returns the reason why `property` need not hold again, if there is one.

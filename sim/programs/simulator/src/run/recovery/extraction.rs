@@ -4,7 +4,7 @@
 //! process does not hide a loss until it expires.
 
 use super::observation::{Connections, Observation, owned_nodes};
-use super::subjects::Subjects;
+use super::subjects::{Subjects, directory};
 use super::watches;
 use crate::evaluation::checks::recovery::{CLAIM, READ};
 use crate::evaluation::index::Index;
@@ -210,9 +210,16 @@ impl Observation {
             // Paths with the names of different hosts are different members.
             let numbered = path_shape(path);
             let member = self.member(directory(&numbered).into());
+            if !op.is_update() {
+                self.add_attempt(&read.1, host, at, has_missed);
+            }
             let sighting = self.add(read, (member, host), now);
             (sighting.is_substitute, sighting.has_missed) = (!is_read, has_missed);
-            if let Some(write) = write.filter(|_| has_succeeded) {
+            let Some(subject) = write.map(|write| format!("{write} {shape}")) else {
+                continue;
+            };
+            self.add_attempt(&subject, host, at, has_missed);
+            if has_succeeded {
                 // Each node that belongs to its writer has a heartbeat of its own.
                 let is_own = path.ends_with(&format!("/{}", self.hosts[host].name))
                     || (activity.latest_node(path)).is_some_and(|node| node.owner.is_some());
@@ -222,8 +229,7 @@ impl Observation {
                 } else {
                     numbered
                 });
-                let subject = (Signal::Requests, format!("{write} {shape}"));
-                self.add(subject, (member, host), now);
+                self.add((Signal::Requests, subject), (member, host), now);
             }
         }
     }
@@ -241,10 +247,4 @@ fn deletes_nodes(action: &Action) -> bool {
         action,
         Action::DeleteNode { .. } | Action::Rebuild | Action::Restore
     )
-}
-
-/// Removes the numbered components from the end of a subject.
-fn directory(shape: &str) -> &str {
-    let directory = shape.trim_end_matches("/*");
-    if directory.is_empty() { "/" } else { directory }
 }

@@ -4,7 +4,8 @@
 //!
 //! 1. A short fault-free *control run* shows the steady state, as a list of properties.
 //! 2. A property is *suspect* if it does not hold at the end of the run, or if it was lost for long
-//!    and came back only after a later fault. If a thread is lost, so is its program's rare work.
+//!    and came back only after a later fault. So is rare work that fails, or whose program has lost a
+//!    thread.
 //! 3. A *continuation* executes the run again, without those later faults, until the suspects hold.
 //! 4. If that takes more than a minute, a long control run must confirm them, because finite work
 //!    may finish. A longer continuation then decides.
@@ -18,6 +19,7 @@ mod excuses;
 mod execution;
 mod extraction;
 mod observation;
+mod rare_work;
 mod requirements;
 mod series;
 mod shared_controls;
@@ -125,7 +127,14 @@ pub fn run_for_comparison<'a>(
             // The programs may have been fixed since the run was saved.
             if saved.continuation.is_some() {
                 let properties = Vec::from_iter(saved.losses.iter().map(|it| it.property.clone()));
-                let suspicion = seen.final_suspicion(&properties);
+                let mut suspicion = seen.final_suspicion(&properties);
+                // Finite work is over by the end of a continuation, even if it has recovered.
+                let finite = (saved.losses.iter()).filter(|loss| loss.property.until.is_some());
+                if let (Some(suspicion), Some(due)) =
+                    (&mut suspicion, finite.map(|loss| loss.due).max())
+                {
+                    suspicion.at = due;
+                }
                 saved.losses = suspicion.map_or_else(Vec::new, |it| seen.losses(&it));
             }
             record(&mut outcome, *saved);

@@ -1,5 +1,6 @@
 //! The signals that a run has shown. A *host* is one copy of a program.
 
+use super::rare_work::Attempt;
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
 use super::threads::Threads;
@@ -39,6 +40,8 @@ pub(super) struct Observation {
     /// The number of each named member.
     pub(super) members: BTreeMap<String, usize>,
     pub(super) threads: Threads,
+    /// Each host's latest request with each subject.
+    pub(super) attempts: BTreeMap<(String, usize), Attempt>,
     /// Whether a fault has moved a program's wall clock.
     pub(super) has_clock_jump: bool,
     /// Whether an operator has deleted nodes, which the programs may be unable to create again.

@@ -1,8 +1,8 @@
 //! Decides which inferred properties apply to a run, and at which level.
 
 use super::execution::Executor;
-use super::subjects::Subjects;
-use crate::evaluation::checks::recovery::CLAIM;
+use super::subjects::{Subjects, directory};
+use crate::evaluation::checks::recovery::{ANY_REQUEST, CLAIM, READ};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Expectation, ProgramKind};
 use std::collections::BTreeMap;
@@ -51,6 +51,11 @@ pub(super) fn apply_settings(
         let owners = programs
             .iter()
             .filter(|it| property.programs.contains(&it.name));
+        if property.is_by_copy() && owners.clone().any(allows_idle_copies) {
+            (property.count, property.shares) = (1, Vec::new());
+        }
+        let read = property.subject.strip_prefix(READ).unwrap_or_default();
+        property.needs_node &= !programs.iter().any(|program| allows_loss(program, read));
         let levels = owners.filter_map(|it| configured_level(property, it));
         // If programs share a property and disagree, the lowest level applies.
         let lowest = levels.min_by_key(|it| (*it != HintLevel::Off, *it == HintLevel::Error));
@@ -59,12 +64,35 @@ pub(super) fn apply_settings(
     });
 }
 
+/// Iterates over the names of the properties and signals whose levels `program` sets.
+fn levels(program: &ProgramSpec) -> impl DoubleEndedIterator<Item = (&str, HintLevel)> {
+    let inferred = program.host.inferred_levels.iter();
+    let hints = (program.host.hints.iter()).map(|(hint, level)| (hint.name(), *level));
+    hints.chain(inferred.map(|(name, level)| (&**name, *level)))
+}
+
+fn level_named(name: &str, program: &ProgramSpec) -> Option<HintLevel> {
+    let setting = levels(program).rfind(|(known, _)| *known == name);
+    setting.map(|(_, level)| level)
+}
+
+/// Whether `program` allows the loss of the ephemeral nodes that a read of `path` finds.
+fn allows_loss(program: &ProgramSpec, path: &str) -> bool {
+    levels(program).any(|(name, level)| {
+        let (signal, nodes) = name.split_once(':').unwrap_or((name, path));
+        level != HintLevel::Error && signal == Signal::Ephemeral.name() && directory(nodes) == path
+    })
+}
+
+/// Whether `program` does not require requests from each of its copies.
+fn allows_idle_copies(program: &ProgramSpec) -> bool {
+    let name = format!("{}:{ANY_REQUEST}{}", Signal::Requests.name(), program.name);
+    level_named(&name, program).is_some_and(|level| level != HintLevel::Error)
+}
+
 /// Returns the level that `program` sets for the property, or else for its signal.
 fn configured_level(property: &InferredProperty, program: &ProgramSpec) -> Option<HintLevel> {
-    let inferred = program.host.inferred_levels.iter();
-    let hints = program.host.hints.iter().map(|it| (it.0.name(), it.1));
-    let levels = hints.chain(inferred.map(|it| (&*it.0, it.1)));
-    let find = |name: &str| levels.clone().rfind(|it| it.0 == name).map(|it| it.1);
+    let find = |name: &str| level_named(name, program);
     // The starts of a claim are only further evidence that it finds holders.
     let claim = property
         .subject

@@ -10,7 +10,7 @@ use super::threads::ThreadGroup;
 use crate::evaluation::checks::recovery::{ANY_REQUEST, READ};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
+use zabsim_engine::internal::spec::{CopyShare, HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
 
 /// The share of the time for which a count above one must hold, in percent.
@@ -27,6 +27,8 @@ const PROPERTIES_MAX: usize = 32;
 pub(super) struct SteadyState {
     pub(super) properties: Vec<InferredProperty>,
     pub(super) threads: Vec<ThreadGroup>,
+    /// The subjects of the requests that succeed after the startup, however rare they are.
+    pub(super) successes: BTreeSet<String>,
 }
 
 /// Returns how long a signal may be absent if its longest fault-free gap is `gap_us`.
@@ -113,15 +115,19 @@ fn property_until(
     let hosts = series.hosts();
     let programs = BTreeSet::from_iter(hosts.iter().map(|host| seen.hosts[*host].program.clone()));
     let programs = Vec::from_iter(programs);
-    let (copies, mut shared_interval_us) = (seen.copies_of(&programs).count() as u32, None);
+    let (copies, mut shares) = (seen.copies_of(&programs).count() as u32, Vec::new());
     if matches!(signal, Signal::Requests | Signal::Output) && level.count < copies {
-        let interval_us = window
-            .1
-            .since(window.0)
-            .div_ceil(series.sightings.len() as u64);
-        let by_copy = steady_level(&series.by_host(), true, window);
+        let series = series.by_host();
+        let share = |host: usize| {
+            let events = series.sightings.iter().filter(|event| event.host == host);
+            CopyShare {
+                interval_us: window.1.since(window.0).div_ceil(events.count() as u64),
+                exceptional_roles: seen.exceptional_roles(host),
+            }
+        };
+        let by_copy = steady_level(&series, true, window);
         if let Some(by_copy) = by_copy.filter(|level| level.count == copies) {
-            (level, shared_interval_us) = (by_copy, Some(interval_us));
+            (level, shares) = (by_copy, hosts.iter().copied().map(share).collect());
         }
     }
     if signal == Signal::Session && is_long {
@@ -137,7 +143,7 @@ fn property_until(
         spread_us: level.spread_us,
         programs,
         level: consequence,
-        shared_interval_us,
+        shares,
         needs_node,
         until: (end < seen.end).then_some(end),
     })

@@ -49,6 +49,12 @@ impl Subjects {
     }
 }
 
+/// Removes the numbered components from the end of a subject.
+pub(super) fn directory(shape: &str) -> &str {
+    let directory = shape.trim_end_matches("/*");
+    if directory.is_empty() { "/" } else { directory }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -37,6 +37,8 @@ pub(super) struct Suspicion {
     pub(super) skips_faults: bool,
     /// The programs that finish without faults, or `None` until the long control run has shown that.
     jobs: Option<Vec<String>>,
+    /// Whether the properties come from the long control run.
+    pub(super) is_rare: bool,
     /// The threads of the long control run, if the suspicion rests on the loss of one of them.
     pub(super) threads: Option<Vec<ThreadGroup>>,
 }
@@ -49,6 +51,7 @@ impl Suspicion {
             at,
             skips_faults: false,
             jobs: None,
+            is_rare: false,
             threads: None,
         })
     }
@@ -100,10 +103,11 @@ impl Suspicion {
                 }
             };
             // The number of copies cannot be compared with a number of nodes or claims.
-            let intervals_us = [suspect.shared_interval_us, other.shared_interval_us];
-            (suspect.count, suspect.shared_interval_us) = match intervals_us {
-                [Some(_), None] | [None, Some(_)] => (1, None),
-                [one, two] => (suspect.count.min(other.count), one.max(two)),
+            let is_comparable = suspect.shares.len() == other.shares.len()
+                && (!suspect.is_by_copy() || suspect.programs == other.programs);
+            (suspect.count, suspect.shares) = match is_comparable {
+                true => (suspect.count.min(other.count), other.shares.clone()),
+                false => (1, Vec::new()),
             };
             suspect.needs_node &= other.needs_node;
             suspect.until = other.until;
@@ -135,17 +139,16 @@ impl Observation {
         if let Some(end) = property.until {
             (series.sightings).retain(|sighting| sighting.period.0.plus(JITTER_US) < end);
         }
-        match property.shared_interval_us {
-            Some(_) => series.by_host(),
-            None => series,
+        if property.is_by_copy() {
+            let is_copy = |host: usize| property.programs.contains(&self.hosts[host].program);
+            series.sightings.retain(|sighting| is_copy(sighting.host));
+            series = series.by_host();
         }
+        series
     }
 
-    /// Whether `property` was observed to hold after the time `at`, or in the last minutes of finite
-    /// work.
+    /// Whether `property` was observed to hold after the time `at`, or its work has moved.
     pub(super) fn has_held_after(&self, property: &InferredProperty, at: Time) -> bool {
-        let last_minutes = |end: Time| Time(end.0.saturating_sub(WARNING_PATIENCE_US));
-        let at = property.until.map_or(at, |end| at.min(last_minutes(end)));
         let last = self.periods_of(property).last().map(|period| period.1);
         last > Some(at.plus(property.spread_us)) || self.has_moved(property)
     }

@@ -25,6 +25,9 @@ const USUAL_WAIT_US: u64 = 2_000_000;
 /// The same in a run with faults. It is longer, so that jitter raises no suspicion.
 const SUSPECT_WAIT_US: u64 = 5_000_000;
 
+/// How long before it fails a thread may start its own replacement, in microseconds.
+const HANDOVER_US: u64 = 1_000_000;
+
 /// The number of bytes of a thread's name that Linux keeps.
 const NAME_BYTES: usize = 15;
 
@@ -33,8 +36,11 @@ const NAME_BYTES: usize = 15;
 pub(super) struct Threads {
     /// The native threads of each host, or `None` if it is not running.
     native: Vec<Option<Vec<Thread>>>,
-    /// The host and the kind of each thread of a running program that an exception has ended.
+    /// The host and the kind of each thread of a running program that an exception has ended, and
+    /// that no later thread may have replaced.
     failed: Vec<(usize, String)>,
+    /// The time of the latest uncaught exception of each running program, by its name.
+    pub(super) exceptions: BTreeMap<String, Time>,
     /// Receives the stacks of the Go programs, if they were requested.
     pub(super) go_receiver: Option<GoStacks>,
     go_stacks: OnceCell<BTreeMap<usize, String>>,
@@ -82,7 +88,7 @@ pub(super) fn thread_property(program: &str, kind: &str, count: usize) -> Inferr
         spread_us: 0,
         programs: vec![program.into()],
         level: HintLevel::Error,
-        shared_interval_us: None,
+        shares: Vec::new(),
         needs_node: false,
         until: None,
     }
@@ -140,8 +146,18 @@ impl Observation {
             let subject = (Signal::Thread, subject_of(&self.hosts[host].program, kind));
             self.add(subject, (member, host), period);
         }
-        self.threads.failed =
-            Vec::from_iter(failed.into_iter().map(|(host, kind, _)| (host, kind)));
+        for (host, kind, at) in failed {
+            let program = self.hosts[host].program.clone();
+            self.threads.exceptions.insert(program, at);
+            let mut threads = native.get(host).into_iter().flatten().flatten();
+            let is_replaced = threads.any(|thread| {
+                [&*kind, ""].contains(&kind_of(&thread.name))
+                    && thread.age_us <= self.end.since(at) + HANDOVER_US
+            });
+            self.threads
+                .failed
+                .extend((!is_replaced).then_some((host, kind)));
+        }
         self.threads.native = native;
     }
 
@@ -185,14 +201,15 @@ impl Observation {
                 });
             };
             let mut kinds = BTreeMap::<_, Vec<_>>::new();
-            for thread in self.threads_of(program).into_iter().flatten() {
-                // Other signals show the state of a process with only one thread.
-                if thread.age_us >= end.since(start) && !thread.is_alone {
-                    kinds
-                        .entry(kind_of(&thread.name))
-                        .or_default()
-                        .push(thread.longest_wait_us);
-                }
+            let mut lasting = self.threads_of(program).unwrap_or_default();
+            lasting.retain(|thread| thread.age_us >= end.since(start));
+            // Other signals show the state of a process with only one thread.
+            if lasting.iter().all(|thread| thread.is_alone) {
+                lasting.clear();
+            }
+            for thread in lasting {
+                let waits_us = kinds.entry(kind_of(&thread.name)).or_default();
+                waits_us.push(thread.longest_wait_us);
             }
             for (kind, waits_us) in kinds {
                 let waiting = waits_us.iter().filter(|us| **us >= USUAL_WAIT_US);
@@ -252,6 +269,17 @@ impl Observation {
         })
     }
 
+    /// Returns the programs that lack some of the threads that work in the `control` run, or that
+    /// have had an uncaught exception.
+    pub(super) fn programs_with_damaged_threads(
+        &self,
+        control: &[ThreadGroup],
+    ) -> BTreeSet<String> {
+        let mut programs = self.programs_with_lost_threads(control);
+        programs.extend(self.threads.exceptions.keys().cloned());
+        programs
+    }
+
     /// Returns the programs that lack some of the threads that work in the `control` run.
     pub(super) fn programs_with_lost_threads(&self, control: &[ThreadGroup]) -> BTreeSet<String> {
         let is_lost = |group: &&ThreadGroup| {
@@ -283,7 +311,8 @@ impl Observation {
         failed.map(property).collect()
     }
 
-    /// Whether an uncaught exception has ended a thread of the program that now runs on `host`.
+    /// Whether an uncaught exception has ended a thread of the program that now runs on `host`, and
+    /// none has replaced it.
     pub(super) fn has_failed_thread(&self, host: usize) -> bool {
         self.threads.failed.iter().any(|(other, _)| *other == host)
     }
