@@ -65,8 +65,8 @@ def test_another_program_does_not_stand_in_for_a_stalled_copy(project):
 
 
 def test_a_hint_that_allows_a_lost_node_applies_to_its_readers(project):
-    text = "run(lambda zk, _: (fresh and create(zk, '/started'), zk.call(EXISTS, '/started', False)))"
-    run(project, app(text, copies=1, hints={"lost-ephemeral:/started": "off"}), faults=[EXPIRE_ALL])
+    text = "run(lambda zk, _: (fresh and create(zk, '/up'), zk.call(EXISTS, '/up', False)))"
+    run(project, app(text, copies=1, hints={"lost-ephemeral:/up": "off"}), faults=[EXPIRE_ALL])
 
 
 def test_a_hint_that_allows_idle_copies_applies_to_each_kind_of_request(project):
@@ -97,7 +97,7 @@ MOVED = {
         run(step, 15)""",
 }
 MOVED["shards with names"] = MOVED["one report for all of a copy's shards"].replace(
-    "['/1', '/2']", "['/eu', '/us']").replace("shard[1] == name[-1]", "'.eu'[int(name[-1])] == shard[1]")
+    "['/1', '/2']", "['/eu', '/us']").replace("== name[-1]", "== '.eu'[int(name[-1])]")
 
 
 @pytest.mark.parametrize("name", MOVED)
@@ -189,7 +189,7 @@ def test_a_property_that_only_warns_is_not_reported_as_held(project):
 
 
 def threaded(period, reaction):
-    """Return a program whose second thread writes every `period` seconds, and reacts to an expiry."""
+    """Return a program with a thread that writes every `period` seconds, and reacts to expiry."""
     return app(f"""
         import threading
         expired = threading.Event()

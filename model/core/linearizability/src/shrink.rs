@@ -104,7 +104,7 @@ pub enum Start {
     Analysis,
 }
 
-/// Like [`core`], with a choice of the first means.
+/// Like [`core()`], with a choice of the first means.
 pub fn find_core<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,

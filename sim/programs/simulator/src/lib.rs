@@ -64,8 +64,6 @@ pub mod internal {
     pub use crate::run::machine;
 }
 
-#[doc(hidden)]
-pub use compat::debugging;
 pub use compat::directed::DirectedTest;
 pub use compat::functions::{
     fault_free_period, fault_free_start_us, faults_begin, find_servers, generate_faults,
@@ -79,6 +77,8 @@ pub use compat::run::{
     RunOptions, check_properties, check_required_holders, run, run_live, run_recorded,
     run_with_programs,
 };
+#[doc(hidden)]
+pub use compat::{debugging, verification};
 pub use internal::{
     BoxFuture, COPIES_MAX, Checkpoints, ClaimChange, ClaimSpec, ConnId, ConnectionId, DISK_OPS,
     ExternalOutput, ExternalSettings, FAULT_KINDS, HostEvent, Invalid, InvalidProgram,
@@ -93,7 +93,7 @@ pub use internal::{
 pub use zabsim_engine::internal::compat::inputs::{ExternalInput, ProgramEvent, RecordedInputs};
 pub use zabsim_engine::internal::compat::outcome::RunOutcome;
 #[doc(hidden)]
-pub use zabsim_engine::internal::{guide, verification};
+pub use zabsim_engine::internal::guide;
 
 // Former names, kept for compatibility.
 #[doc(hidden)]

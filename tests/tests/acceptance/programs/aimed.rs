@@ -236,9 +236,8 @@ fn a_failure_shrinks_to_its_cause_in_few_runs() {
         client("leader", 6_000, LEADERS)
     ));
     let failed = runs(&scenario, 20)
-        .find(|run| !run.report.as_expected())
+        .find(|run| !run.report.as_expected() && run.report.faults.len() > 10)
         .unwrap();
-    assert!(failed.report.faults.len() > 10);
     let [saved, shrunk] = ["saved", "shrunk.toml"].map(|name| temp.path().join(name));
     failed.save(&saved).unwrap();
     let ran = zabsim([

@@ -131,6 +131,22 @@ impl Runner for Threads {
     }
 }
 
+impl engine::Runner for Threads {
+    fn count(&self) -> usize {
+        Runner::count(self)
+    }
+
+    fn attempt(
+        &self,
+        worker: usize,
+        candidate: &EngineScenario,
+        seed: u64,
+        target: Option<&Fingerprint>,
+    ) -> engine::Attempt {
+        Adapter(self).attempt(worker, candidate, seed, target)
+    }
+}
+
 /// A released runner, as the engine calls it.
 #[derive(Clone, Copy)]
 pub(in crate::compat) struct Adapter<'a>(pub(in crate::compat) &'a dyn Runner);

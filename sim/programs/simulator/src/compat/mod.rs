@@ -15,6 +15,7 @@ mod plan_type;
 pub(crate) mod program;
 pub(crate) mod run;
 mod settings;
+pub mod verification;
 
 /// The plan of a run: its ensemble, clients and faults.
 ///

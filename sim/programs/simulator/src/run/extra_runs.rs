@@ -4,6 +4,7 @@
 use std::any::Any;
 use std::collections::VecDeque;
 use std::fmt::Debug;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -31,6 +32,10 @@ pub struct ExtraRuns {
     /// supervisor restarts its timer.
     pub on_progress: Option<Listener>,
 }
+
+// Released types contain the cache. A panic leaves a result unset, and the listener has no state here.
+impl UnwindSafe for ExtraRuns {}
+impl RefUnwindSafe for ExtraRuns {}
 
 impl Debug for ExtraRuns {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

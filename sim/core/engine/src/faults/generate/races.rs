@@ -10,7 +10,7 @@
 use super::generator::{
     Generator, crash_action, move_action, note_pattern, on_event, reset_action, send_pattern,
 };
-use super::templates::isolate_slow_leader;
+use super::multi_step::isolate_slow_leader;
 use crate::spec::{Action, EventPattern, Target, Unsynced};
 
 /// Stalls a learner's forwarded requests on their way to the leader. The clients then move to

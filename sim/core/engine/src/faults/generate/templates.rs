@@ -548,20 +548,6 @@ fn move_around_stall(g: &mut Generator<'_>) {
 /// Isolates a leader whose clock is slow, so that it still leads after the others elect a new one.
 fn slow_leader(g: &mut Generator<'_>) {
     if g.servers() >= 3 {
-        isolate_slow_leader(g, (100_000, 200_000), 150);
+        multi_step::isolate_slow_leader(g, (100_000, 200_000), 150);
     }
-}
-
-/// Slows the leader's clock by a rate from the range `ppm`, and isolates it for `percent` of a time
-/// that exceeds `syncLimit`. Returns the time of the first step, in microseconds.
-pub(super) fn isolate_slow_leader(g: &mut Generator<'_>, ppm: (u64, u64), percent: u64) -> u64 {
-    let drift = Action::ClockDrift {
-        target: Target::Leader,
-        ppm: -(g.stream.range(ppm) as i32),
-    };
-    let cut = g.beyond_sync_limit() * percent / 100;
-    let at = g.inject(drift, Some(cut + g.tick_us()));
-    let delay_us = g.duration_from_milliticks(50, 500);
-    g.add_delayed_step(at, "cut", delay_us, isolation(Target::Leader), Some(cut));
-    at
 }
