@@ -96,7 +96,9 @@ def test_a_search_fails_if_no_host_reaches_the_test(tmp_path):
 def test_several_failures(front_end):
     outcome, output = run(front_end, "Fails", {"SEEDS": "42..53"})
     seeds = re.findall(r"seed (\d+)", output)
-    assert (outcome, seeds[0]) == ("failed", "42"), output
+    # A campaign prints its failures in the order in which its workers find them.
+    first = min(seeds) if isinstance(front_end, Campaign) else seeds[0]
+    assert (outcome, first) == ("failed", "42"), output
     if front_end.keeps_going:
         assert "exit code 3" in output and "exit code 4" in output, output
     else:

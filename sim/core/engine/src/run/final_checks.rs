@@ -147,10 +147,18 @@ impl FinalChecks {
         // An `[[accept]]` entry may cover the first overlap, but not a later one.
         if !simulator.clients.accept_external() {
             findings = Vec::from_iter(Finding::decisive(&findings).cloned());
-        } else if findings.iter().any(|found| found.check.kind == OneHolder) {
+        } else if let Some(reported) = findings.iter().find(|found| found.check.kind == OneHolder) {
             let mut overlaps = all_overlaps(simulator.recorder.history(), &options.unaware);
+            // The check examines one overlap of each claim, so it can miss the earliest.
+            let hosts = reported.diagnosis.cause.presentation().hosts;
+            let known = overlaps.iter().position(|(at, found)| {
+                at.as_ms() == reported.at.as_ms() && found.cause.presentation().hosts == hosts
+            });
+            if let Some(known) = known {
+                overlaps.remove(known);
+            }
             overlaps.compact_sort_by_key(|(at, _)| *at);
-            for (at, found) in overlaps.into_iter().skip(1) {
+            for (at, found) in overlaps {
                 findings.push(Finding::new(OneHolder, Class::Safety, at, found));
             }
         }

@@ -3,8 +3,7 @@
 //! each burst. A *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
 use super::generator::{
-    Generator, crash_action, disk_pattern, isolation, move_action, note_pattern, random_client,
-    reset_action,
+    Generator, crash_action, disk_pattern, move_action, note_pattern, random_client, reset_action,
 };
 use super::{clients, events, multi_step, races};
 use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
