@@ -380,6 +380,7 @@ impl Setup {
 }
 
 /// The parts of a [`Setup`] from which the `zabsim` crate builds a test of unmodified programs.
+#[doc(hidden)]
 pub trait SetupInternals {
     /// Returns the settings of the ensemble and the run, and the scripted faults.
     fn plan(&self) -> &Plan;
@@ -404,6 +405,7 @@ pub trait SetupInternals {
     }
 }
 
+#[doc(hidden)]
 impl SetupInternals for Setup {
     fn plan(&self) -> &Plan {
         &self.plan

@@ -190,21 +190,27 @@ impl Observation {
     pub(super) fn hidden_suspicion(&self, properties: &[InferredProperty]) -> Option<Suspicion> {
         let faults = union(self.faults.clone());
         let mut hidden = Vec::new();
+        let has_start = |from, until| self.starts.iter().any(|at| (from..=until).contains(at));
         let can_fail = |it: &&InferredProperty| {
             it.level == HintLevel::Error && it.signal != Signal::Completion
         };
         for property in properties.iter().filter(can_fail) {
-            let tolerance_us = tolerance_us(property.gap_us);
+            // Copies that wait for each other need a whole round before all have worked again.
+            let round_us = if property.is_by_copy() {
+                property.spread_us
+            } else {
+                0
+            };
+            let tolerance_us = tolerance_us(property.gap_us) + round_us;
             let mut lost = self.origin;
             for (restored, until) in self.periods_of(property) {
                 let hides = |next: &Time| {
                     let quiet_us = next.since(lost) - covered_us(&faults, (lost, *next));
                     next.since(lost) >= self.expiry_us + property.gap_us
                         && quiet_us >= RECONNECT_US.max(tolerance_us)
-                        && self
-                            .starts
-                            .iter()
-                            .any(|it| (next..=&restored).contains(&it))
+                        && has_start(*next, restored)
+                        // A fault that interrupts a recovery does not repair anything.
+                        && !has_start(Time(next.0.saturating_sub(RECONNECT_US)), *next)
                 };
                 let later = faults.iter().map(|it| it.0);
                 let next = later.filter(|it| lost < *it && *it < restored).rfind(hides);
