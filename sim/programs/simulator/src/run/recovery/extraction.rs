@@ -98,7 +98,7 @@ impl Observation {
         }
         for (id, session) in &activity.sessions {
             let (host, periods) = (session.host, connections.entry(*id).or_default());
-            self.starts.extend(periods.first().map(|it| it.0));
+            (self.starts).extend(periods.first().map(|period| (period.0, host)));
             for period in periods {
                 let subject = (Signal::Session, self.hosts[host].program.clone());
                 self.add(subject, (host, host), *period);
@@ -119,7 +119,7 @@ impl Observation {
         {
             match event {
                 ProgramEvent::Starts(_) => {
-                    self.starts.push(at);
+                    self.starts.push((at, host));
                     lifetimes.entry(host).or_insert((at, self.end));
                 }
                 ProgramEvent::Ends(end) => {

@@ -27,8 +27,8 @@ pub(super) struct Observation {
     pub(super) subjects: Subjects,
     /// The periods in which faults were active.
     pub(super) faults: Vec<Period>,
-    /// The times at which a program started or opened a session.
-    pub(super) starts: Vec<Time>,
+    /// The times at which a program started or opened a session, each with its host.
+    pub(super) starts: Vec<(Time, usize)>,
     /// The longest time that an abandoned session takes to expire, in microseconds.
     pub(super) expiry_us: u64,
     /// The time at which the faults began.

@@ -5,6 +5,7 @@ use super::series::{Period, Series, covered_us, union};
 use super::steady_state::{JITTER_US, tolerance_us};
 use super::threads::ThreadGroup;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Loss, Omission, Signal};
 use zabsim_types::Time;
 
@@ -190,7 +191,6 @@ impl Observation {
     pub(super) fn hidden_suspicion(&self, properties: &[InferredProperty]) -> Option<Suspicion> {
         let faults = union(self.faults.clone());
         let mut hidden = Vec::new();
-        let has_start = |from, until| self.starts.iter().any(|at| (from..=until).contains(at));
         let can_fail = |it: &&InferredProperty| {
             it.level == HintLevel::Error && it.signal != Signal::Completion
         };
@@ -208,9 +208,7 @@ impl Observation {
                     let quiet_us = next.since(lost) - covered_us(&faults, (lost, *next));
                     next.since(lost) >= self.expiry_us + property.gap_us
                         && quiet_us >= RECONNECT_US.max(tolerance_us)
-                        && has_start(*next, restored)
-                        // A fault that interrupts a recovery does not repair anything.
-                        && !has_start(Time(next.0.saturating_sub(RECONNECT_US)), *next)
+                        && self.may_have_repaired(property, *next, restored)
                 };
                 let later = faults.iter().map(|it| it.0);
                 let next = later.filter(|it| lost < *it && *it < restored).rfind(hides);
@@ -225,6 +223,24 @@ impl Observation {
             skips_faults: true,
             ..Suspicion::new(properties, Time(next.0 - 1))?
         })
+    }
+
+    /// Whether the fault at the time `fault` may have restored `property` at the time `restored`, by
+    /// restarting a host that had stopped showing it or by replacing that host's session.
+    fn may_have_repaired(&self, property: &InferredProperty, fault: Time, restored: Time) -> bool {
+        let before = |us: u64| (Time(fault.0.saturating_sub(us)), fault);
+        let starts = |(from, until): Period| {
+            let starts = self.starts.iter();
+            starts.filter_map(move |(at, host)| (from..=until).contains(at).then_some(*host))
+        };
+        let working = match property.is_by_copy() {
+            true => (self.series_of(property).within(before(property.spread_us))).hosts(),
+            false => BTreeSet::new(),
+        };
+        // A fault that interrupts a recovery repairs nothing.
+        let recovering = BTreeSet::from_iter(starts(before(RECONNECT_US)));
+        starts((fault, restored))
+            .any(|host| !working.contains(&host) && !recovering.contains(&host))
     }
 
     /// Returns the suspected properties that have not held since the time of the suspicion.
