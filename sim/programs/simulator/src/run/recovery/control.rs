@@ -6,7 +6,7 @@
 use super::execution::{Executor, Schedule};
 use super::observation::Observation;
 use super::shared_controls::SharedControls;
-use super::steady_state::{SteadyState, infer};
+use super::steady_state::{ControlResult, SteadyState, infer};
 use crate::evaluation::check::Requirements;
 use crate::evaluation::{apply, checks};
 use crate::hosts::Preloads;
@@ -23,9 +23,6 @@ const SEEDS: [u64; 2] = [1, 5];
 
 /// The length of a control run before its recovery period, in microseconds.
 const DURATION_US: u64 = 60_000_000;
-
-/// What a control run has shown, or the reason why it has not passed.
-pub(super) type ControlResult = Result<SteadyState, String>;
 
 /// A control run that may not have been executed yet.
 pub(super) struct Control<'a> {

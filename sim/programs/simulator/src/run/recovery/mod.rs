@@ -18,6 +18,7 @@ mod control;
 mod excuses;
 mod execution;
 mod extraction;
+mod final_threads;
 mod observation;
 mod rare_work;
 mod requirements;

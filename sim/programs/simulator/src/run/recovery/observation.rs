@@ -1,9 +1,8 @@
 //! The signals that a run has shown. A *host* is one copy of a program.
 
-use super::rare_work::Attempt;
+use super::final_threads::Threads;
 use super::series::{Period, Series, Sighting, intersection};
 use super::subjects::Subjects;
-use super::threads::Threads;
 use crate::evaluation::checks::recovery::ANY_REQUEST;
 use crate::evaluation::index::Host;
 use crate::evaluation::index::activity::Activity;
@@ -46,6 +45,14 @@ pub(super) struct Observation {
     pub(super) has_clock_jump: bool,
     /// Whether an operator has deleted nodes, which the programs may be unable to create again.
     pub(super) has_lost_nodes: bool,
+}
+
+/// A host's latest request with one subject.
+#[derive(Default)]
+pub(super) struct Attempt {
+    pub(super) at: Time,
+    /// The number of consecutive requests up to this one that have missed their nodes.
+    pub(super) misses: u32,
 }
 
 /// The periods in which each session was connected.

@@ -5,21 +5,13 @@
 
 use super::comparison::Comparison;
 use super::control::Control;
-use super::observation::Observation;
+use super::observation::{Attempt, Observation};
 use super::steady_state::SteadyState;
 use super::suspicion::{Suspicion, patience_us};
 use super::threads::thread_property;
 use std::collections::BTreeSet;
 use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
-
-/// A host's latest request with one subject.
-#[derive(Default)]
-pub(super) struct Attempt {
-    at: Time,
-    /// The number of consecutive requests up to this one that have missed their nodes.
-    misses: u32,
-}
 
 impl Observation {
     pub(super) fn add_attempt(&mut self, subject: &str, host: usize, at: Time, has_missed: bool) {

@@ -3,7 +3,7 @@
 //! They share a file with one JSON line for each result. A worker that lacks a result locks the file
 //! until it has added that result. The file is only a cache, so a worker ignores its errors.
 
-use super::control::ControlResult;
+use super::steady_state::ControlResult;
 use crate::run::extra_runs::ExtraRuns;
 use std::fs::{File, TryLockError};
 use std::io::{Read, Write};

@@ -31,6 +31,9 @@ pub(super) struct SteadyState {
     pub(super) successes: BTreeSet<String>,
 }
 
+/// What a control run has shown, or the reason why it has not passed.
+pub(super) type ControlResult = Result<SteadyState, String>;
+
 /// Returns how long a signal may be absent if its longest fault-free gap is `gap_us`.
 pub(super) fn tolerance_us(gap_us: u64) -> u64 {
     2 * gap_us + JITTER_US

@@ -6,9 +6,8 @@
 //! and pools may replace them.
 
 use super::observation::Observation;
-use crate::hosts::{GoStacks, Thread};
+use crate::hosts::Thread;
 use serde::{Deserialize, Serialize};
-use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_engine::internal::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
 use zabsim_engine::internal::spec::lines::plain_line;
@@ -30,21 +29,6 @@ const HANDOVER_US: u64 = 1_000_000;
 
 /// The number of bytes of a thread's name that Linux keeps.
 const NAME_BYTES: usize = 15;
-
-/// The threads at the end of a run.
-#[derive(Default)]
-pub(super) struct Threads {
-    /// The native threads of each host, or `None` if it is not running.
-    native: Vec<Option<Vec<Thread>>>,
-    /// The host and the kind of each thread of a running program that an exception has ended, and
-    /// that no later thread may have replaced.
-    failed: Vec<(usize, String)>,
-    /// The time of the latest uncaught exception of each running program, by its name.
-    pub(super) exceptions: BTreeMap<String, Time>,
-    /// Receives the stacks of the Go programs, if they were requested.
-    pub(super) go_receiver: Option<GoStacks>,
-    go_stacks: OnceCell<BTreeMap<usize, String>>,
-}
 
 /// The threads of one kind that last in a control run, in all copies of a program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -91,18 +75,6 @@ pub(super) fn thread_property(program: &str, kind: &str, count: usize) -> Inferr
         shares: Vec::new(),
         needs_node: false,
         until: None,
-    }
-}
-
-impl Threads {
-    fn go_stacks(&self) -> &BTreeMap<usize, String> {
-        let received = || {
-            self.go_receiver
-                .iter()
-                .flat_map(GoStacks::try_iter)
-                .collect()
-        };
-        self.go_stacks.get_or_init(received)
     }
 }
 
