@@ -54,6 +54,7 @@ pub use crate::checkpoints::Checkpoints;
 pub use crate::evaluation::checks::properties::{PropertyCheck, property_checks};
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use crate::hosts::directory::{remove_abandoned_run_directories, remove_own_run_directories};
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use crate::hosts::zookeeper::find_servers;
 pub use crate::run::catalog::checks;
 pub use crate::run::commands::{ResolvedCommand, ResolvedCommands, pin_commands, resolve_commands};

@@ -4,6 +4,7 @@
 pub use crate::hosts::launch::image_cache::{check_images, image_id, opened_images};
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
 pub use without_processes::*;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use zabsim_programs::internal::machine_problem::{
     report as report_problem, take as take_problem,
 };
