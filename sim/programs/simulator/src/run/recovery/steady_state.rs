@@ -22,7 +22,7 @@ pub(super) const JITTER_US: u64 = 2_000_000;
 /// The most properties of one signal. Those with the shortest gaps are kept.
 const PROPERTIES_MAX: usize = 32;
 
-/// What a fault-free run has shown.
+/// The properties, threads and successful requests of a fault-free run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct SteadyState {
     pub(super) properties: Vec<InferredProperty>,
@@ -31,7 +31,7 @@ pub(super) struct SteadyState {
     pub(super) successes: BTreeSet<String>,
 }
 
-/// What a control run has shown, or the reason why it has not passed.
+/// The steady state of a control run, or the reason why that run has not passed.
 pub(super) type ControlResult = Result<SteadyState, String>;
 
 /// Returns how long a signal may be absent if its longest fault-free gap is `gap_us`.
