@@ -107,7 +107,17 @@ pub struct CopyShare {
     /// The mean time between two of its requests or lines, in microseconds.
     pub interval_us: u64,
     /// The kinds of claims and ephemeral nodes of which it has none or all.
-    pub exceptional_roles: BTreeSet<String>,
+    pub exceptional_roles: BTreeSet<ExceptionalRole>,
+}
+
+/// An uneven part of one kind of claims or ephemeral nodes, which the value names.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ExceptionalRole {
+    /// The copy has none, although there are enough for all copies.
+    NoneOf(String),
+    /// The copy has all of several.
+    AllOf(String),
 }
 
 impl InferredProperty {

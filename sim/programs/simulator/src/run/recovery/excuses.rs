@@ -4,7 +4,7 @@ use super::observation::Observation;
 use super::suspicion::{Suspicion, WARNING_PATIENCE_US};
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
-use zabsim_engine::internal::spec::{InferredProperty, Omission, Signal};
+use zabsim_engine::internal::spec::{ExceptionalRole, InferredProperty, Omission, Signal};
 
 /// The share of an idle copy's work that the others must have added to theirs, in percent. It is
 /// low, because a copy with more work may be slower.
@@ -13,20 +13,22 @@ const TAKEOVER_PERCENT: u64 = 25;
 impl Observation {
     /// Whether the work of some copies has stopped only because it has moved to others.
     pub(super) fn has_moved(&self, property: &InferredProperty) -> bool {
+        if property.signal != Signal::Thread && !property.is_by_copy() {
+            return false;
+        }
+        let series = self.series_of(property);
         let copies = Vec::from_iter(self.copies_of(&property.programs));
         let shares = BTreeMap::from_iter(copies.iter().copied().zip(&property.shares));
         let has_other_role = |host: &usize| {
             let usual = shares.get(host).map(|share| &share.exceptional_roles);
             !(self.exceptional_roles(*host)).is_subset(usual.unwrap_or(&BTreeSet::new()))
         };
-        let have_other_roles = || self.culprits(property).iter().all(has_other_role);
+        let have_other_roles = || self.culprits(property, &series).iter().all(has_other_role);
         if property.signal == Signal::Thread {
             return have_other_roles();
-        } else if !property.is_by_copy() {
-            return false;
         }
         let start = self.healed.plus(self.end.since(self.healed) / 3);
-        let recent = self.series_of(property).within((start, self.end));
+        let recent = series.within((start, self.end));
         let busy = recent.hosts();
         if busy.is_empty() || busy.len() >= copies.len() {
             return false;
@@ -46,7 +48,7 @@ impl Observation {
 
     /// Returns the kinds of roles of which `host` has none although there are enough for all copies,
     /// or has all of several. All claims are one kind, and so are the ephemeral children of a node.
-    pub(super) fn exceptional_roles(&self, host: usize) -> BTreeSet<String> {
+    pub(super) fn exceptional_roles(&self, host: usize) -> BTreeSet<ExceptionalRole> {
         let program = &self.hosts[host].program;
         let mut kinds = BTreeMap::<&str, BTreeMap<usize, bool>>::new();
         for ((signal, subject), series) in &self.series {
@@ -73,8 +75,8 @@ impl Observation {
         let exceptions = kinds.into_iter().filter_map(|(kind, roles)| {
             match roles.values().filter(|is_own| **is_own).count() {
                 _ if copies == 1 => None,
-                0 if roles.len() >= copies => Some(format!("none of {kind}")),
-                own if own == roles.len() && own > 1 => Some(format!("all of {kind}")),
+                0 if roles.len() >= copies => Some(ExceptionalRole::NoneOf(kind.into())),
+                own if own == roles.len() && own > 1 => Some(ExceptionalRole::AllOf(kind.into())),
                 _ => None,
             }
         });

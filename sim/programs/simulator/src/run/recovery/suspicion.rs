@@ -1,7 +1,7 @@
 //! Compares a run with the inferred properties, and finds those that may be lost for good.
 
 use super::observation::Observation;
-use super::series::{Period, Series, covered_us, union};
+use super::series::{Period, Series, Sighting, covered_us, union};
 use super::steady_state::{JITTER_US, tolerance_us};
 use super::threads::ThreadGroup;
 use std::cmp::Reverse;
@@ -131,21 +131,24 @@ impl Suspicion {
 impl Observation {
     /// Returns the sightings that count for `property`.
     pub(super) fn series_of(&self, property: &InferredProperty) -> Series {
-        let key = (property.signal, property.subject.clone());
-        let mut series = self.series.get(&key).cloned().unwrap_or_default();
-        if property.needs_node {
-            series = series.without_misses();
+        let all = self
+            .series
+            .get(&(property.signal, property.subject.clone()));
+        let counts = |sighting: &&Sighting| {
+            let program = &self.hosts[sighting.host].program;
+            !(property.needs_node && sighting.has_missed)
+                // The end of finite work can release a standby, which shows no recovery.
+                && (property.until).is_none_or(|end| sighting.period.0.plus(JITTER_US) < end)
+                && (!property.is_by_copy() || property.programs.contains(program))
+        };
+        let sightings = all.into_iter().flat_map(|series| &series.sightings);
+        let series = Series {
+            sightings: sightings.filter(counts).copied().collect(),
+        };
+        match property.is_by_copy() {
+            true => series.by_host(),
+            false => series,
         }
-        // The end of finite work can release a standby, which shows no recovery.
-        if let Some(end) = property.until {
-            (series.sightings).retain(|sighting| sighting.period.0.plus(JITTER_US) < end);
-        }
-        if property.is_by_copy() {
-            let is_copy = |host: usize| property.programs.contains(&self.hosts[host].program);
-            series.sightings.retain(|sighting| is_copy(sighting.host));
-            series = series.by_host();
-        }
-        series
     }
 
     /// Whether `property` was observed to hold after the time `at`, or its work has moved.
@@ -247,7 +250,9 @@ impl Observation {
     pub(super) fn losses(&self, suspicion: &Suspicion) -> Vec<Loss> {
         let faults = union(self.faults.clone());
         let losses = suspicion.properties.iter().filter_map(|property| {
-            let since = self.periods_of(property).last().map(|it| it.1);
+            let series = self.series_of(property);
+            let periods = series.at_least(property.count, property.spread_us);
+            let since = periods.last().map(|period| period.1);
             // A program meets its bug when it reconnects, so the faults at the deadline must be
             // over. That includes each one that begins before the program has had time to recover.
             let deadline = since.map_or(self.healed, |_| self.deadline(property, since));
@@ -268,26 +273,26 @@ impl Observation {
                 due: due.min(self.end),
                 property: property.clone(),
                 since: since.map(|it| Time(it.0.saturating_sub(property.spread_us))),
-                hosts: (self.culprits(property).iter())
+                hosts: (self.culprits(property, &series).iter())
                     .map(|host| self.hosts[*host].name.clone())
                     .collect(),
-                remaining: (self.series_of(property)).count_at(self.end, property.spread_us),
+                remaining: series.count_at(self.end, property.spread_us),
                 waited_us: self.end.since(self.healed),
             })
         });
         losses.collect()
     }
 
-    /// Returns the hosts that have stopped showing a signal, the latest first. Those that never
-    /// showed it come last.
-    pub(super) fn culprits(&self, property: &InferredProperty) -> Vec<usize> {
+    /// Returns the hosts that have stopped showing `property`, whose sightings are `series`. The
+    /// latest to stop is first, and those that never showed it are last.
+    pub(super) fn culprits(&self, property: &InferredProperty, series: &Series) -> Vec<usize> {
         let mut hosts = Vec::from_iter(self.copies_of(&property.programs));
         if property.signal == Signal::Thread {
             hosts.retain(|host| self.has_failed_thread(*host));
             return hosts;
         }
         let mut last = vec![None; self.hosts.len()];
-        for sighting in &self.series_of(property).sightings {
+        for sighting in &series.sightings {
             last[sighting.host] = last[sighting.host].max(Some(sighting.period.1));
         }
         let recent_us =

@@ -9,6 +9,7 @@ use super::observation::Observation;
 use crate::hosts::Thread;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
 use zabsim_engine::internal::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
 use zabsim_engine::internal::spec::lines::plain_line;
 use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
@@ -133,13 +134,9 @@ impl Observation {
         self.threads.native = native;
     }
 
-    fn copies(&self, program: &str) -> impl Iterator<Item = usize> {
-        (0..self.hosts.len()).filter(move |host| self.hosts[*host].program == program)
-    }
-
     /// Returns the native threads of `program`, or `None` unless all its copies are running.
-    fn threads_of(&self, program: &str) -> Option<Vec<&Thread>> {
-        let copies = self.copies(program);
+    fn threads_of(&self, program: &String) -> Option<Vec<&Thread>> {
+        let copies = self.copies_of(slice::from_ref(program));
         let lists = copies.map(|host| self.threads.native.get(host)?.as_ref());
         Some(
             lists
@@ -151,9 +148,9 @@ impl Observation {
     }
 
     /// Like [`Self::threads_of`], for goroutines.
-    fn goroutines_of(&self, program: &str) -> Option<Vec<Goroutine<'_>>> {
+    fn goroutines_of(&self, program: &String) -> Option<Vec<Goroutine<'_>>> {
         let stacks = self
-            .copies(program)
+            .copies_of(slice::from_ref(program))
             .map(|host| self.threads.go_stacks().get(&host));
         let stacks = stacks.collect::<Option<Vec<_>>>()?.into_iter();
         Some(stacks.flat_map(|text| goroutines(text)).collect())
