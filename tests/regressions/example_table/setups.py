@@ -111,6 +111,15 @@ def recovery_c(part: str, name: str) -> None:
             "-o", BUILT / "recovery" / name, f"tests/recovery/{part}/{name}.c", "-lzookeeper_mt")
 
 
+def causes() -> None:
+    build_go("tests/causes", f"{BUILT}/causes/", "-trimpath", "./...")
+    for part in ("logged-tuning", "logged-held-out"):
+        build_jar(f"causes/{part}.jar", f"tests/causes/{part}")
+        for source in sorted(ROOT.glob(f"tests/causes/{part}/*.c")):
+            execute("cc", "-O1", "-g", "-Wall", "-Wextra", "-Werror", "-DTHREADED", "-pthread",
+                    "-o", BUILT / "causes" / source.stem, source, "-lzookeeper_mt")
+
+
 def classic_races(language: str) -> None:
     sources, out = ROOT / "tests/races/classic", RACES / "classic" / language
     out.mkdir(parents=True, exist_ok=True)
@@ -152,7 +161,7 @@ SETUPS: dict[str, Callable[..., None]] = {
     "sdk": sdk,
     "applications": applications,
     "recovery-go": partial(build_go, "tests/recovery", f"{BUILT}/recovery/", "-trimpath", "./..."),
-    "causes": partial(build_go, "tests/causes", f"{BUILT}/causes/", "-trimpath", "./..."),
+    "causes": causes,
     "recovery-java": recovery_java,
     "recovery-c": recovery_c,
     "classic-races": classic_races,
