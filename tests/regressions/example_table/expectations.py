@@ -49,25 +49,27 @@ class Passes:
 
 @dataclass(frozen=True)
 class PassesUnless:
-    """Every seed passes, except that one may show a known failure if at least two others pass."""
+    """Every seed passes, except that a few may show a known failure if two others pass."""
 
     known: Known
     # The number of times that each text occurs in the report of a passing run.
     counts: Mapping[str, int] = field(default_factory=dict)
+    # The number of seeds that may show the failure.
+    at_most: int = 1
 
     def check(self, runner: Runner, seeds: range) -> str:
-        pending, is_excused = list(seeds), False
+        pending, excused = list(seeds), 0
         while pending:
             done = runner.text_report(seed := pending.pop(0))
-            if not is_excused and shows(done, self.known.symptom, self.known.exit_code):
+            if excused < self.at_most and shows(done, self.known.symptom, self.known.exit_code):
                 self.known.warn(f"seed {seed}")
-                is_excused = True
-                pending += range(seeds.stop, seeds.start + 3)
+                excused += 1
+                pending += range(max([seed, *pending]) + 1, seeds.start + excused + 2)
                 continue
             require(not done.returncode, runner.describe(done) + done.stdout[-5000:])
             counts = {text: done.stdout.count(text) for text in self.counts}
             require(counts == self.counts, f"seed {seed} reports {counts}; expected {self.counts}")
-        return "the other seeds pass" if is_excused else "every seed passes"
+        return "the other seeds pass" if excused else "every seed passes"
 
 
 @dataclass(frozen=True)

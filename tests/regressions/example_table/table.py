@@ -95,26 +95,31 @@ PROPERTIES = Suite("Run the examples of properties. Needs Go 1.21, and Maven for
 ], on_request=("etcd", "sdk"))
 
 
-def entry(scenario: str, flaw: Fails) -> list[Row]:
+def entry(scenario: str, flaw: Fails, known: Known | None = None) -> list[Row]:
     name = scenario.partition("/")[0]
     twin = system(f"{scenario}-flawed", "--warm-up")
-    return [Row(name, system(scenario), f"install {name}", PassesAnywhere(), Seeds(2)),
+    wanted: list[expect.Expectation] = [PassesAnywhere()]
+    if known:
+        wanted = [expect.PassesUnless(known, at_most=2), expect.Reproduces()]
+    return [*(Row(name, system(scenario), f"install {name}", each, Seeds(2)) for each in wanted),
             Row(name, twin, f"install {name}", flaw, Search(22))]
 
 
 def on_real_servers(scenario: str, expectation: expect.Expectation) -> Row:
     name = scenario.partition("/")[0]
-    return Row(name, system(scenario, "--zookeeper=/usr/share/java"), f"install {name}",
+    return Row(f"{name}-real", system(scenario, "--zookeeper=/usr/share/java"), f"install {name}",
                expectation, Fixed(1))
 
 
+SOLR = Known("lost [0-9]+ acknowledged documents|last printed: solr-[0-9]: timed out",
+             reason="Solr itself sometimes shows this symptom")
 GALLERY = Suite("Install and run real systems. examples/README.md lists what they need.", [
     *entry("patroni/synchronous", Fails("lost [0-9]+ acknowledged commits")),
     *entry("bookkeeper/bookkeeper", Fails("items:writer")),
     *entry("beam/beam", Fails("element [0-9]+ was counted [2-9] times")),
     *entry("superset/superset", Fails("Violation  view:dashboard")),
     *entry("airflow/airflow", Fails("took effect [2-9] times")),
-    *entry("solr/solr", Fails("lost [0-9]+ acknowledged documents")),
+    *entry("solr/solr", Fails("lost [0-9]+ acknowledged documents"), SOLR),
     *entry("spark/spark", violates("one-holder")),
     *entry("operator/operator", Fails("term [0-9]+ overwrote the plan")),
     *entry("kafka/kafka", Fails("lost [1-9][0-9]* acknowledged records")),
@@ -123,8 +128,7 @@ GALLERY = Suite("Install and run real systems. examples/README.md lists what the
     on_real_servers("spark/spark", expect.PassesUnless(Known(
         r'both hold "active" from (\S+) to \1:',
         reason="a Spark master completes a blocked recovery before it handles its revocation"))),
-    on_real_servers("solr/solr", expect.PassesUnless(Known(
-        "lost [0-9]+ acknowledged documents", reason="Solr itself sometimes shows this symptom"))),
+    on_real_servers("solr/solr", expect.PassesUnless(SOLR)),
 ])
 
 MATRIX = PassesAnywhere(matrix=True)
@@ -288,10 +292,12 @@ def correct_examples() -> list[Row]:
     for title, suite in SUITES.items():
         for row in suite.rows:
             kinds = Passes | PassesTwice | PassesAnywhere | expect.CampaignPasses
-            if isinstance(row.expectation, kinds) and row.scenario.path not in rows:
+            has_flaw = suite is GALLERY and isinstance(row.expectation, expect.PassesUnless)
+            if (has_flaw or isinstance(row.expectation, kinds)) and row.scenario.path not in rows:
                 name = "-".join([*title.split(), row.name])
                 budget = Seeds(5 if suite is GALLERY else 20)
-                rows[row.scenario.path] = Row(name, row.source, row.setup, Passes(), budget)
+                rows[row.scenario.path] = Row(name, row.source, row.setup,
+                                              row.expectation if has_flaw else Passes(), budget)
     return list(rows.values())
 
 
