@@ -1,33 +1,32 @@
 //! Renders a campaign's summary as text. The submodules render it as HTML and JUnit XML.
 
-mod charts;
-mod fault_coverage;
-mod insights;
-mod junit;
-mod page;
-mod properties;
-
-pub use junit::junit;
-pub use page::{CampaignPage, campaign_page, campaign_page_with};
-
-use crate::numbers::{counted, grouped};
-use crate::reproduce::{seed, typed};
-use crate::text::wrapped_list;
-use crate::violation::format_message;
-use crate::visible;
-use std::fmt::Write;
-use zabsim_types::campaign::{Failure, Summary};
-use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Insights};
-use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
-use zabsim_types::visible::shown;
-
 /// Appends a formatted line to a string.
 macro_rules! line {
     ($out:expr, $($text:tt)*) => {
         writeln!($out, $($text)*).expect("writing to a string cannot fail")
     };
 }
+
+mod charts;
+mod failures;
+mod fault_coverage;
+mod insights;
+mod junit;
+mod page;
+mod promises;
+mod properties;
+
+pub use junit::junit;
+pub use page::{CampaignPage, campaign_page, campaign_page_with};
+
+use crate::numbers::{counted, grouped};
+use crate::reproduce::seed;
+use crate::text::wrapped_list;
+use std::fmt::Write;
+use zabsim_types::campaign::Summary;
+use zabsim_types::internal::insights::Insights;
+use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
+use zabsim_types::visible::shown;
 
 /// Renders the summary as text, with terminal escapes and CI runner commands neutralized.
 pub fn render_campaign(summary: &Summary) -> String {
@@ -37,11 +36,43 @@ pub fn render_campaign(summary: &Summary) -> String {
 /// Like [`render_campaign`], and summarizes `insights`.
 pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
     let mut out = format!("Result     {}\n", result(summary, insights));
+    failures::render(summary, insights, None, &mut out);
     out += &properties::text(insights);
-    render_failures(summary, insights, &mut out);
     line!(out, "");
     render_totals(summary, insights, &mut out);
     shown(&out)
+}
+
+/// Renders the result, the failures and a few lines about the runs. `dir` is the campaign's directory
+/// as a word for a shell, if it has one.
+pub fn render_campaign_briefly(
+    summary: &Summary,
+    insights: &Insights,
+    dir: Option<&str>,
+) -> String {
+    let mut out = format!("Result     {}\n", result(summary, insights));
+    if !summary.failures.is_empty() {
+        failures::render(summary, insights, dir, &mut out);
+        line!(out, "");
+    }
+    out += &properties::brief_text(insights);
+    line!(out, "Effort     {}", describe_runs(summary));
+    if let Some(reason) = &summary.cut_short {
+        line!(out, "Incomplete: {reason}");
+    }
+    (insights.coverage.summary().iter()).for_each(|text| line!(out, "Coverage   {text}"));
+    shown(&out)
+}
+
+/// States the number of runs, their rate and their virtual time.
+fn describe_runs(summary: &Summary) -> String {
+    let (rate, unit) = run_rate(summary);
+    format!(
+        "{} in {}: {rate:.1} per {unit}, {} of virtual time",
+        counted(summary.runs, "run"),
+        format_duration_ms(summary.wall_ms),
+        format_duration_ms(summary.virtual_ms)
+    )
 }
 
 /// States the outcome of a campaign in a few words.
@@ -87,14 +118,7 @@ fn run_rate(summary: &Summary) -> (f64, &'static str) {
 
 /// Appends the numbers of runs, their downtime and their coverage.
 fn render_totals(summary: &Summary, insights: &Insights, out: &mut String) {
-    let (rate, unit) = run_rate(summary);
-    line!(
-        out,
-        "{} in {}: {rate:.1} per {unit}, {} of virtual time",
-        counted(summary.runs, "run"),
-        format_duration_ms(summary.wall_ms),
-        format_duration_ms(summary.virtual_ms)
-    );
+    line!(out, "{}", describe_runs(summary));
     if let Some(reason) = &summary.cut_short {
         line!(out, "Incomplete: {reason}");
     }
@@ -165,141 +189,6 @@ fn render_totals(summary: &Summary, insights: &Insights, out: &mut String) {
     line!(out, "Commit     zabsim {}", summary.commit);
 }
 
-fn render_failures(summary: &Summary, insights: &Insights, out: &mut String) {
-    match summary.failures.len() {
-        0 => line!(out, "\nNo failures."),
-        1 => line!(out, "\nOne failure:"),
-        n => line!(out, "\n{n} distinct failures:"),
-    }
-    if let Some(new) = summary
-        .new_failures
-        .as_ref()
-        .filter(|_| !summary.failures.is_empty())
-    {
-        match new.len() {
-            0 => line!(out, "None of them is new."),
-            all if all == summary.failures.len() => line!(out, "New since the earlier campaigns."),
-            some => line!(out, "New since the earlier campaigns: {some}, marked NEW."),
-        }
-    }
-    for (index, failure) in summary.failures.iter().enumerate() {
-        let new = summary.new_failures.as_ref();
-        // Mark a failure as new only if some others are not. If all are new, the heading of the
-        // list already says so.
-        let is_new = new.is_some_and(|new| {
-            new.len() < summary.failures.len() && new.contains(&failure.fingerprint)
-        });
-        render_failure(
-            index + 1,
-            is_new,
-            (failure, insights),
-            summary.commit.contains(','),
-            out,
-        );
-        for other in insights.unlisted_failures(summary, failure) {
-            line!(out, "   With      {}", visible(&other.message));
-            line!(out, "             {}", typed(&other.run.reproduce));
-        }
-    }
-}
-
-/// The note printed under a failure with a coarse fingerprint. Such a fingerprint comes from an
-/// older version of zabsim, and may group unrelated failures. See [`Failure::is_coarse`].
-const COARSE_NOTE: &str =
-    "Coarse fingerprint from an older version: these runs may have failed in different ways.";
-
-/// Appends one failure's description and the commands that reproduce it. The heading starts with
-/// `number`, followed by `NEW:` if `is_new` is set. If `shows_commits` is set, each command also
-/// shows its run's commit.
-fn render_failure(
-    number: usize,
-    is_new: bool,
-    (failure, insights): (&Failure, &Insights),
-    shows_commits: bool,
-    out: &mut String,
-) {
-    let (fingerprint, cause) = insights.cause_of(failure);
-    let new_marker = if is_new { "NEW: " } else { "" };
-    let runs = match failure.runs {
-        1 => "one run".to_string(),
-        n => format!("{} runs", grouped(n)),
-    };
-    let phase = phase_label(failure).map_or(String::new(), |it| format!("; {it}"));
-    line!(
-        out,
-        "\n{number}. {new_marker}{} ({}), in {runs}{phase}; fingerprint {fingerprint}",
-        failure.check,
-        failure.verdict
-    );
-    for text in failure.message.lines() {
-        line!(out, "   {}", format_message(text));
-    }
-    if failure.is_coarse() {
-        line!(out, "   {COARSE_NOTE}");
-    }
-    if let Some(cause) = cause {
-        let (text, id) = (visible(&describe_cause(cause)), &cause.fingerprint);
-        line!(out, "   Cause     {text}; fingerprint {id}");
-    }
-    for (index, run) in failure.seeds.iter().enumerate() {
-        let label = if index == 0 { "Reproduce" } else { "Also     " };
-        let commit_note = match shows_commits {
-            true => format!("   # at commit {}", run.commit),
-            false => String::new(),
-        };
-        line!(out, "   {label} {}{commit_note}", typed(&run.reproduce));
-    }
-    if let Some(minimal) = &failure.minimal {
-        let caveat = match failure.is_minimal {
-            true => "",
-            false => "; may not be minimal",
-        };
-        line!(
-            out,
-            "   Shrunk    {minimal}, in the campaign directory{caveat}"
-        );
-    }
-    if let Some(saved) = &failure.saved {
-        line!(out, "   Saved     {saved}, in the campaign directory");
-    }
-    if let Some(acceptance) = cause.and_then(|it| it.acceptance.as_ref()) {
-        line!(
-            out,
-            "   Accept    if this cause is harmless, add to the scenario:"
-        );
-        for text in acceptance.to_toml().lines() {
-            line!(out, "             {text}");
-        }
-    }
-}
-
-/// Describes the circumstance that the runs of a cause share, and how often passing runs had it.
-fn describe_cause(cause: &FailureCause) -> String {
-    match (&cause.circumstance, cause.evidence) {
-        (None, _) => "it needs no particular fault".into(),
-        (Some(text), CauseEvidence::Decisive) => text.clone(),
-        (
-            Some(text),
-            CauseEvidence::Statistics {
-                passed_with,
-                passed,
-            },
-        ) => {
-            format!(
-                "{text} (also in {} of {} passing runs)",
-                grouped(passed_with),
-                grouped(passed)
-            )
-        }
-        (Some(text), CauseEvidence::None) => format!("{text} (unconfirmed by passing runs)"),
-    }
-}
-
-/// Names the ensemble's phase at a failure, unless it is unknown or irrelevant.
-fn phase_label(failure: &Failure) -> Option<String> {
-    (failure.phase != EnsemblePhase::Unknown.word()).then(|| format!("phase: {}", failure.phase))
-}
-
 /// Formats the duration of a campaign, which can be days, rounded down to a whole unit.
 fn format_duration_ms(ms: u64) -> String {
     let s = ms / 1_000;
@@ -316,7 +205,7 @@ fn format_duration_ms(ms: u64) -> String {
 mod tests {
     use super::*;
     use std::collections::BTreeMap;
-    use zabsim_types::campaign::{CAMPAIGN_SCHEMA, FailedRun, ScenarioSummary, Spread};
+    use zabsim_types::campaign::{CAMPAIGN_SCHEMA, FailedRun, Failure, ScenarioSummary, Spread};
 
     /// Returns a campaign with one passing scenario and one failure in another scenario.
     pub(super) fn summary() -> Summary {

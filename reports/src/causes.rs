@@ -20,8 +20,7 @@ pub(crate) fn likely_cause(report: &RunReport, violation: &RunViolation) -> Opti
     let is_stuck = report.verdict() == Verdict::Stuck;
     let has_two_holders = violation.check.limits_holders();
     let facts = facts(report);
-    (report.circumstances.remedy.clone())
-        .or_else(|| deleted_other_clients_lock(&events))
+    deleted_other_clients_lock(&events)
         .or_else(|| crashed_while_holding(&events, &facts).filter(|_| is_stuck))
         .or_else(|| noticed_expiry_late(&events, &facts).filter(|_| has_two_holders))
 }

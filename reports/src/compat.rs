@@ -116,6 +116,7 @@ impl RunPage<'_> {
             promise: self.promise,
             writes: self.writes,
             minimal: self.minimal,
+            location: None,
         })
     }
 }

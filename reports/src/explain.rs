@@ -16,7 +16,6 @@ use crate::violation::{
 use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
-use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::facts::{Facts, writes_at};
 use zabsim_types::internal::run::{
     CheckKind, RunReport, RunViolation, TimelineEntry, Topic, Verdict,
@@ -129,10 +128,10 @@ pub fn explain_with_history(
     out
 }
 
-/// Appends the most telling circumstances of an application's violation, unless it has a known cause.
+/// Appends the most telling circumstances of an application's violation.
 fn describe_circumstances(report: &RunReport, out: &mut String) {
-    let Circumstances { texts, remedy, .. } = &report.circumstances;
-    if remedy.is_none() && !texts.is_empty() {
+    let texts = &report.circumstances.texts;
+    if !texts.is_empty() {
         let texts = texts[..texts.len().min(CIRCUMSTANCES_MAX)].join("; ");
         push_line(out, &visible(&format!("Circumstances: {texts}.")));
     }

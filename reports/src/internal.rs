@@ -1,7 +1,8 @@
 //! The interface for zabsim's other crates, with the engine's types. Any release can change it.
 
 pub use crate::campaign::{
-    CampaignPage, campaign_page, campaign_page_with, junit, render_campaign, render_campaign_with,
+    CampaignPage, campaign_page, campaign_page_with, junit, render_campaign,
+    render_campaign_briefly, render_campaign_with,
 };
 pub use crate::chrome::chrome_trace;
 pub use crate::detail::Detail;
@@ -13,6 +14,7 @@ pub use crate::files::{
 };
 pub use crate::history::{Bar, HistoryPage, Tone, history_page};
 pub use crate::lead_up::ClientHistory;
+pub use crate::location::describe_bug;
 pub use crate::page::{
     RunPage, partial_run_page, run_page, run_page_with_warnings, trim_to_window,
 };

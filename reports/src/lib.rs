@@ -38,6 +38,7 @@ pub mod internal;
 mod lead_up;
 mod leader_terms;
 
+mod location;
 mod numbers;
 mod page;
 mod reproduce;

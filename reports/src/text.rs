@@ -7,6 +7,7 @@ use crate::violation::{cause, failed_check_command, failed_process, sentence, ti
 use crate::{downtime, timeline, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
+use zabsim_types::internal::behavior::title;
 use zabsim_types::internal::run::{
     CheckKind, CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict,
     checks_holders,
@@ -205,6 +206,9 @@ fn check_summary(report: &RunReport, shows_hints: bool) -> String {
 /// Appends the verdict and its reasons, which precede the timeline.
 fn write_outcome(report: &RunReport, out: &mut String) {
     line!(out, "Verdict    {}", describe_verdict(report));
+    if let Some(behavior) = &report.behavior {
+        line!(out, "Bug        {}", title(behavior, None));
+    }
     match &report.violation {
         Some(violation) if report.verdict() == Verdict::Stuck => {
             if let Some(timed_out) = timed_out(report) {

@@ -51,7 +51,9 @@ def test_the_flaw_is_found_replayed_adopted_and_verified(examples, name):
     (seed,) = re.findall(r"reproduce with: ZABSIM_SEED=(\d+)", output)
     (saved,) = re.findall(r"zabsim explain (\S+)", output)
     assert symptom in output and symptom in run(examples, 101, *test, ZABSIM_SEED=seed)
-    assert symptom in run(examples, 0, ZABSIM, "explain", saved)
+    explanation = run(examples, 0, ZABSIM, "explain", saved)
+    assert symptom in explanation
+    assert name != "lock" or re.search(r"> +\d+ \|.*claim\(", explanation)
     run(examples, 0, ZABSIM, "report", saved, "--out=run.html")
     assert "same: " in run(examples, 0, ZABSIM, "replay", saved)
     assert "NOT FIXED" in run(examples, 1, ZABSIM, "verify", saved, "--runs=4")

@@ -1,4 +1,4 @@
-"""One entry for each cause of a failure, and `[[accept]]` entries that hide no other."""
+"""One entry for each bug, and `[[accept]]` entries that hide no other."""
 
 import json
 import re
@@ -32,6 +32,7 @@ if {again}:
 time.sleep(999)
 """
 PAUSE = fault({"pause": "app-1"}, at=2, lasts=3)
+BRIEFLY = "app kept the claim 'leader' briefly after a pause"
 AFTER_PAUSE = "app was paused, and released its claim soon after resuming"
 
 
@@ -43,7 +44,7 @@ def campaign(project, *arguments, out="found", code=1):
 
 
 def causes(summary):
-    return {it["circumstance"]: it for group in summary["causes"].values() for it in group}
+    return {it["behavior"]["text"]: it for group in summary["causes"].values() for it in group}
 
 
 def printed_entries(text):
@@ -66,19 +67,22 @@ def test_each_bug_has_an_entry_and_accepting_it_leaves_the_other(project):
     two_bugs(project)
     text, summary = campaign(project, "--seeds", "1..24")
     found = causes(summary)
-    assert sorted(found) == ["app got NoNode for delete /gone", "app got NoNode for setData /gone"]
-    assert len(summary["failures"]) == 1
+    assert sorted(found) == [f"app printed 'wrong total' after {it} /gone got NoNode"
+                             for it in ("delete", "setData")]
+    assert len({it["fingerprint"] for it in summary["failures"]}) == 2
     assert text.startswith("Result     FAIL: 2 distinct failures in 24 runs\n")
     assert len({it["saved"] for it in found.values()}) == 2
-    failed = summary["failures"][0]["runs"]
-    assert re.search(rf"never-prints:app +FAILED +{24 - failed} +{failed} +0 +0 +0\n", text)
+    failed = sum(it["runs"] for it in summary["failures"])
+    assert re.search(rf"never-prints:app +FAILED +{24 - failed} +{failed} +0 +0 +0 ", text)
 
     for number, entry in enumerate(printed_entries(text)):
         two_bugs(project, accept=[entry, entry | {"when": "app lost its disk"}])
         text, summary = campaign(project, "--seeds", "1..24", out=f"accepted-{number}")
-        assert list(causes(summary)) == [it for it in found if it != entry["when"]]
-        assert f"Accepted   in {found[entry['when']]['runs']} runs: never-prints:app when" in text
-        assert "Accepted   unused: never-prints:app when app lost its disk" in text
+        behavior = entry["behavior"]
+        assert list(causes(summary)) == [it for it in found if it != behavior]
+        label = f"never-prints:app if {behavior}"
+        assert f"Accepted   in {found[behavior]['runs']} runs: {label} (" in text
+        assert f"Accepted   unused: {label} when app lost its disk" in text
 
 
 def test_shards_have_the_causes_of_one_campaign_and_new_seeds_add_none(project):
@@ -99,7 +103,7 @@ def test_shards_have_the_causes_of_one_campaign_and_new_seeds_add_none(project):
 def test_a_known_overlap_after_a_pause_hides_no_other(project):
     leader(project)
     _, summary = campaign(project, "--seeds", "1..2")
-    assert list(causes(summary)) == [AFTER_PAUSE]
+    assert list(causes(summary)) == [BRIEFLY]
     explanation = project.zabsim("explain", f"found/{summary['failures'][0]['saved']}")
     assert "`grace`" in explanation and "fencing" in explanation
 
@@ -109,7 +113,7 @@ def test_a_known_overlap_after_a_pause_hides_no_other(project):
 
     del summary["causes"]
     project.write("found/summary.json", json.dumps(summary))
-    assert "by its fingerprint alone" in campaign(project, *known, out="older", code=0)[0]
+    assert "and circumstances alone" in campaign(project, *known, out="older", code=0)[0]
 
 
 def test_an_accepted_overlap_neither_ends_the_run_nor_hides_a_later_one(project):
@@ -231,7 +235,7 @@ def test_the_lines_that_explain_prints_accept_the_failure(project, program, keys
     project.zabsim("run", "app.toml", code=code)
     project.scenario(program, accept=[entry], **keys)
     report = json.loads(project.zabsim("run", "app.toml", "--json").splitlines()[0])
-    assert report["verdict"] == "pass" and report["accepted"][0]["violations"] == 1
+    assert report["verdict"] == "pass" and report["accepted"][0]["violations"] >= 1
 
 
 def test_exceptions_before_the_same_last_line_are_different_causes(project):
@@ -243,7 +247,7 @@ def test_exceptions_before_the_same_last_line_are_different_causes(project):
     project.scenario(job(script))
     _, summary = campaign(project, "--seeds", "1..8", code=5)
     names = ["IndexException", "LeaseException"]
-    assert sorted(causes(summary)) == [f"app exited after {it}" for it in names]
+    assert sorted(causes(summary)) == [f"app exited with 'ERROR closed' after {it}" for it in names]
 
 
 @pytest.mark.parametrize("entry, problem", [
@@ -412,7 +416,7 @@ def test_a_lost_reply_is_called_a_lost_reply(project):
     assert "lost reply (" in explanation and "app got no reply to setData /" in explanation
 
 
-def test_an_error_before_the_lost_session_is_not_the_suggested_cause(project):
+def test_an_error_before_the_lost_session_is_not_the_trigger(project):
     text = """
         def step(zk, second):
             if fresh and second == 2:
@@ -421,8 +425,8 @@ def test_an_error_before_the_lost_session_is_not_the_suggested_cause(project):
     harmless = fault({"pause": "app-2"}, at=1, lasts=1)
     project.scenario(app(text), servers=1, fault=[harmless, EXPIRE])
     project.zabsim("run", "app.toml", "--out", "saved", code=1)
-    [entry] = printed_entries(project.zabsim("explain", "saved"))
-    assert entry["when"] == "app lost its session"
+    report = json.loads((project.directory / "saved/run.json").read_text())
+    assert report["behavior"]["trigger"] == "app lost its session"
 
 
 def test_explain_names_a_watch_that_a_busy_program_has_lost(project):
@@ -451,7 +455,7 @@ def test_a_fault_that_the_program_had_long_survived_is_not_the_first_suspect(pro
     faults = [fault(KILL, at=4, lasts=1), fault({"pause": "app"}, at=12, lasts=1)]
     project.scenario(program, duration="20s", fault=faults)
     _, summary = campaign(project, "--seeds", "1..1")
-    assert list(causes(summary)) == ["app was paused"]
+    assert [it["circumstance"] for it in causes(summary).values()] == ["app was paused"]
 
 
 def test_explain_omits_the_connections_that_an_early_end_closes(project):

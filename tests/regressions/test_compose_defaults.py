@@ -140,7 +140,7 @@ def crash(unsynced, at=10):
 
 def test_a_durable_redis_keeps_every_write(project, redis):
     redis(f"{DURABLE} --requirepass example-password")
-    output = run(project, "campaign", "compose.yaml", "--seeds=1..4", "--jobs=1", "--out=campaign")
+    output = run(project, "campaign", "compose.yaml", "--seeds=1..4", "--jobs=1", "--out=all", "-v")
     assert "added the Redis workload for cache" in output
     [row] = [it.split() for it in output.splitlines() if "items:redis-writer" in it]
     assert row[row.index("items:redis-writer") + 1 :][:5] == ["held", "4", "0", "0", "0"]

@@ -25,7 +25,7 @@ def test_a_gap_that_lasts_to_the_end_counts(project):
     gaps = downtime(project)["claims"]["lock"]
     assert gaps["lasts_to_end"] and gaps["longest_ms"] == pytest.approx(34_000, abs=500)
     assert gaps["total_ms"] - gaps["longest_ms"] == pytest.approx(2_000, abs=100)
-    summary = project.zabsim("campaign", "app.toml", "--seeds=1..=2", "--out=all")
+    summary = project.zabsim("campaign", "app.toml", "--seeds=1..=2", "--out=all", "-v")
     assert '"lock" had no holder for up to 33 s' in summary
     assert "until the end in 2 runs" in summary
     project.scenario(app, expect={"downtime": {"lock": "30s"}})
@@ -56,7 +56,7 @@ def test_the_time_without_a_leader_can_be_limited(project, action):
         return project.zabsim("run", "app.toml", "--out=saved", "--force", code=code)
 
     assert "Downtime   the ensemble had no leader for 3." in run("5s", 0)
-    assert "no leader for up to 3" in project.zabsim("campaign", "app.toml", "--seeds=1..=2")
+    assert "no leader for up to 3" in project.zabsim("campaign", "app.toml", "--seeds=1..=2", "-v")
     assert "from 5.000s, but `downtime` allows 2s" in run("2s", 1)
     project.zabsim("shrink", "saved", "--budget=20")
     assert "downtime = " in (project.directory / "saved/minimal.toml").read_text()
@@ -69,7 +69,8 @@ def test_expired_sessions_can_be_limited(project):
 
     write(2)
     assert "2 sessions expired" in project.zabsim("run", "app.toml")
-    assert "up to 2 sessions expired" in project.zabsim("campaign", "app.toml", "--seeds=1..=2")
+    summary = project.zabsim("campaign", "app.toml", "--seeds=1..=2", "-v")
+    assert "up to 2 sessions expired" in summary
     write(1)
     assert "`expired_sessions` allows 1" in project.zabsim("run", "app.toml", code=1)
 

@@ -6,6 +6,7 @@
 use super::charts::{Scale, Unit, histogram, trend};
 use super::{counted, format_duration_ms, grouped, run_rate, runs_per_second};
 use crate::html_head::head;
+use crate::location::{code_section, title_markup};
 use crate::reproduce::{seed, typed};
 use crate::violation::format_message;
 use crate::visible;
@@ -48,8 +49,8 @@ pub fn campaign_page_with(
             body {
                 main {
                     (heading(page))
-                    (super::properties::section(insights))
                     (failures_section(page, insights))
+                    (super::properties::section(insights))
                     (warnings_section(warnings))
                     (totals_section(summary))
                     (super::insights::sections(insights))
@@ -188,16 +189,21 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
     let is_open = page.summary.failures.len() <= 2;
     html! {
         section class={ "failure " (verdict_class(&failure.verdict)) } {
-            h3.theirs { (visible(&failure.check)) }
+            @let title = cause.and_then(|cause| cause.title());
+            h3.theirs { (title_markup(title.as_ref().unwrap_or(&failure.check))) }
             div.tags {
+                @if title.is_some() { span.theirs { (visible(&failure.check)) } }
                 span { (visible(&failure.verdict)) " in " (runs) }
-                @if let Some(phase) = super::phase_label(failure) { span { (visible(&phase)) } }
+                @if let Some(phase) = super::failures::phase_label(failure) { span { (visible(&phase)) } }
                 span { "fingerprint " (visible(fingerprint)) }
-                @if let Some(cause) = cause { span { "cause " (visible(&cause.fingerprint)) } }
+                @if let Some(cause) = cause { span { "bug " (visible(&cause.fingerprint)) } }
                 @if page.summary.new_failures.as_ref().is_some_and(|it| it.contains(&failure.fingerprint)) { span { "new" } }
             }
-            @if let Some(cause) = cause { p.theirs { b { "Cause: " } (visible(&super::describe_cause(cause))) } }
+            @if let Some(location) = cause.and_then(|cause| cause.location.as_ref()) { (code_section(location)) }
             p.message.theirs { (visible(&format_message(&failure.message))) }
+            @for (label, text) in cause.into_iter().flat_map(super::failures::tags) {
+                p.theirs.tag { b { (label) } span { (visible(&text)) } }
+            }
             @if let Some(saved) = failure.saved.as_ref().filter(|_| page.drawn.contains(&failure.fingerprint)) {
                 p { a href={ "./" (visible(saved)) "/report.html" } { "Open the report of this run" } }
             }
@@ -218,10 +224,10 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
                     pre.scenario { (visible(scenario)) }
                 }
             }
-            @if let Some(acceptance) = cause.and_then(|it| it.acceptance.as_ref()) {
+            @if let Some(entries) = cause.and_then(super::failures::accept_entries) {
                 details {
-                    summary { "Accept this cause" }
-                    pre.command { (visible(&acceptance.to_toml())) }
+                    summary { "Accept this bug" }
+                    pre.command { (visible(&entries)) }
                 }
             }
             @if let Some(saved) = &failure.saved {

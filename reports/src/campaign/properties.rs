@@ -1,10 +1,12 @@
 //! Renders the table of a campaign's declared and inferred properties.
 
+use super::promises::promise;
 use crate::numbers::grouped;
 use crate::visible;
 use maud::{Markup, html};
 use zabsim_types::internal::circumstances::describe_use;
 use zabsim_types::internal::insights::{Insights, PropertyCounts, PropertyStatus};
+use zabsim_types::internal::run::{CheckId, CheckKind};
 use zabsim_types::text::short;
 
 /// The headings of the columns that follow the name and the result.
@@ -13,7 +15,10 @@ const COUNTS: [&str; 5] = ["held", "failed", "accepted", "warned", "not exercise
 /// The maximum number of rows that the text has for properties that held.
 const HELD_ROWS_MAX: usize = 12;
 
-/// The number of rows that the HTML report shows before the failures, so that those stay in view.
+/// The maximum number of promises in one line of the brief text.
+const PROMISES_MAX: usize = 4;
+
+/// The number of rows that the HTML report shows without a click.
 const OPEN_ROWS_MAX: usize = 5;
 
 /// The maximum width of a name in the text, in characters.
@@ -83,18 +88,64 @@ pub(super) fn text(insights: &Insights) -> String {
             .to_owned()
             + "\n"
     };
-    let mut text = format!("\n{}", line("Property", "result", COUNTS, ""));
+    let mut text = format!("\n{}", line("Property", "result", COUNTS, "promise"));
     for row in &rows {
         let counts = row.counts.each_ref().map(String::as_str);
-        text += &line(&name(row), word(&row.status), counts, &row.remark);
+        let notes = [
+            visible(&promise(row.name)).replace('\n', " "),
+            row.remark.clone(),
+        ];
+        text += &line(
+            &name(row),
+            word(&row.status),
+            counts,
+            notes.join("; ").trim_end_matches("; "),
+        );
     }
     if omitted > 0 {
         text += &format!("and {omitted} more that held; `zabsim report` lists all\n");
     }
-    for (label, runs) in &insights.accepted {
-        text += &format!("Accepted   {}\n", visible(&describe_use(label, *runs)));
-    }
-    text
+    text + &accepted_lines(insights)
+}
+
+fn accepted_lines(insights: &Insights) -> String {
+    let uses = insights.accepted.iter();
+    String::from_iter(
+        uses.map(|(label, runs)| format!("Accepted   {}\n", visible(&describe_use(label, *runs)))),
+    )
+}
+
+/// Returns one line of promises for each result other than a failure, and the uses of the entries.
+pub(super) fn brief_text(insights: &Insights) -> String {
+    let mut rows = rows(insights);
+    // Inferred properties have no kind of their own, and come last.
+    rows.sort_by_key(|row| CheckId::from(row.name).kind == CheckKind::Other);
+    let label = |row: &Row<'_>| match row.status {
+        PropertyStatus::Held => "Held",
+        PropertyStatus::Warned => "Warned",
+        PropertyStatus::Unchecked(_) | PropertyStatus::NotExercised => "Unchecked",
+        PropertyStatus::Failed | PropertyStatus::Accepted => "",
+    };
+    let lines = ["Held", "Warned", "Unchecked"]
+        .into_iter()
+        .filter_map(|wanted| {
+            let all = Vec::from_iter(rows.iter().filter(|row| label(row) == wanted));
+            let listed = all.iter().take(PROMISES_MAX).map(|row| {
+                short(
+                    visible(&promise(row.name)).replace('\n', " "),
+                    NAME_CHARS_MAX,
+                )
+            });
+            let more = (all.len() > PROMISES_MAX)
+                .then(|| format!("and {} more", all.len() - PROMISES_MAX));
+            (!all.is_empty()).then(|| {
+                format!(
+                    "{wanted:<10} {}\n",
+                    Vec::from_iter(listed.chain(more)).join("; ")
+                )
+            })
+        });
+    String::from_iter(lines) + &accepted_lines(insights)
 }
 
 /// Renders the same as HTML. Only the first rows are open.
@@ -119,7 +170,7 @@ fn table(rows: &[Row<'_>]) -> Markup {
                 th { "property" } th { "result" } @for heading in COUNTS { th.number { (heading) } } th {}
             } }
             tbody { @for row in rows { tr {
-                td.theirs { (visible(row.name)) }
+                td.theirs { (visible(&promise(row.name))) " " small.soft { (visible(row.name)) } }
                 td.failed[row.status == PropertyStatus::Failed] { (word(&row.status)) }
                 @for count in &row.counts { td.number { (count) } }
                 td { (row.remark) }

@@ -15,6 +15,7 @@ pub use excerpt::trim_to_window;
 
 use crate::causes::likely_cause;
 use crate::history::embedded_diagram;
+use crate::location::bug_section;
 use crate::reproduce::{seed, typed};
 use crate::text::unexercised_parts;
 use crate::timeline::{ShortTimeline, short_timeline};
@@ -30,6 +31,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
+use zabsim_types::internal::behavior::Location;
 use zabsim_types::internal::run::{RunReport, Topic, Verdict};
 use zabsim_types::recording::Recording;
 
@@ -65,6 +67,8 @@ pub struct RunPage<'a> {
     pub writes: &'a [String],
     /// The smallest known scenario that fails in the same way, if any.
     pub minimal: Option<&'a str>,
+    /// The code of an application's bug, if it is known.
+    pub location: Option<&'a Location>,
 }
 
 /// Renders the report as HTML.
@@ -123,9 +127,11 @@ pub fn run_page_with_warnings(
         csp_hash(&script),
         csp_hash(&style)
     );
+    let bug = bug_section(page.report.behavior.as_ref(), page.location).into_string();
     let parts = [
         ("{{policy}}", policy.as_str()),
         ("{{style}}", &style),
+        ("{{bug}}", &bug),
         ("{{history}}", &history),
         ("{{data}}", &data),
         ("{{script}}", &script),
@@ -256,6 +262,7 @@ mod tests {
             promise: None,
             writes: &[],
             minimal: Some("<b>"),
+            location: None,
         };
         let page = run_page(&page).expect("the report renders");
         assert!(!page.contains("alert(1)"));

@@ -1,31 +1,30 @@
 //! Decides which failures of a campaign are new, by comparing it with earlier campaigns.
 //!
-//! A group of failed runs is new if any of its symptoms or causes is. Earlier releases described
+//! A group of failed runs is new if any of its behaviors or symptoms is. A campaign of an earlier
+//! release has no behaviors, so the symptom and circumstances of each run decide. Those described
 //! failures differently, so this module recomputes their fingerprints. An old failure whose
 //! fingerprint cannot be recomputed is called *coarse*. A current failure that resembles a coarse
 //! one gets a note, but still counts as new.
 
 use super::files::{SUMMARY, journal_in};
-use super::known_causes::KnownCauses;
 use super::merge::merge;
 use super::merge::upgrade::SavedRuns;
 use super::record::FailureRecord;
-use super::results::{Results, SummaryAdditions};
+use super::results::{Results, SummaryAdditions, read_summary};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::Symptom;
-use zabsim_format::internal::library::read_bounded;
 use zabsim_runner::internal::stored;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
+use zabsim_types::internal::circumstances::circumstance_hash;
+use zabsim_types::internal::insights::{
+    FailureCause, Insights, Member, OtherFailure, PropertyCounts,
+};
 use zabsim_types::internal::symptom::{has_other_failures, symptom};
 use zabsim_types::text::quoted;
 use zabsim_types::visible::shown;
-
-/// The maximum size of a summary, which needs a few kilobytes per failure.
-const BYTES_MAX: u64 = 64 << 20;
 
 /// The failures that earlier campaigns had.
 pub struct Baseline {
@@ -34,10 +33,21 @@ pub struct Baseline {
     symptoms: BTreeSet<Symptom>,
     /// The old failures whose fingerprints could not be recomputed.
     coarse: Vec<Failure>,
-    /// The causes of the symptoms for which a campaign has recorded any.
-    causes: BTreeMap<Symptom, KnownCauses>,
+    /// The texts of the behaviors.
+    behaviors: BTreeSet<String>,
+    /// The symptoms that have no behavior, each with the hashes of the circumstances into which an
+    /// earlier release has divided it. `None` stands for any circumstance.
+    released: BTreeMap<Symptom, BTreeSet<Option<u32>>>,
     /// The results of the properties in the last campaign that has recorded them.
     properties: BTreeMap<String, PropertyCounts>,
+}
+
+/// The way in which a failure matches an earlier one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Known {
+    Exactly,
+    /// Only by what an earlier release has recorded, which several bugs can share.
+    Roughly,
 }
 
 impl Baseline {
@@ -50,7 +60,8 @@ impl Baseline {
             fingerprints: BTreeSet::new(),
             symptoms: BTreeSet::new(),
             coarse: Vec::new(),
-            causes: BTreeMap::new(),
+            behaviors: BTreeSet::new(),
+            released: BTreeMap::new(),
             properties: BTreeMap::new(),
         };
         for campaign in campaigns {
@@ -59,26 +70,26 @@ impl Baseline {
                 false => campaign.clone(),
             };
             let describe_error = |reason: String| format!("--after {}: {reason}", file.display());
-            let text =
-                read_bounded(&file, BYTES_MAX, "campaign summary").map_err(describe_error)?;
-            let invalid = |error| describe_error(format!("invalid campaign summary: {error}"));
-            let earlier: Summary = serde_json::from_str(&text).map_err(invalid)?;
-            let SummaryAdditions {
-                other_symptoms,
-                causes,
-                properties,
-            } = serde_json::from_str(&text).map_err(invalid)?;
+            let (
+                earlier,
+                SummaryAdditions {
+                    other_symptoms,
+                    other_behaviors,
+                    causes,
+                    properties,
+                },
+            ) = read_summary(&file).map_err(describe_error)?;
+            let texts = causes
+                .values()
+                .flatten()
+                .filter_map(|cause| Some(cause.behavior.as_ref()?.text.clone()));
+            known
+                .behaviors
+                .extend(texts.chain(other_behaviors.into_values().flatten()));
             if !properties.is_empty() {
                 known.properties = properties;
             }
             let mut failures = earlier.failures;
-            for failure in &failures {
-                let causes = causes.get(&failure.fingerprint);
-                if let Some((symptom, causes)) = parsed_symptom(failure).zip(causes) {
-                    let known = known.causes.entry(symptom).or_default();
-                    causes.iter().for_each(|it| known.add(it));
-                }
-            }
             // One failure of an old summary may cover runs that now have different fingerprints,
             // but the summary stores only one run's message. The journal has every run's message,
             // so use the journal too if it is readable.
@@ -91,7 +102,10 @@ impl Baseline {
             let saved = SavedRuns::of(file.parent());
             for failure in failures {
                 let others = other_symptoms.get(&failure.fingerprint);
-                known.add(failure, others.map_or(&[], Vec::as_slice), &saved);
+                let causes = causes
+                    .get(&failure.fingerprint)
+                    .map_or(&[][..], Vec::as_slice);
+                known.add(failure, others.map_or(&[], Vec::as_slice), causes, &saved);
             }
         }
         Ok((!campaigns.is_empty()).then_some(known))
@@ -99,7 +113,13 @@ impl Baseline {
 
     /// Adds a failure of an earlier campaign. If its fingerprint is outdated, tries to recompute
     /// it, using the runs in `saved` if necessary.
-    fn add(&mut self, failure: Failure, other_symptoms: &[String], saved: &SavedRuns) {
+    fn add(
+        &mut self,
+        failure: Failure,
+        other_symptoms: &[String],
+        causes: &[FailureCause],
+        saved: &SavedRuns,
+    ) {
         let line = FailureRecord {
             fingerprint: failure.fingerprint.clone(),
             check: failure.check.clone().into(),
@@ -115,13 +135,24 @@ impl Baseline {
             None => line,
         };
         let first = symptom(&line.check, &line.shape, &line.phase);
-        let symptoms = first
-            .iter()
-            .chain(other_symptoms)
-            .filter_map(|it| Symptom::parse(it));
-        // The part of the input that a check skipped may have new failures.
-        self.symptoms
-            .extend(symptoms.filter(|it| !it.is_truncation()));
+        for text in first.iter().chain(other_symptoms) {
+            // The part of the input that a check skipped may have new failures.
+            let parse = || Symptom::parse(text).filter(|symptom| !symptom.is_truncation());
+            self.symptoms.extend(parse());
+            if let Some(symptom) =
+                parse().filter(|_| causes.iter().all(|cause| cause.behavior.is_none()))
+            {
+                let hashes = self.released.entry(symptom).or_default();
+                match Some(text) == first.as_ref() && !causes.is_empty() {
+                    true => hashes.extend(
+                        causes
+                            .iter()
+                            .map(|cause| cause.circumstance.as_deref().map(circumstance_hash)),
+                    ),
+                    false => _ = hashes.insert(None),
+                }
+            }
+        }
         if has_other_failures(&line.shape) && other_symptoms.is_empty() {
             self.fingerprints.insert(line.fingerprint);
         }
@@ -131,38 +162,62 @@ impl Baseline {
         Symptom::parse(symptom).is_some_and(|it| self.symptoms.contains(&it))
     }
 
-    /// Whether the failure that a group's runs report is known.
-    fn knows_first(&self, failure: &Failure, insights: &Insights) -> bool {
-        let symptom = symptom(&failure.check, &failure.shape, &failure.phase);
-        self.fingerprints.contains(&failure.fingerprint)
-            || !has_unrecorded_failures(failure, insights)
-                && symptom.is_some_and(|it| self.knows(&it))
+    /// Whether an earlier release has listed a run like `member`.
+    fn knows_released(&self, member: &Member) -> bool {
+        let causes =
+            Symptom::parse(&member.symptom).and_then(|symptom| self.released.get(&symptom));
+        let mut causes = causes.into_iter().flatten();
+        causes.any(|cause| cause.is_none_or(|hash| member.circumstances.contains(&hash)))
+    }
+
+    fn knows_behavior(&self, text: &str, symptom: &str) -> bool {
+        self.behaviors.contains(text)
+            && Symptom::parse(symptom).is_none_or(|symptom| !symptom.is_truncation())
+    }
+
+    /// Returns how the failure that a group's runs report is known, if it is.
+    fn knows_first(&self, failure: &Failure, insights: &Insights) -> Option<Known> {
+        let symptom = symptom(&failure.check, &failure.shape, &failure.phase).unwrap_or_default();
+        let cause = insights.causes(&failure.fingerprint).first();
+        let behavior = cause.and_then(|cause| cause.behavior.as_ref());
+        if behavior.is_some_and(|behavior| self.knows_behavior(&behavior.text, &symptom)) {
+            return Some(Known::Exactly);
+        }
+        let is_released =
+            Symptom::parse(&symptom).is_some_and(|symptom| self.released.contains_key(&symptom));
+        let members = cause.map_or(&[][..], |cause| &cause.members);
+        let is_known = match members {
+            _ if self.fingerprints.contains(&failure.fingerprint) => true,
+            [_, ..] if is_released => members.iter().all(|member| self.knows_released(member)),
+            _ if behavior.is_some() => is_released,
+            _ => !has_unrecorded_failures(failure, insights) && self.knows(&symptom),
+        };
+        is_known.then_some(if behavior.is_some() {
+            Known::Roughly
+        } else {
+            Known::Exactly
+        })
     }
 
     /// Returns the first of a group's other failures that is not known.
     fn new_other<'a>(&self, failure: &Failure, insights: &'a Insights) -> Option<&'a OtherFailure> {
         let mut others = insights.other_failures(&failure.fingerprint);
-        let new = others.find(|(symptom, it)| {
-            !self.knows(symptom) && !self.fingerprints.contains(&it.fingerprint)
+        let new = others.find(|(key, other)| {
+            let is_known = match &other.symptom {
+                Some(symptom) => {
+                    self.knows_behavior(key, symptom)
+                        || Symptom::parse(symptom)
+                            .is_some_and(|symptom| self.released.contains_key(&symptom))
+                }
+                None => self.knows(key),
+            };
+            !is_known && !self.fingerprints.contains(&other.fingerprint)
         });
         new.map(|(_, other)| other)
     }
 
-    /// Returns the causes that earlier campaigns found for `failure`, unless they recorded none.
-    fn causes_of(&self, failure: &Failure) -> Option<&KnownCauses> {
-        self.causes.get(&parsed_symptom(failure)?)
-    }
-
-    fn is_new_cause(&self, failure: &Failure, cause: &FailureCause) -> bool {
-        self.causes_of(failure)
-            .is_some_and(|it| !it.contains(cause))
-    }
-
     fn is_new(&self, failure: &Failure, insights: &Insights) -> bool {
-        let mut causes = insights.causes(&failure.fingerprint).iter();
-        !self.knows_first(failure, insights)
-            || self.new_other(failure, insights).is_some()
-            || causes.any(|it| self.is_new_cause(failure, it))
+        self.knows_first(failure, insights).is_none() || self.new_other(failure, insights).is_some()
     }
 
     /// Marks the new failures, and rewrites the results if `dir` is given. Returns the notes about
@@ -170,9 +225,12 @@ impl Baseline {
     pub fn mark(&self, results: &mut Results, dir: Option<&Path>) -> Result<String, String> {
         self.mark_summary(&mut results.summary, &results.insights);
         for failure in &results.summary.failures {
+            let symptom = symptom(&failure.check, &failure.shape, &failure.phase);
+            let is_new = self.knows_first(failure, &results.insights).is_none()
+                && symptom.is_some_and(|symptom| self.knows(&symptom));
             let details = results.insights.failures.get_mut(&failure.fingerprint);
-            for cause in details.into_iter().flat_map(|it| &mut it.causes) {
-                cause.is_new = self.is_new_cause(failure, cause);
+            for cause in details.into_iter().flat_map(|details| &mut details.causes) {
+                cause.is_new = is_new;
             }
         }
         (results.insights.earlier_properties).clone_from(&self.properties);
@@ -191,20 +249,20 @@ impl Baseline {
     }
 
     /// Returns a paragraph for each new failure that resembles a coarse failure, or that occurs in
-    /// the runs of a known one, and for each known failure whose causes could not be compared.
+    /// the runs of a known one, and for each known failure whose behavior could not be compared.
     pub(super) fn notes(&self, summary: &Summary, insights: &Insights) -> String {
         let notes = summary.failures.iter().filter_map(|new| {
-            if self.knows_first(new, insights) {
+            if let Some(known) = self.knows_first(new, insights) {
                 let id = &new.fingerprint;
                 let other = self.new_other(new, insights).map(|it| {
                     let other = quoted(&it.message);
                     format!("\nFailure {id} is known, but its runs have a new one: {other}\n")
                 });
-                let is_unchecked = !insights.causes(id).is_empty() && self.causes_of(new).is_none();
-                return other.or(is_unchecked.then(|| {
+                return other.or((known == Known::Roughly).then(|| {
                     format!(
-                        "\nwarning: failure {id} counts as known by its fingerprint alone, because \
-                         the earlier campaigns recorded no causes for it\n"
+                        "\nwarning: failure {id} counts as known by its fingerprint and circumstances \
+                         alone, because an earlier release recorded no behavior for it\n\
+                         hint: pass this campaign to --after from now on\n"
                     )
                 }));
             }
@@ -219,10 +277,6 @@ impl Baseline {
         });
         shown(&String::from_iter(notes))
     }
-}
-
-fn parsed_symptom(failure: &Failure) -> Option<Symptom> {
-    Symptom::parse(&symptom(&failure.check, &failure.shape, &failure.phase)?)
 }
 
 /// Whether only a digest describes the other failures in a group's runs.

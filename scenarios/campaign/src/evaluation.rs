@@ -7,8 +7,9 @@ use zabsim_driver::internal::{Failure, Outcome, RunResult};
 use zabsim_reports::internal::failed_check_command;
 use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_simulator::internal::account::{accepted_uses, property_statuses};
+use zabsim_simulator::internal::account::{accepted_uses, covered_bugs, property_statuses};
 use zabsim_simulator::internal::has_failed_at_startup;
+use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::run::Verdict;
 
 /// Returns the record of a run, and moves the run's fault coverage into it. `marks` are the names
@@ -59,6 +60,7 @@ pub(super) fn record(
     if let Some(inputs) = finished.inputs.as_ref().filter(|_| !programs.is_empty()) {
         record.properties = property_statuses(programs, report, inputs);
         record.accepted = accepted_uses(report);
+        record.covered_bugs = covered_bugs(report);
     }
     if record.failure.is_none() {
         record.circumstances = finished.circumstances.hashes();
@@ -88,7 +90,8 @@ fn violation(failure: &Failure, finished: &Finished) -> FailureRecord {
         record.property = failed_check_command(report).map(String::from);
         record.others.clone_from(&failure.others);
         record.circumstances.clone_from(&report.circumstances);
-        record.circumstances.remedy = None;
+        record.behavior = report.behavior.as_ref().map(Behavior::without_site);
+        record.other_behaviors.clone_from(&report.other_behaviors);
         record.at_startup = inputs.as_ref().is_some_and(|it| {
             has_failed_at_startup(&generated.programs, &generated.plan, (report, history), it)
         });

@@ -4,21 +4,22 @@
 //! would make the results depend on the machine.
 
 use super::MINIMAL;
+use super::bug_tags::{PassingRuns, Tags};
 use super::files::is_saved;
 use super::record::{Derived, FailureRecord, RunRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
-use zabsim_driver::internal::{Cause, Causes, Example, Group, Groups, PassingRuns};
+use zabsim_driver::internal::{Example, Group, Groups};
 use zabsim_reports::internal::typed;
+use zabsim_runner::internal::location;
 use zabsim_runner::internal::shrink::is_minimal;
 use zabsim_types::campaign::{FailedRun, Failure};
-use zabsim_types::cause::{self, digest};
-use zabsim_types::internal::circumstances::{Acceptance, circumstance_hash};
+use zabsim_types::cause::digest;
+use zabsim_types::internal::circumstances::circumstance_hash;
 use zabsim_types::internal::insights::{FailureCause, FailureDetails, OtherFailure};
 
-/// The number of a group's runs whose scenarios are kept, apart from the examples. One symptom can
-/// have several causes.
+/// The number of a group's runs whose scenarios are kept, apart from the examples.
 pub(super) const FIRST_FAILURES_KEPT: u64 = 50;
 
 /// The number of hexadecimal digits of a campaign's identity in the directory name of a saved run.
@@ -28,10 +29,10 @@ pub(crate) const IDENTITY_DIGITS: usize = 8;
 #[derive(Debug, Default)]
 pub(super) struct FailedRuns {
     groups: Groups<Failed>,
-    /// The [`FailureDetails::property`] of each group that has one, by its symptom.
+    /// The [`FailureDetails::property`] of each group that has one, by its identity.
     properties: BTreeMap<String, String>,
-    /// The circumstances of each group's runs, by its symptom.
-    causes: BTreeMap<String, Causes<Failed>>,
+    /// The tags of each group of an application, by its identity.
+    tags: BTreeMap<String, Tags>,
     /// The circumstances of the passing runs, by the name of their scenario.
     passing: BTreeMap<String, PassingRuns>,
 }
@@ -140,9 +141,7 @@ impl FailedRuns {
         record.failure.as_ref().is_some_and(|failure| {
             let (symptoms, run) = (failure.symptoms(), Failed::of(describe(), record, failure));
             let group = self.groups.get(&symptoms.first);
-            let causes = self.causes.get(&symptoms.first);
             group.is_none_or(|it| it.runs < FIRST_FAILURES_KEPT || it.may_keep(&run, &symptoms))
-                || causes.is_some_and(|it| it.may_keep(&run, &failure.circumstances))
         })
     }
 
@@ -161,8 +160,12 @@ impl FailedRuns {
             return;
         };
         let (symptoms, run) = (failure.symptoms(), Failed::of(describe(), record, failure));
-        let causes = self.causes.entry(symptoms.first.clone()).or_default();
-        causes.insert(run.clone(), failure.circumstances.clone());
+        if failure.behavior.is_some() || !failure.circumstances.is_empty() {
+            self.tags
+                .entry(symptoms.first.clone())
+                .or_default()
+                .add(failure);
+        }
         self.groups.insert(run, &symptoms);
         if let Some(property) = &failure.property {
             let kept = self.properties.entry(symptoms.first).or_default();
@@ -170,39 +173,41 @@ impl FailedRuns {
         }
     }
 
-    fn causes_of(&self, group: &Group<Failed>) -> Vec<Cause<'_, Failed>> {
-        let scenarios = BTreeSet::from_iter(group.examples.iter().map(Example::test));
-        let passing = Vec::from_iter(scenarios.iter().filter_map(|it| self.passing.get(*it)));
-        self.causes[&group.symptom].separate(&passing)
+    /// Returns the run that represents each group, and one for each failure without its own group. The
+    /// shortest come first, because an interrupted campaign has time to save only those.
+    pub(super) fn to_save(&self) -> Vec<ToSave> {
+        self.groups
+            .to_save()
+            .into_iter()
+            .map(Failed::to_save)
+            .collect()
     }
 
-    /// Returns the run that represents each group, one for each failure without its own group, and
-    /// the first example of each cause whose directory `is_available`.
-    pub(super) fn to_save(&self, is_available: &dyn Fn(&str) -> bool) -> Vec<ToSave> {
-        let mut runs = self.groups.to_save();
-        let causes = self.groups.all().iter().flat_map(|it| self.causes_of(it));
-        let is_available = |run: &&Failed| is_available(&run.to_save().dir);
-        for run in causes.filter_map(|it| it.examples.into_iter().find(is_available)) {
-            if !runs.contains(&run) {
-                runs.push(run);
+    /// Returns each group with the ID of its entry: the fingerprint of its first run, unless another
+    /// bug has a lower run with that fingerprint.
+    fn entries(&self) -> Vec<(String, &Group<Failed>)> {
+        let (mut groups, mut taken) = (Vec::from_iter(self.groups.all()), BTreeSet::new());
+        groups.sort_by_key(|group| group.representative());
+        Vec::from_iter(groups.into_iter().map(|group| {
+            let fingerprint = &group.representative().failure.fingerprint;
+            match taken.insert(fingerprint) {
+                true => (fingerprint.clone(), group),
+                false => (digest([&*group.symptom]), group),
             }
-        }
-        // An interrupted campaign has time to save only the shortest runs.
-        runs.sort();
-        runs.into_iter().map(Failed::to_save).collect()
+        }))
     }
 
     /// Returns the summary's entries. They refer to the saved runs and shrunk scenarios that exist
     /// in `campaign_dir`.
     pub(super) fn summarize(&self, campaign_dir: &Path) -> Vec<Failure> {
-        let summarize = |group: &Group<Failed>| {
+        let summarize = |(fingerprint, group): (String, &Group<Failed>)| {
             let Failed {
                 failure, verdict, ..
             } = group.representative().clone();
             let failure = Arc::unwrap_or_clone(failure);
             let (saved, minimal, is_minimal) = group.representative().files(campaign_dir);
             Failure {
-                fingerprint: failure.fingerprint,
+                fingerprint,
                 check: failure.check.into(),
                 shape: failure.shape,
                 phase: failure.phase,
@@ -215,77 +220,74 @@ impl FailedRuns {
                 minimal,
             }
         };
-        self.groups.all().iter().map(summarize).collect()
+        let mut entries = self.entries();
+        entries.sort_by_key(|(_, group)| &group.symptom);
+        entries.into_iter().map(summarize).collect()
     }
 
     /// Returns the fingerprint that represents the group of a run, if the run was added.
-    pub(super) fn fingerprint(&self, failure: &FailureRecord) -> Option<&str> {
-        let group = self.groups.get(&failure.symptoms().first)?;
-        Some(&group.representative().failure.fingerprint)
+    pub(super) fn fingerprint(&self, failure: &FailureRecord) -> Option<String> {
+        let (identity, mut entries) = (failure.symptoms().first, self.entries().into_iter());
+        Some(entries.find(|(_, group)| group.symptom == identity)?.0)
     }
 
     /// Returns the details of the groups that have any, by fingerprint.
     pub(super) fn details(&self, campaign_dir: &Path) -> BTreeMap<String, FailureDetails> {
-        let details = self.groups.all().iter().map(|group| {
-            let others = group.others.iter().map(|(symptom, it)| {
-                let other = OtherFailure {
-                    run: it.run.clone(),
-                    fingerprint: it.failure.fingerprint.clone(),
-                    message: it.failure.others[symptom].clone(),
-                };
-                (symptom.clone(), other)
-            });
-            let causes = self.causes_of(group).into_iter();
+        let details = self.entries().into_iter().map(|(fingerprint, group)| {
+            let others = group
+                .others
+                .iter()
+                .map(|(identity, Failed { run, failure, .. })| {
+                    let mut named = failure.other_behaviors.iter();
+                    let named = named.find(|(symptom, behavior)| {
+                        behavior.text == *identity && failure.others.contains_key(*symptom)
+                    });
+                    let symptom = named.map_or(identity, |(symptom, _)| symptom);
+                    let other = OtherFailure {
+                        run: run.clone(),
+                        fingerprint: failure.fingerprint.clone(),
+                        message: failure.others[symptom].clone(),
+                        symptom: (symptom != identity).then(|| symptom.clone()),
+                    };
+                    (identity.clone(), other)
+                });
             let details = FailureDetails {
                 property: self.properties.get(&group.symptom).cloned(),
                 others: others.collect(),
-                causes: Vec::from_iter(
-                    causes.map(|it| describe_cause(&group.symptom, it, campaign_dir)),
-                ),
+                causes: Vec::from_iter(self.describe_bug(group, campaign_dir)),
             };
-            (group.representative().failure.fingerprint.clone(), details)
+            (fingerprint, details)
         });
         details
             .filter(|(_, it)| *it != FailureDetails::default())
             .collect()
     }
-}
 
-/// Describes a cause of the failure with this `symptom`.
-fn describe_cause(
-    symptom: &str,
-    mut cause: Cause<'_, Failed>,
-    campaign_dir: &Path,
-) -> FailureCause {
-    // A merge can divide the runs differently, so the shards may have saved another example.
-    let mut files = cause
-        .examples
-        .iter()
-        .map(|it| it.files(campaign_dir))
-        .enumerate();
-    let (index, (saved, minimal, is_minimal)) =
-        files.find(|it| it.1.0.is_some()).unwrap_or_default();
-    cause.examples[..=index].rotate_right(1);
-    let failure = &cause.examples[0].failure;
-    let members = Vec::from_iter(cause.members.iter().map(|it| it.texts.clone()));
-    FailureCause {
-        fingerprint: digest([symptom, cause.circumstance.unwrap_or_default()]),
-        circumstance: cause.circumstance.map(String::from),
-        evidence: cause.evidence,
-        runs: cause.runs,
-        seeds: cause.examples.iter().map(|it| it.run.clone()).collect(),
-        message: failure.message.clone(),
-        saved,
-        minimal,
-        is_minimal,
-        acceptance: cause::Cause::parse(&failure.shape)
-            .map(|it| Acceptance::suggested(&failure.check, it, cause.circumstance)),
-        seen: members
+    /// Describes the bug of a group, if it is an application's.
+    fn describe_bug(&self, group: &Group<Failed>, campaign_dir: &Path) -> Option<FailureCause> {
+        let scenarios = BTreeSet::from_iter(group.examples.iter().map(Example::test));
+        let passing = Vec::from_iter(scenarios.iter().filter_map(|name| self.passing.get(*name)));
+        let (first, tags) = (group.representative(), self.tags.get(&group.symptom)?);
+        let (saved, minimal, is_minimal) = first.files(campaign_dir);
+        let texts = group
+            .examples
             .iter()
-            .flatten()
-            .map(|it| circumstance_hash(it))
-            .collect(),
-        is_new: false,
-        members,
+            .flat_map(|run| &run.failure.circumstances.texts);
+        Some(FailureCause {
+            fingerprint: digest([&*group.symptom]),
+            runs: group.runs,
+            seeds: group
+                .examples
+                .iter()
+                .map(|example| example.run.clone())
+                .collect(),
+            message: first.failure.message.clone(),
+            location: (saved.as_ref()).and_then(|dir| location::read(&campaign_dir.join(dir))),
+            saved,
+            minimal,
+            is_minimal,
+            seen: texts.map(|text| circumstance_hash(text)).collect(),
+            ..tags.describe(first.failure.behavior.as_ref(), &passing)
+        })
     }
 }

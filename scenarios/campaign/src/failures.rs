@@ -115,8 +115,6 @@ impl Campaign {
             runs.push(ToShrink {
                 scenario: self.generate(&stored, seed)?,
                 check: failures[index].check.clone(),
-                circumstance: (failures[index].saved.as_ref())
-                    .and_then(|it| insights.circumstance_to_keep(it).map(String::from)),
                 named: stored.name,
                 seed,
                 file,
@@ -140,8 +138,6 @@ struct ToShrink {
     seed: u64,
     /// The name of the violated check.
     check: String,
-    /// The circumstance that tells the run's cause from the others of its failure, if any.
-    circumstance: Option<String>,
     /// The destination of the shrunk scenario.
     file: PathBuf,
 }
@@ -167,7 +163,6 @@ fn shrink_all(
             scenario: &run.scenario,
             named: &run.named,
             seed: run.seed,
-            circumstance: run.circumstance.as_deref(),
             budget: BUDGET,
             runner: &shrink_runs,
         };

@@ -32,6 +32,7 @@
 //! to `--resume`.
 
 mod baseline;
+mod bug_tags;
 mod compat;
 mod control_file;
 mod cpu_wait;
@@ -49,7 +50,6 @@ mod insights;
 #[doc(hidden)]
 pub mod internal;
 mod journal;
-mod known_causes;
 mod landmark_filter;
 mod lifecycle;
 mod merge;

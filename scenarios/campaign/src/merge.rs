@@ -83,7 +83,7 @@ fn write_campaign(
         };
         candidates.find(|dir| is_saved(dir)).or_else(renamed)
     };
-    for ToSave { dir: saved, .. } in merger.totals.failed.to_save(&|it| source(it).is_some()) {
+    for ToSave { dir: saved, .. } in merger.totals.failed.to_save() {
         if let Some(from) = &source(&saved) {
             let to = dir.path.join(&saved);
             copy_files(from, &to)?;
@@ -481,6 +481,9 @@ impl<'a> Merger<'a> {
                 .saved_runs
                 .upgrade(failure, &seed, &identity)
                 .or(run.failure);
+            if let Some(failure) = &mut run.failure {
+                self.saved_runs.add_released_cause(failure, &seed);
+            }
         }
         self.totals.add(&section.header_index, &run)?;
         section.last_ms = section.last_ms.max(run.at_ms);

@@ -3,6 +3,7 @@
 use super::findings::program_key;
 use super::record::RunRecord;
 use std::collections::BTreeMap;
+use zabsim_simulator::internal::account::{CoveredBugs, add_covered_bugs};
 use zabsim_types::internal::insights::{PropertyCounts, PropertyStatus};
 
 /// The totals, which do not depend on the order of the runs.
@@ -12,6 +13,7 @@ pub(super) struct PropertyTotals {
     scenarios: BTreeMap<String, (u64, BTreeMap<String, PropertyCounts>)>,
     /// The number of runs that used each entry, by its label.
     pub(super) accepted: BTreeMap<String, u64>,
+    pub(super) covered_bugs: CoveredBugs,
 }
 
 impl PropertyTotals {
@@ -19,6 +21,7 @@ impl PropertyTotals {
         for (label, uses) in &run.accepted {
             *self.accepted.entry(label.clone()).or_default() += uses;
         }
+        add_covered_bugs(&mut self.covered_bugs, &run.covered_bugs);
         if run.properties.is_empty() {
             return;
         }

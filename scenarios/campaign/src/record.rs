@@ -7,15 +7,18 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use zabsim_driver::internal::Symptoms;
+use zabsim_simulator::internal::account::CoveredBugs;
 use zabsim_simulator::internal::guide::Strategy;
 use zabsim_simulator::internal::seed_text;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::downtime::Downtime;
 use zabsim_types::internal::insights::PropertyStatus;
 use zabsim_types::internal::run::{CheckId, RunReport, Verdict};
+use zabsim_types::internal::symptom::symptom;
 
 /// The subdirectory with the scenarios of derived runs that failed or had a new warning.
 pub(super) const DERIVED: &str = "derived";
@@ -80,6 +83,9 @@ pub struct RunRecord {
     /// For each `[[accept]]` entry, by its label: 1 if the run has used it, and otherwise 0.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) accepted: BTreeMap<String, u64>,
+    /// The behaviors that the entries with only a circumstance have covered.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) covered_bugs: CoveredBugs,
     /// The hashes of the circumstances of a passing run with programs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) circumstances: BTreeSet<u32>,
@@ -127,9 +133,18 @@ pub struct FailureRecord {
     /// The messages of the run's other failures, by symptom. Empty if the run has no programs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) others: BTreeMap<String, String>,
-    /// The circumstances of the violation, without a remedy. Empty unless it is an application's.
+    /// The circumstances of the violation. Empty unless it is an application's.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) circumstances: Circumstances,
+    /// The behavior that led to the violation, without its site. `None` unless it is an application's.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) behavior: Option<Behavior>,
+    /// The behaviors of the other failures, by symptom.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) other_behaviors: BTreeMap<String, Behavior>,
+    /// The circumstance under which an earlier release has listed the run, which has no behavior.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) released_cause: Option<String>,
 }
 
 impl FailureRecord {
@@ -167,7 +182,23 @@ impl FailureRecord {
             shape: self.shape.clone(),
             phase: EnsemblePhase::from_word(&self.phase),
         };
-        Symptoms::new(&fingerprint, &self.fingerprint, &self.others)
+        let behaviors = (self.behavior.as_ref(), &self.other_behaviors);
+        let mut symptoms = Symptoms::new(&fingerprint, &self.fingerprint, &self.others, behaviors);
+        let cause = self
+            .released_cause
+            .as_deref()
+            .or(self.circumstances.decisive());
+        (symptoms.first).extend(
+            cause
+                .filter(|_| self.behavior.is_none())
+                .map(|text| format!("\0{text}")),
+        );
+        symptoms
+    }
+
+    /// Returns the symptom by which earlier releases group the run.
+    pub(super) fn released_symptom(&self) -> String {
+        symptom(&self.check, &self.shape, &self.phase).unwrap_or_default()
     }
 }
 

@@ -8,10 +8,12 @@ use super::findings::is_default;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use zabsim_reports::internal::{junit, render_campaign_with, typed};
+use zabsim_format::internal::library::read_bounded;
+use zabsim_reports::internal::{junit, render_campaign_briefly, render_campaign_with, typed};
+use zabsim_runner::internal::run::shell_word;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::campaign::Summary;
-use zabsim_types::internal::insights::{FailureCause, Insights, PropertyCounts};
+use zabsim_types::internal::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::{shown, visible_json};
 
@@ -82,12 +84,27 @@ pub(super) struct SummaryAdditions {
     /// The symptoms of the other failures in each group's runs, by the group's fingerprint.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) other_symptoms: BTreeMap<String, Vec<String>>,
+    /// The behaviors of those failures, by the group's fingerprint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) other_behaviors: BTreeMap<String, Vec<String>>,
     /// The causes of each group of an application, by the group's fingerprint.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) causes: BTreeMap<String, Vec<FailureCause>>,
     /// The results of the programs' properties, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) properties: BTreeMap<String, PropertyCounts>,
+}
+
+/// Reads the `summary.json` of any release.
+pub(super) fn read_summary(file: &Path) -> Result<(Summary, SummaryAdditions), String> {
+    /// A summary needs some kilobytes for each failure.
+    const BYTES_MAX: u64 = 64 << 20;
+    let text = read_bounded(file, BYTES_MAX, "campaign summary")?;
+    let invalid = |error| format!("invalid campaign summary: {error}");
+    Ok((
+        serde_json::from_str(&text).map_err(invalid)?,
+        serde_json::from_str(&text).map_err(invalid)?,
+    ))
 }
 
 /// A released summary with its additions.
@@ -108,6 +125,18 @@ impl Results {
         )
     }
 
+    /// Renders the results for a terminal: in full if `is_verbose`, and otherwise mainly the failures.
+    pub fn render_for(&self, dir: Option<&Path>, is_verbose: bool) -> String {
+        let (summary, dir) = (
+            shown_summary(&self.summary, &self.insights),
+            dir.map(shell_word),
+        );
+        match is_verbose {
+            true => self.render(),
+            false => render_campaign_briefly(&summary, &self.insights, dir.as_deref()),
+        }
+    }
+
     /// Returns the contents of `summary.json`, which `--json` prints too.
     pub fn stored_summary(&self) -> impl Serialize {
         self.with_additions(&self.summary)
@@ -120,13 +149,25 @@ impl Results {
             .failures
             .iter()
             .filter(|it| !it.1.others.is_empty());
-        let symptoms = groups.map(|(id, it)| (id.clone(), it.others.keys().cloned().collect()));
+        let list = |pick: fn((&String, &OtherFailure)) -> Option<String>| {
+            let lists = (groups.clone()).map(|(id, details)| {
+                (
+                    id.clone(),
+                    Vec::from_iter(details.others.iter().filter_map(pick)),
+                )
+            });
+            lists.filter(|(_, list)| !list.is_empty()).collect()
+        };
+        let other_symptoms =
+            list(|(key, other)| Some(other.symptom.as_ref().unwrap_or(key).clone()));
+        let other_behaviors = list(|(key, other)| other.symptom.as_ref().map(|_| key.clone()));
         let groups = insights
             .failures
             .iter()
             .filter(|it| !it.1.causes.is_empty());
         let additions = SummaryAdditions {
-            other_symptoms: symptoms.collect(),
+            other_symptoms,
+            other_behaviors,
             causes: groups
                 .map(|(id, it)| (id.clone(), it.causes.clone()))
                 .collect(),
@@ -204,13 +245,12 @@ pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
 fn render_junit(summary: &Summary, insights: &Insights) -> Result<String, String> {
     let mut shown = shown_summary(summary, insights);
     for failure in &mut shown.failures {
-        let cause = insights
-            .cause_of(failure)
-            .1
-            .and_then(|it| it.circumstance.clone());
-        failure
-            .message
-            .extend(cause.map(|it| format!("\nCause: {it}")));
+        let cause = insights.cause_of(failure).1;
+        let trigger = cause.and_then(|cause| cause.circumstance.clone());
+        if let Some(title) = cause.and_then(FailureCause::title) {
+            failure.message = format!("{title}\n{}", failure.message);
+        }
+        (failure.message).extend(trigger.map(|text| format!("\nTrigger: {text}")));
         for other in insights.unlisted_failures(summary, failure) {
             let (message, command) = (&other.message, typed(&other.run.reproduce));
             failure.message += &format!("\nTogether with: {message} ({command})");

@@ -197,7 +197,7 @@ fn to_attempt(
         preemptions: Vec::new(),
         aims: Vec::new(),
         situation: Default::default(),
-        circumstances: Default::default(),
+        bug: None,
         violation: RunViolation {
             check: fingerprint.check.clone().into(),
             at_ms: candidate.plan.safety_us / 1_000,

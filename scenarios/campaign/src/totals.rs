@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_simulator::internal::account::unmatched_entries;
+use zabsim_simulator::internal::account::wide_entries;
 use zabsim_simulator::internal::seed_text;
 use zabsim_types::campaign::{
     CAMPAIGN_SCHEMA, SLOWEST_KEPT, ScenarioSummary, SlowRun, Spread, Summary,
@@ -220,6 +221,7 @@ impl Totals {
                 untested: [
                     untested.warnings,
                     unmatched_entries(&self.properties.accepted, &BTreeMap::new()),
+                    wide_entries(&self.properties.covered_bugs),
                 ]
                 .concat(),
                 untested_scenarios: Vec::from_iter(untested.scenarios),
@@ -326,7 +328,7 @@ impl Totals {
 
     /// Returns the run with the fewest events for each failure and each cause.
     pub fn to_save(&self) -> Vec<ToSave> {
-        self.failed.to_save(&|_| true)
+        self.failed.to_save()
     }
 
     /// Builds the summary. It refers to the saved runs and minimal scenarios that exist in

@@ -58,7 +58,6 @@ pub(crate) fn script(
     let scenario = with_bugs(&exposing.scenario, InjectedBugs::from_bugs(&[bug]));
     let requires_bug = RequiresBug(runner);
     let request = Request {
-        circumstance: None,
         scenario: &scenario,
         named: &exposing.named,
         seed: exposing.seed,

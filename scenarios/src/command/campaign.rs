@@ -78,6 +78,9 @@ pub(super) struct Arguments {
     /// or a part of one went untested
     #[arg(long, requires = "after")]
     allow_known: bool,
+    /// Print the whole summary, as in summary.txt
+    #[arg(short, long)]
+    verbose: bool,
     /// Print the summary as a single JSON object
     #[arg(long)]
     json: bool,
@@ -94,7 +97,12 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
         Some(baseline) => baseline.mark(&mut outcome.results, Some(&outcome.dir))?,
         None => String::new(),
     };
-    print_summary(&outcome, arguments.json, &notes, output)?;
+    print_summary(
+        &outcome,
+        (arguments.json, arguments.verbose),
+        &notes,
+        output,
+    )?;
     // The warnings come last, so that a long summary does not push them out of view.
     for remark in &outcome.remarks {
         output.warning(remark);
@@ -115,7 +123,7 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
 /// resemble a failure of an earlier campaign, and goes to stderr if the summary is JSON.
 pub(super) fn print_summary(
     outcome: &CampaignEnd,
-    json: bool,
+    (json, is_verbose): (bool, bool),
     notes: &str,
     output: &mut Output<'_>,
 ) -> Result<(), String> {
@@ -129,7 +137,7 @@ pub(super) fn print_summary(
     let dir = outcome.dir.display();
     output.print(&format!(
         "{}{notes}\nWritten to {dir}\n",
-        outcome.results.render()
+        outcome.results.render_for(Some(&outcome.dir), is_verbose)
     ));
     if outcome.results.summary.cut_short.is_some() {
         output.print(&format!(

@@ -7,14 +7,13 @@ use super::Output;
 use super::run::report_line;
 use super::saved_run::excerpt;
 use super::saved_run::{
-    Execution, Reopened, SavedRun, campaign_circumstance, describe_writes, recording_of,
-    violated_guarantee,
+    Execution, Reopened, SavedRun, describe_writes, recording_of, violated_guarantee,
 };
 use std::path::{Path, PathBuf};
-use zabsim_reports::internal::{ClientHistory, explain_with_history, seed, typed};
-use zabsim_runner::internal::host_files;
+use zabsim_reports::internal::{ClientHistory, describe_bug, explain_with_history, seed, typed};
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::shell_word;
+use zabsim_runner::internal::{host_files, location};
 use zabsim_types::internal::circumstances::Acceptance;
 
 #[derive(clap::Args)]
@@ -59,6 +58,10 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         seed(&report.seed)
     ));
     let dir = saved.file.parent().unwrap_or(Path::new(""));
+    output.print(&describe_bug(
+        report.behavior.as_ref(),
+        location::read(dir).as_ref(),
+    ));
     output.print(&saved_files::needed_faults(dir).unwrap_or_default());
     output.print(&explain_with_history(
         report,
@@ -68,7 +71,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         &describe_writes(&finished),
     ));
     if let Some((violation, cause)) = report.violation.as_ref().zip(report.cause())
-        && !report.circumstances.is_empty()
+        && let Some(behavior) = &report.behavior
     {
         let mut hosts = cause.presentation().hosts;
         hosts.extend(cause.context.get("process").cloned());
@@ -77,9 +80,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
             .as_ref()
             .is_some_and(|it| it.masks_secrets());
         output.print(&saved_files::logged_errors(dir, &hosts, has_secrets));
-        let chosen = campaign_circumstance(dir);
-        let when = chosen.as_deref().or(report.circumstances.first());
-        let entry = Acceptance::suggested(&violation.check, cause, when).to_toml();
+        let entry = Acceptance::suggested(&violation.check, behavior).to_toml();
         output.print(&format!(
             "\nIf this is harmless, accept it in the scenario or test:\n{entry}"
         ));

@@ -26,6 +26,9 @@ pub(super) struct Arguments {
     /// Exit with 2 after writing the results if a shard is missing or unfinished
     #[arg(long)]
     require_complete: bool,
+    /// Print the whole summary, as in summary.txt
+    #[arg(short, long)]
+    verbose: bool,
     /// Print the summary as a single JSON object
     #[arg(long)]
     json: bool,
@@ -56,7 +59,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         output.print_json(&json);
         let _ = write!(output.log(), "{notes}");
     } else {
-        output.print(&(results.render() + &notes));
+        output.print(&(results.render_for(out, arguments.verbose || out.is_none()) + &notes));
         if let Some(dir) = &arguments.out {
             output.print(&format!("\nWritten to {}\n", dir.display()));
         }

@@ -34,6 +34,7 @@ use zabsim_simulator::internal::{
     PICTURE, RecordedInputs, RunContext, parse_seed, recording_of_saved_run, short_seed,
 };
 use zabsim_support::internal::require_contained;
+use zabsim_types::internal::behavior::Location;
 use zabsim_types::internal::run::{CheckKind, RUN_SCHEMA, RunReport};
 use zabsim_types::recording::Recording;
 use zabsim_types::{ProcessId, SessionId, Time, Zxid};
@@ -57,7 +58,8 @@ impl Execution {
 }
 
 /// The files that commands read from a saved run.
-const FILES: [&str; 6] = [
+const FILES: [&str; 7] = [
+    Location::FILE,
     "run.json",
     HISTORY,
     inputs::FILE,
@@ -491,16 +493,6 @@ pub(super) fn first_difference<T: PartialEq>(one: &[T], other: &[T]) -> Option<u
         .take_while(|(one, other)| one == other);
     let same = same.count();
     (same < one.len().max(other.len())).then_some(same)
-}
-
-/// Returns the circumstance by which a campaign has told the cause of the saved run in `dir` from
-/// others, if it has.
-pub(super) fn campaign_circumstance(dir: &Path) -> Option<String> {
-    let dir = dir.canonicalize().ok()?;
-    let campaign = dir.parent()?.parent()?;
-    let saved = dir.strip_prefix(campaign).ok()?.to_str()?;
-    let insights = zabsim_campaign::internal::read_insights(campaign).ok()?;
-    insights.circumstance_to_keep(saved).map(String::from)
 }
 
 /// Whether `dir` holds a run without a report, because the run hung or aborted its process.

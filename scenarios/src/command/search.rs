@@ -88,7 +88,7 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             (false, true) => {
                 output.print(&ended.results.render());
             }
-            (false, false) => print_summary(&ended, false, "", output)?,
+            (false, false) => print_summary(&ended, (false, true), "", output)?,
         }
         ended.remarks.iter().for_each(|it| output.warning(it));
         Ok(summary)

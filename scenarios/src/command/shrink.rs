@@ -2,7 +2,7 @@
 //! best result so far, so an interruption loses nothing.
 
 use super::cargo_test::{self, CargoFailure};
-use super::saved_run::{Execution, Rerun, SavedRun, campaign_circumstance, lacks_report};
+use super::saved_run::{Execution, Rerun, SavedRun, lacks_report};
 use super::scenario_setup::select_servers;
 use super::{Output, cores, options};
 use std::ffi::OsString;
@@ -190,9 +190,7 @@ fn shrink_with(
     runner: &dyn Runner,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
-    let circumstance = failure.file.parent().and_then(campaign_circumstance);
     let request = Request {
-        circumstance: circumstance.as_deref(),
         scenario: &failure.scenario,
         named: &failure.named,
         seed: failure.seed,

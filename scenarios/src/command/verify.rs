@@ -302,8 +302,13 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
 /// Whether `entry` accepts the violation of `report`.
 fn covers(entry: &Acceptance, report: &RunReport) -> bool {
     let violation = report.violation.as_ref().zip(report.cause());
-    violation
-        .is_some_and(|(found, cause)| entry.covers(&found.check, &cause, || &report.circumstances))
+    violation.is_some_and(|(found, cause)| {
+        entry.covers(
+            (&found.check, &cause),
+            || &report.circumstances,
+            || report.behavior.as_ref(),
+        )
+    }) || entry.behavior.is_some() && entry.behavior.as_deref() == report.bug()
 }
 
 /// Reads an application's saved run, whose scenario still has its random faults. Warns if the user

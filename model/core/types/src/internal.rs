@@ -1,15 +1,15 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
-pub use crate::cause::normalization::normalized;
+pub use crate::cause::normalization::{normalized, without_list_items};
 pub use crate::engine::numbers::grouped;
 pub use crate::engine::{
-    access, api_log, committed_log, facts, fault_coverage, insights, released, seed_cycles,
-    sequential_names, symptom, write_error,
+    acceptance, access, api_log, committed_log, facts, fault_coverage, insights, released,
+    seed_cycles, sequential_names, symptom, write_error,
 };
 pub use crate::fault_labels::{
     RANDOM_PREFIX, aim_label, first_part, implies_generated, kind_in_label,
 };
-pub use crate::report::{circumstances, downtime};
+pub use crate::report::{behavior, circumstances, downtime, stack};
 
 /// The engine's report of a run.
 pub mod run {

@@ -1,10 +1,12 @@
 //! The schema of a run's report, as in `run.json` and the output of `--json`. It is versioned, and
 //! a reader rejects versions that it does not know.
 
+pub mod behavior;
 mod check_id;
 pub mod circumstances;
 mod decision;
 pub mod downtime;
+pub mod stack;
 pub(crate) mod stored;
 pub mod timeline;
 
@@ -13,9 +15,11 @@ pub use decision::{Class, Finding, MACHINE_PROBLEM, ONLY_ACCEPTED, Role};
 
 use crate::Time;
 use crate::cause::Cause;
+use behavior::Behavior;
 use circumstances::{Accepted, Circumstances};
 use downtime::Downtime;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use stored::{StoredEntry, StoredRefusal};
 use timeline::{HoldKind, TimelineEvent};
 
@@ -158,6 +162,12 @@ pub struct RunReport {
     /// The circumstances of the violation, if it is an application's.
     #[serde(default, skip_serializing_if = "Circumstances::is_empty")]
     pub circumstances: Circumstances,
+    /// The behavior that led to the violation, if it is an application's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub behavior: Option<Behavior>,
+    /// The behaviors that led to the application's other failures, by their symptoms.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_behaviors: BTreeMap<String, Behavior>,
     /// The scenario's `[[accept]]` entries, each with the violations that it covered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<Accepted>,
@@ -183,6 +193,12 @@ impl RunReport {
     /// Whether the run's violation belongs to a check of this kind.
     pub fn violates(&self, kind: CheckKind) -> bool {
         (self.violation.as_ref()).is_some_and(|violation| violation.check.kind == kind)
+    }
+
+    /// Returns the text of the behavior, unless the evidence is too weak to identify the bug.
+    pub fn bug(&self) -> Option<&str> {
+        let strong = self.behavior.as_ref().filter(|behavior| !behavior.is_weak);
+        strong.map(|behavior| &*behavior.text)
     }
 
     /// Returns the entry of the first check of this kind, if there is one.

@@ -105,6 +105,11 @@ fn violation((at, diagnosis): (Time, Diagnosis)) -> Failure {
     }
 }
 
+/// Returns the field by which a violation names a forbidden line.
+pub fn line_field(text: &str) -> String {
+    zabsim_types::internal::normalized(&excerpt(text))
+}
+
 /// Shortens and quotes a program's text for a message.
 pub(crate) fn excerpt(text: &str) -> String {
     quoted(&short(text.to_string(), EXCERPT_CHARS_MAX))

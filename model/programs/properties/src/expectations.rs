@@ -2,13 +2,12 @@
 //!
 //! A scenario can run several instances of a program, which are called *copies*.
 
-use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation, excerpt};
+use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation, excerpt, line_field};
 use crate::observed::{Line, Observed};
 use crate::spec::{Expectation, ITEM};
 use crate::znodes;
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::normalized;
 use zabsim_types::text::{duration, short};
 use zabsim_types::timeline::deadline_after;
 use zabsim_types::{Time, diagnosis};
@@ -97,7 +96,7 @@ fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Ev
         )
         .about_host(who);
         // One pattern, such as `ERROR`, can match the messages of several bugs.
-        let found = found.with("line", normalized(&text));
+        let found = found.with("line", line_field(&line.text));
         (line.at, found.with("pattern", pattern))
     });
     Evaluation::new(
@@ -307,6 +306,7 @@ fn check_processed(
     );
     repeated.sort_by_key(|(_, lines)| lines[1].at);
     let repeated = repeated.into_iter().map(|(item, lines)| {
+        let name = short(item.to_string(), EXCERPT_CHARS_MAX);
         let (item, first, second) = (
             excerpt(item),
             author_and_time(lines[0]),
@@ -319,7 +319,8 @@ fn check_processed(
                 "item {item} was processed {first}, and again {second}"
             )
             .about_host(&run.author(lines[0]).name)
-            .about_host(&run.author(lines[1]).name),
+            .about_host(&run.author(lines[1]).name)
+            .with_context("item", name),
         )
     });
     let (done, mut lost): (Vec<_>, Vec<_>) = submitted

@@ -5,5 +5,5 @@ pub mod sanitizers {
     pub use crate::sanitizers::*;
 }
 
-pub use crate::evaluation::DISTINCT_MAX;
+pub use crate::evaluation::{DISTINCT_MAX, line_field};
 pub use crate::spec::VIEW;

@@ -10,8 +10,9 @@
 //! `SEED-IDENTITY`. It identifies the run even if the fingerprint changes.
 
 use crate::failed_runs::IDENTITY_DIGITS;
-use crate::files::is_saved;
+use crate::files::{SUMMARY, is_saved};
 use crate::record::FailureRecord;
+use crate::results::read_summary;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,19 +21,26 @@ use zabsim_model::intake::json;
 use zabsim_reports::internal::RUN_BYTES_MAX;
 use zabsim_runner::internal::stored;
 use zabsim_types::fingerprint::EnsemblePhase;
+use zabsim_types::internal::insights::FailureCause;
 use zabsim_types::internal::run::RunReport;
+use zabsim_types::internal::symptom::symptom;
 
 /// The runs that one or more campaigns saved.
 #[derive(Debug, Default)]
 pub(crate) struct SavedRuns {
     dirs_by_run_key: BTreeMap<String, PathBuf>,
+    /// The causes that the summaries list, by symptom.
+    causes: BTreeMap<String, Vec<FailureCause>>,
 }
 
 impl SavedRuns {
     /// Lists the runs that are saved in these campaign directories.
     pub(crate) fn of<'a>(campaign_dirs: impl IntoIterator<Item = &'a Path>) -> SavedRuns {
-        let mut runs = BTreeMap::new();
+        let (mut runs, mut causes) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
         for campaign_dir in campaign_dirs {
+            for (symptom, listed) in listed_causes(campaign_dir).unwrap_or_default() {
+                causes.entry(symptom).or_default().extend(listed);
+            }
             let entries = fs::read_dir(campaign_dir.join("failures"))
                 .into_iter()
                 .flatten();
@@ -44,7 +52,46 @@ impl SavedRuns {
         }
         SavedRuns {
             dirs_by_run_key: runs,
+            causes,
         }
+    }
+
+    /// Finds the entry of a run without a behavior. That is the only bug with its symptom, if a later
+    /// campaign has one. Otherwise the run stays under the cause that its own campaign gave it.
+    pub(crate) fn add_released_cause(&self, failure: &mut FailureRecord, seed: &str) {
+        if failure.behavior.is_some() || failure.released_cause.is_some() || self.causes.is_empty()
+        {
+            return;
+        }
+        let causes = self
+            .causes
+            .get(&failure.released_symptom())
+            .into_iter()
+            .flatten();
+        let (bugs, released): (Vec<_>, Vec<_>) = causes.partition(|cause| cause.behavior.is_some());
+        let is_one = |causes: &[&FailureCause]| {
+            causes
+                .iter()
+                .all(|cause| cause.fingerprint == causes[0].fingerprint)
+        };
+        if let Some(bug) = bugs.first().filter(|_| is_one(&bugs) && is_one(&released)) {
+            failure.behavior = bug.behavior.clone();
+            return;
+        }
+        let ranked = released.iter().filter_map(|cause| {
+            let text = cause.circumstance.as_ref()?;
+            let position = failure
+                .circumstances
+                .texts
+                .iter()
+                .position(|other| other == text)?;
+            Some((
+                cause.seeds.iter().all(|run| run.seed != seed),
+                position,
+                text,
+            ))
+        });
+        failure.released_cause = ranked.min().map(|(.., text)| text.clone());
     }
 
     /// Returns the directory of the saved run that has the same run key as `dir`. The fingerprints
@@ -87,6 +134,19 @@ impl SavedRuns {
         };
         Some(failure.clone().with_fingerprint(fingerprint))
     }
+}
+
+/// Returns the causes that the summary in `campaign_dir` lists, by symptom.
+fn listed_causes(campaign_dir: &Path) -> Option<Vec<(String, Vec<FailureCause>)>> {
+    let (summary, mut additions) = read_summary(&campaign_dir.join(SUMMARY)).ok()?;
+    let listed = summary.failures.iter().filter_map(|failure| {
+        let causes = additions.causes.remove(&failure.fingerprint)?;
+        Some((
+            symptom(&failure.check, &failure.shape, &failure.phase)?,
+            causes,
+        ))
+    });
+    Some(listed.collect())
 }
 
 /// Extracts the run key from the directory name of a saved run.

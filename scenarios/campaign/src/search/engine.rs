@@ -119,7 +119,7 @@ fn summarize(campaign: &Campaign, ended: &CampaignEnd) -> Result<SearchSummary, 
             return Ok(());
         };
         let (runs, _) = found
-            .entry(fingerprint)
+            .entry(fingerprint.clone())
             .or_insert((0, (summary.runs, strategy)));
         *runs += 1;
         if *runs <= FIRST_FAILURES_KEPT {

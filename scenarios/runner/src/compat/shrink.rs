@@ -56,6 +56,7 @@ impl Released for Shrunk {
 
     fn to_engine(&self) -> engine::Shrunk {
         engine::Shrunk {
+            bug: None,
             scenario: self.scenario.to_engine(),
             seed: self.seed,
             fingerprint: self.fingerprint.clone(),
@@ -102,7 +103,6 @@ pub fn shrink(
     on_improved: &mut dyn FnMut(&Shrunk) -> bool,
 ) -> Result<Shrunk, NotShrunk> {
     let request = engine::Request {
-        circumstance: None,
         scenario: &request.scenario.to_engine(),
         named: request.named,
         seed: request.seed,

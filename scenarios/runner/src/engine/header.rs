@@ -4,6 +4,9 @@
 /// The prefix of the comment that gives the failure's cause. Older files lack that comment.
 pub const CAUSE_REMARK: &str = "Cause ";
 
+/// The prefix of the comment that gives the behavior that identifies an application's bug.
+pub const BEHAVIOR_REMARK: &str = "Behavior ";
+
 /// The prefix of the comment that gives the failure's situation as JSON. Older files lack it.
 pub const SITUATION_REMARK: &str = "Situation ";
 

@@ -5,6 +5,7 @@ pub mod checkpoints;
 pub mod divergence;
 mod header;
 pub mod host_files;
+pub mod location;
 pub mod run;
 pub mod saved_recording;
 pub mod saving;

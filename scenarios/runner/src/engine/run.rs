@@ -234,6 +234,11 @@ pub fn run_as(
     let (resolved, secrets) = resolved.and_then(Result::ok).unzip();
     context.secrets = secrets.filter(|_| !is_unmasked);
     context.accepted.clone_from(&scenario.accepted);
+    context.claims = generated
+        .programs
+        .iter()
+        .flat_map(|program| program.claims.clone())
+        .collect();
     let resolved = resolved.as_ref().unwrap_or(&generated);
     let options = RunOptions {
         keep_trace,
@@ -292,8 +297,8 @@ pub fn run_as(
         measured: Vec::from_iter(scenario.expect.downtime_us.keys().map(String::as_str)),
     };
     let expectations = Expectations::new(scenario, resolved, &script, &outcome);
-    let circumstances = conclude(&required, comparison, &mut outcome, |outcome| {
-        expectations.check(outcome)
+    let circumstances = conclude(&required, comparison, &mut outcome, |outcome, examiner| {
+        expectations.check(outcome, examiner)
     });
     let mut report = outcome.report;
     let is_applications = !report.circumstances.is_empty();

@@ -1,7 +1,7 @@
 //! Executes a run with everything that a report needs, and saves it.
 
 use super::run::Finished;
-use super::{divergence, host_files, saved_recording};
+use super::{divergence, host_files, location, saved_recording};
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::Error;
 use zabsim_format::internal::format::Scenario;
@@ -33,7 +33,8 @@ pub struct Kept {
     pub warnings: Vec<String>,
 }
 
-/// Saves a run from [`record`] to `dir`, with the files and stacks of its hosts.
+/// Saves a run from [`record`] to `dir`, with the files and stacks of its hosts, and the
+/// location of its bug.
 pub fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, String> {
     // A saved run is checked again when it is opened, and would then get a verdict.
     if let Some(problem) = finished.report.machine_problem() {
@@ -50,6 +51,7 @@ pub fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, String> {
         Ok(stacks) => kept.stacks = stacks,
         Err(reason) => kept.warnings.push(reason),
     }
+    kept.warnings.extend(location::save(finished, dir).err());
     kept.warnings.extend(
         kept.host_files
             .as_ref()

@@ -3,7 +3,7 @@
 pub use verification::Situation;
 
 use super::checkpoints::execute_on;
-use super::header::{CAUSE_REMARK, SITUATION_REMARK, remark};
+use super::header::{BEHAVIOR_REMARK, CAUSE_REMARK, SITUATION_REMARK, remark};
 use super::run::{Finished, RunSettings, run_as};
 use super::stored::with_current_error;
 use zabsim_driver::internal::{
@@ -43,7 +43,9 @@ pub struct KnownFailure {
     pub may_stretch: bool,
     /// The scenario whose random faults found the failure, if it is known.
     pub original: Option<Scenario>,
-    /// The decisive circumstance of the violation, if it has one.
+    /// The text of the behavior that identifies the bug, if there is one.
+    pub behavior: Option<String>,
+    /// The decisive circumstance of the violation, if it has one. It counts only without a behavior.
     pub decisive: Option<String>,
     extra_runs: ExtraRuns,
 }
@@ -54,6 +56,7 @@ impl KnownFailure {
         KnownFailure {
             scenario: finished.generated.with_listed_aims(observed(finished).aims),
             cause: finished.report.cause().map(with_current_error),
+            behavior: finished.report.bug().map(String::from),
             situation: situation_of_failure(finished),
             may_stretch: true,
             original: None,
@@ -82,6 +85,7 @@ impl KnownFailure {
         Ok(KnownFailure {
             scenario,
             cause,
+            behavior: remark(text, BEHAVIOR_REMARK).map(String::from),
             situation,
             may_stretch: true,
             original: None,
@@ -105,6 +109,7 @@ impl KnownFailure {
                 may_stretch: self.may_stretch,
             },
             cause: self.cause.clone(),
+            behavior: self.behavior.clone(),
             situation: self.situation.clone(),
         }
     }
@@ -133,7 +138,8 @@ impl KnownFailure {
         let (mut outcome, circumstances) = self.execute(verifier, original.clone(), seed, worker);
         if let Outcome::Failed(failed) = &mut outcome {
             // The property may also fail for a cause that the fix was never about.
-            failed.is_same &= circumstances.decisive() == self.decisive.as_deref();
+            failed.is_same &=
+                self.behavior.is_some() || circumstances.decisive() == self.decisive.as_deref();
             failed.is_stretched = false;
         }
         outcome

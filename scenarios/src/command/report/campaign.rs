@@ -76,6 +76,7 @@ fn render_page(
             .to_string_lossy()
             .into_owned()
     };
+    let summary = shown_summary(&summary, &insights);
     let minimal = summary.failures.iter().filter_map(|failure| {
         let text = read_minimal(campaign_dir, failure.minimal.as_deref()?)?;
         Some((failure.fingerprint.clone(), without_credentials(text)))
@@ -98,7 +99,7 @@ fn render_page(
             .filter_map(|dir| Some((name(dir), read_summary(&dir.join(SUMMARY)).ok()?)))
             .map(|(name, earlier)| (name, shown_summary(&earlier, &insights)))
             .collect::<Vec<_>>(),
-        summary: &shown_summary(&summary, &insights),
+        summary: &summary,
     };
     Ok(campaign_page_with(&page, &warnings, &insights))
 }

@@ -6,6 +6,7 @@ use zabsim_campaign::MINIMAL;
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::read_bounded;
 use zabsim_reports::internal::{RunPage, facts, run_page_with_warnings, trim_to_window};
+use zabsim_runner::internal::location;
 use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_simulator::internal::spec::limits::StepWindow;
@@ -32,7 +33,9 @@ pub(super) fn page(
     let writes = describe_writes(&finished);
     let untested = Checklist::of(&saved.scenario).conclude_run(&finished);
     trim(&mut finished, window);
+    let location = saved.file.parent().and_then(location::read);
     let page = RunPage {
+        location: location.as_ref(),
         report: &finished.report,
         picture: recording_of(&finished)?,
         promise: violated_guarantee(&finished.report),

@@ -194,6 +194,8 @@ impl Candidate {
                 Loss::AnyFault => (ANY_FAULT, vec![ANY_FAULT.into()]),
             };
             let entry = Acceptance {
+                behavior: None,
+                at_most_us: None,
                 property: format!("items:{}", self.writer()),
                 violation: [("code".into(), "never-processed".into())].into(),
                 when: None,

@@ -1,5 +1,6 @@
 //! Tests campaigns of scenarios with unmodified programs.
 
+mod behaviors;
 mod checkpoints;
 mod fingerprints;
 mod properties;
@@ -190,7 +191,7 @@ fn a_summary_shows_the_downtime_of_each_claim() {
         scenario.replace("14", "14.05"),
     )
     .expect("the file is writable");
-    let output = test_dir.assert_exit(0, "campaign masters.toml --seeds 1..1");
+    let output = test_dir.assert_exit(0, "campaign masters.toml --seeds 1..1 -v");
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(
         text.contains("\"office\" had no holder for up to 10 s") && text.contains("until the end"),

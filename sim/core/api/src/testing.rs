@@ -117,6 +117,7 @@ pub(crate) mod call;
 mod closure;
 mod events;
 mod exercise;
+mod location;
 #[cfg(feature = "proptest")]
 pub(crate) mod property;
 mod regressions;

@@ -5,6 +5,7 @@
 //! dedicated checks cover them.
 
 use crate::{Client, Command, Port};
+use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 use zabsim_types::{ClaimEnd, SessionId, Time};
@@ -23,18 +24,21 @@ pub struct Claim {
 impl Client {
     /// Declares that this program holds `what` from now on. Call it before acting as the holder,
     /// and drop the result afterward.
+    #[track_caller]
     pub fn claim(&self, what: &str) -> Claim {
         self.claim_until(what, ClaimEnd::ByWord)
     }
 
     /// Like [`Client::claim`], but the claim is a lease that ends after `lease` unless renewed by
     /// another call.
+    #[track_caller]
     pub fn claim_for(&self, what: &str, lease: Duration) -> Claim {
         self.claim_until(what, ClaimEnd::After(Time::micros(lease)))
     }
 
     /// Like [`Client::claim`], but the claim also ends with the current session. Use it when an
     /// ephemeral node alone confers ownership.
+    #[track_caller]
     pub fn claim_in_session(&self, what: &str) -> Claim {
         match self.session() {
             SessionId::NONE => self.claim(what),
@@ -43,16 +47,26 @@ impl Client {
     }
 
     /// Starts a claim on `what` that lasts until it is dropped, or until `end` at the latest.
+    #[track_caller]
     fn claim_until(&self, what: &str, end: ClaimEnd) -> Claim {
         let (mut inner, what) = (self.port().lock(), Arc::<str>::from(what));
         let number = inner.next_untraced_id();
         inner.latest_claims.insert(what.clone(), number);
+        inner.claim_places.insert(what.clone(), Location::caller());
         inner.queue_command(Command::Claim {
             what: what.clone(),
             end: Some(end),
         });
         let port = self.port().clone();
         Claim { port, what, number }
+    }
+}
+
+impl Port {
+    /// Returns the line of code that has most recently claimed `what`.
+    #[doc(hidden)]
+    pub fn place_of_claim(&self, what: &Arc<str>) -> Option<&'static Location<'static>> {
+        self.lock().claim_places.get(what).copied()
     }
 }
 

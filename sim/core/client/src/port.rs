@@ -340,6 +340,8 @@ pub(crate) struct Inner {
     first_tokens: SortedMap<ZPath, Zxid>,
     /// The number of the latest [`Claim`](crate::Claim) on each resource that is still claimed.
     pub(crate) latest_claims: SortedMap<Arc<str>, u64>,
+    /// The line of code that has most recently claimed each resource.
+    pub(crate) claim_places: SortedMap<Arc<str>, &'static std::panic::Location<'static>>,
     /// The API log, or `None` if the driver keeps none or the process has crashed.
     pub(crate) log: Option<LogWriter>,
     /// The last result of [`Inner::next_untraced_id`].
@@ -494,6 +496,7 @@ impl Inner {
             bugs: InjectedBugs::NONE,
             first_tokens: SortedMap::new(),
             latest_claims: SortedMap::new(),
+            claim_places: SortedMap::new(),
             log: None,
             last_untraced_id: 0,
         }

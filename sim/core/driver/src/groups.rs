@@ -1,11 +1,11 @@
-//! Groups failed runs by the symptom of their first failure, for sets and for campaigns.
+//! Groups failed runs by the identity of their first failure, for sets and for campaigns.
 //!
 //! A group also lists its runs' other failures, so that a known failure hides no new one. Its size
 //! is bounded, and its examples do not depend on the order in which runs are added.
 
 use crate::result::Failure;
 use crate::symptoms::Symptoms;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::campaign::SEEDS_KEPT;
 
 /// Identifies a failed run. Groups keep the lowest values as their examples.
@@ -68,7 +68,7 @@ impl<R: Example> Group<R> {
         self.runs += 1;
         for other in symptoms.others.keys() {
             if self.is_lowest_with(other, &run) {
-                self.others.insert(other.clone(), run.clone());
+                self.others.insert(other.to_string(), run.clone());
             }
         }
         let examples = &mut self.examples;
@@ -88,11 +88,11 @@ impl<R: Example> Group<R> {
 
 /// The distinct failures of a set or a campaign.
 #[derive(Clone, Debug)]
-pub struct Groups<R = u64>(Vec<Group<R>>);
+pub struct Groups<R = u64>(BTreeMap<String, Group<R>>);
 
 impl<R> Default for Groups<R> {
     fn default() -> Self {
-        Groups(Vec::new())
+        Groups(BTreeMap::new())
     }
 }
 
@@ -109,18 +109,17 @@ impl Groups {
 impl<R: Example> Groups<R> {
     /// Adds a failed run.
     pub fn insert(&mut self, run: R, symptoms: &Symptoms<'_>) {
-        let at = self.position(&symptoms.first).unwrap_or_else(|at| {
-            let empty = Group {
+        let group = self
+            .0
+            .entry(symptoms.first.clone())
+            .or_insert_with(|| Group {
                 symptom: symptoms.first.clone(),
                 seed: run.seed(),
                 runs: 0,
                 examples: Vec::new(),
                 others: BTreeMap::new(),
-            };
-            self.0.insert(at, empty);
-            at
-        });
-        self.0[at].add(run, symptoms);
+            });
+        group.add(run, symptoms);
     }
 
     /// Whether a run would start a group, or add another failure to its group. If such a run used a
@@ -131,34 +130,30 @@ impl<R: Example> Groups<R> {
             symptoms
                 .others
                 .keys()
-                .any(|it| !group.others.contains_key(it))
+                .any(|it| !group.others.contains_key(*it))
         })
     }
 
     /// Returns the group with this symptom.
     pub fn get(&self, symptom: &str) -> Option<&Group<R>> {
-        Some(&self.0[self.position(symptom).ok()?])
+        self.0.get(symptom)
     }
 
     /// Returns the groups in the order of their symptoms.
-    pub fn all(&self) -> &[Group<R>] {
-        &self.0
+    pub fn all(&self) -> impl ExactSizeIterator<Item = &Group<R>> {
+        self.0.values()
     }
 
     /// Returns the run that represents each group, and one for each failure without its own group.
     pub fn to_save(&self) -> Vec<&R> {
-        let mut runs = Vec::from_iter(self.0.iter().map(Group::representative));
-        for (symptom, run) in self.0.iter().flat_map(|it| &it.others) {
-            if self.get(symptom).is_none() && !runs.contains(&run) {
-                runs.push(run);
-            }
-        }
-        runs
-    }
-
-    fn position(&self, symptom: &str) -> Result<usize, usize> {
-        self.0
-            .binary_search_by(|it| it.symptom.as_str().cmp(symptom))
+        let mut runs = BTreeSet::from_iter(self.0.values().map(Group::representative));
+        let others = self.0.values().flat_map(|group| &group.others);
+        runs.extend(
+            others
+                .filter(|(symptom, _)| self.get(symptom).is_none())
+                .map(|(_, run)| run),
+        );
+        runs.into_iter().collect()
     }
 }
 
@@ -178,9 +173,9 @@ mod tests {
             (5, "c", ""),
         ]
         .map(|(seed, first, others)| {
-            let others = &others
-                .chars()
-                .map(|it| (it.into(), String::new()))
+            let others = others
+                .split_terminator(' ')
+                .map(|other| (other, other))
                 .collect();
             let symptoms = Symptoms {
                 first: first.into(),
@@ -191,7 +186,7 @@ mod tests {
             is_new
         });
         assert_eq!(is_new, [true, false, true, false, true, true]);
-        assert_eq!(groups.all()[0].examples, [1, 6, 7, 8]);
+        assert_eq!(groups.get("a").unwrap().examples, [1, 6, 7, 8]);
         assert_eq!(groups.to_save(), [&1, &5, &7]);
     }
 }

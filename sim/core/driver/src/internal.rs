@@ -1,6 +1,5 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
-pub use crate::causes::{Cause, Causes, PassingRuns};
 pub use crate::deadline::{Deadline, parse_time_limit};
 pub use crate::derive::{Derivable, Moves, logarithmic_us};
 pub use crate::error::Error;
@@ -13,7 +12,7 @@ pub use crate::seeds::{
 };
 pub use crate::set::{Event, Options, Purpose, Test, run_set};
 pub use crate::subject::Subject;
-pub use crate::symptoms::{Symptom, Symptoms, fingerprint_of};
+pub use crate::symptoms::{Behaviors, Symptom, Symptoms, fingerprint_of};
 pub use crate::tally::{SetOutcome, Summary, Tally};
 pub use crate::verify::{Verified, VerifiedText, other_seeds, run_other_faults, run_variations};
 

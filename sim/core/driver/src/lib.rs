@@ -10,7 +10,6 @@
 //! This crate is compiled into users' Cargo tests, so it knows no scenario files or reports.
 
 mod cargo;
-mod causes;
 mod deadline;
 mod derive;
 mod edit;

@@ -7,6 +7,7 @@ use zabsim_engine::internal::account::{Account, Warning};
 use zabsim_engine::internal::environment::external::{ProgramEnd, RecordedInputs};
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::Fingerprint;
+use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// Everything that one run contributes to its set.
@@ -53,6 +54,10 @@ pub struct Failure {
     pub summary: String,
     /// The messages of the run's other failures, by symptom.
     pub others: BTreeMap<String, String>,
+    /// The behavior that led to the failure, if it is an application's.
+    pub behavior: Option<Box<Behavior>>,
+    /// The behaviors of the other failures, by symptom.
+    pub other_behaviors: BTreeMap<String, Behavior>,
     /// Each traceback, or else the last output of the first process that failed.
     pub hosts: Vec<HostOutput>,
 }
@@ -60,7 +65,13 @@ pub struct Failure {
 impl Failure {
     /// Returns the symptoms, by which runs are grouped.
     pub fn symptoms(&self) -> Symptoms<'_> {
-        Symptoms::new(&self.fingerprint, &self.fingerprint.id(), &self.others)
+        let behaviors = (self.behavior.as_deref(), &self.other_behaviors);
+        Symptoms::new(
+            &self.fingerprint,
+            &self.fingerprint.id(),
+            &self.others,
+            behaviors,
+        )
     }
 }
 
@@ -169,6 +180,12 @@ fn decide(report: &RunReport, processes: &[Process<'_>], expects_progress: bool)
         },
         summary,
         others: other_failures(report),
+        behavior: report
+            .behavior
+            .clone()
+            .filter(|_| !report.as_expected())
+            .map(Box::new),
+        other_behaviors: report.other_behaviors.clone(),
         hosts: quoted.into_iter().map(Process::quote).collect(),
     })
 }

@@ -1,11 +1,13 @@
-//! Identifies the ways in which a run failed. A *symptom* is a fingerprint without the details that
-//! vary between the runs of one bug. Files store it as text.
+//! Identifies the ways in which a run failed. An application's bug is identified by its behavior. Any
+//! other failure has only a *symptom*: a fingerprint without the details that vary between the runs of
+//! one bug. Files store both as text.
 
 use std::collections::BTreeMap;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::run::RunReport;
-use zabsim_types::internal::symptom::{has_other_failures, symptom};
+use zabsim_types::internal::symptom::{has_other_failures, symptom, symptom_of};
 
 /// The maximum length of the message of another failure.
 const OTHER_CHARS_MAX: usize = 300;
@@ -13,27 +15,45 @@ const OTHER_CHARS_MAX: usize = 300;
 /// The codes with which a check reports that it skipped the rest of its input.
 const TRUNCATIONS: [&str; 3] = ["too-many-assertions", "too-many-failures", "unreadable"];
 
-/// The symptoms of one failed run.
+/// The behaviors that led to a run's first failure, and to its others by their symptoms.
+pub type Behaviors<'a> = (Option<&'a Behavior>, &'a BTreeMap<String, Behavior>);
+
+/// The identities of one run's failures. Each is the text of a behavior, or else a symptom.
 #[derive(Debug)]
 pub struct Symptoms<'a> {
-    /// The symptom of the failure that the run reports, which selects its group.
+    /// The identity of the failure that the run reports, which selects its group.
     pub first: String,
-    /// The messages of the run's other failures, by symptom.
-    pub others: &'a BTreeMap<String, String>,
+    /// The symptom of each other failure, by its identity.
+    pub others: BTreeMap<&'a str, &'a str>,
 }
 
 impl<'a> Symptoms<'a> {
-    /// Describes a run whose fingerprint has the ID `id`. If `others` does not list the run's other
-    /// failures, only runs with that ID are known to be alike.
-    pub fn new(fingerprint: &Fingerprint, id: &str, others: &'a BTreeMap<String, String>) -> Self {
+    /// Describes a run whose fingerprint has the ID `id`. `others` has the messages of its other
+    /// failures, by symptom. If it lacks them, only runs with that ID are known to be alike.
+    pub fn new(
+        fingerprint: &Fingerprint,
+        id: &str,
+        others: &'a BTreeMap<String, String>,
+        (behavior, other_behaviors): Behaviors<'a>,
+    ) -> Self {
         let Fingerprint {
             check,
             shape,
             phase,
         } = fingerprint;
-        let first = symptom(check, shape, phase.word())
-            .filter(|_| !has_other_failures(shape) || !others.is_empty())
-            .unwrap_or_else(|| id.into());
+        let first = match behavior {
+            Some(behavior) => behavior.text.clone(),
+            None => symptom(check, shape, phase.word())
+                .filter(|_| !has_other_failures(shape) || !others.is_empty())
+                .unwrap_or_else(|| id.into()),
+        };
+        let identify = |symptom: &'a String| {
+            let identity = other_behaviors
+                .get(symptom)
+                .map_or(symptom, |other| &other.text);
+            (*identity != first).then_some((&**identity, &**symptom))
+        };
+        let others = others.keys().filter_map(identify).collect();
         Symptoms { first, others }
     }
 }
@@ -81,13 +101,9 @@ pub(crate) fn unmet(code: &str) -> Fingerprint {
 /// Returns the messages of a run's failures other than the one that it reports, by symptom.
 pub(crate) fn other_failures(report: &RunReport) -> BTreeMap<String, String> {
     let mut others = BTreeMap::new();
-    let mut failures = report.failures().into_iter().filter_map(|finding| {
-        let (phase, found) = (EnsemblePhase::Unknown.word(), finding.diagnosis);
-        Some((
-            symptom(&finding.check, &found.cause.shape(), phase)?,
-            found.message,
-        ))
-    });
+    let failures = report.failures().into_iter();
+    let mut failures =
+        failures.filter_map(|finding| Some((symptom_of(&finding)?, finding.diagnosis.message)));
     let first = failures.next().map(|(symptom, _)| symptom);
     for (symptom, message) in failures.filter(|(it, _)| Some(it) != first.as_ref()) {
         others

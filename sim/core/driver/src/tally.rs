@@ -106,7 +106,7 @@ impl Tally {
         let (mut conclusion, mut error_gaps) = (Conclusion::default(), Vec::new());
         let (runs, skipped) = (self.runs, self.skipped);
         let skip = self.first_skip.as_ref().map(|(_, skip)| skip);
-        let has_failures = !self.failures.all().is_empty();
+        let has_failures = self.failures.all().len() > 0;
         let skip_warning = skip.filter(|_| skipped < runs && !has_failures);
         let skip_warning =
             skip_warning.map(|skip| format!("skipped {skipped} of {runs} seeds: {}", skip.reason));

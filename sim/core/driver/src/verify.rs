@@ -52,10 +52,10 @@ pub fn run_other_faults<'a, T: Send + 'a>(
     threads: usize,
     runs: &mut dyn Iterator<Item = Job<'a, Outcome<T>>>,
 ) {
-    if result.failures.is_empty() {
+    if result.has_only_other_bugs() {
         in_order(threads, runs, &mut |outcome| {
             result.add_other(outcome);
-            match result.failures.is_empty() {
+            match result.has_only_other_bugs() {
                 true => Continue(()),
                 false => Break(()),
             }

@@ -49,8 +49,8 @@ pub use hints::reference;
 pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, hint_warnings};
 pub use host_target::HostTarget;
 pub use inference::{
-    AcceptedLoss, Continuation, CopyShare, ExceptionalRole, Inference, InferredProperty, Loss,
-    Omission, Signal,
+    AcceptedLoss, Continuation, CopyShare, Departure, DepartureKind, ExceptionalRole, Inference,
+    InferredProperty, Loss, Omission, Signal,
 };
 pub use outline::ProgramOutline;
 pub use process::{

@@ -22,6 +22,19 @@ pub struct Debugger {
 
     /// An additional environment variable for the processes of one host, if any.
     pub variable: Option<HostVariable>,
+    /// The line whose thread stops when it has written it, if any.
+    pub held_line: Option<HeldLine>,
+}
+
+/// A line of a host's output.
+#[derive(Clone, Debug)]
+pub struct HeldLine {
+    /// The hostname.
+    pub host: String,
+    /// The time of the line.
+    pub at: Time,
+    /// The number of earlier lines with that time.
+    pub earlier: u32,
 }
 
 /// An environment variable of one host.

@@ -9,11 +9,13 @@ pub mod spec {
 pub use crate::evaluation::check::Requirements;
 pub use crate::evaluation::checks::holders::fault_free_period;
 pub use crate::evaluation::circumstances::RunCircumstances;
+pub use crate::evaluation::final_state::Examiner;
 pub use crate::evaluation::remove_accepted;
 pub use crate::evaluation::unclaimed::Unclaimed;
 pub use crate::run::conclusion::conclude;
 pub use crate::run::extra_runs::ExtraRuns;
 pub use crate::spec::programs::declares_claims;
+pub use crate::stack_text::{Printed, read_stacks};
 pub use zabsim_engine::internal::directed::error::{Error as TestError, Result as TestResult};
 pub use zabsim_engine::internal::directed::process::ProcessHandle;
 pub use zabsim_engine::internal::directed::raw_connection::RawConnection;

@@ -20,6 +20,7 @@
 //! | `origin` | where a run was saved, to replay it in another checkout |
 //! | `divergence` | what hosts read and did, to explain a replay that diverges |
 //! | `evaluation` | the checks of programs, and the acceptance of their findings |
+//! | `stack_text` | reads the stacks that programs print |
 //! | `spec` | the description of programs and their secrets |
 
 #![cfg_attr(
@@ -48,6 +49,7 @@ mod hosts;
 pub mod origin;
 mod run;
 mod spec;
+mod stack_text;
 
 mod wire;
 

@@ -1,6 +1,7 @@
 """Writes the stacks of a program's threads and asyncio tasks to the descriptor OUTPUT.
 
-zabsim runs this code in a new thread of the program, and defines INPUT and OUTPUT.
+zabsim runs this code in a new thread of the program, and defines INPUT and OUTPUT. It appends a
+call of write_sections.
 """
 
 from __future__ import annotations
@@ -26,10 +27,11 @@ for ident, innermost in frames.items():
             frame = frame.f_back
 
 
-def describe(title: str, stack: Iterable[tuple[FrameType, int]]) -> str:
+def describe(title: str, stack: Iterable[tuple[FrameType, int]], remark: str = "") -> str:
     import traceback
 
     lines = traceback.StackSummary.extract(iter(stack)).format()
+    lines += [f"  {remark}\n"] if remark else []
     return f"{title} (most recent call last):\n{''.join(lines)}\n"
 
 
@@ -41,13 +43,17 @@ def task_stack(task: Any) -> Iterator[tuple[FrameType, int]]:
         coroutine = coroutine.cr_await
 
 
-def sections() -> Iterator[str]:
+def sections(remarks: dict[int, str]) -> Iterator[str]:
     threading = sys.modules.get("threading")
-    names = {thread.ident: thread.name for thread in threading.enumerate()} if threading else {}
+    threads = threading.enumerate() if threading else []
+    names = {thread.ident: thread.name for thread in threads}
+    ids = {thread.ident: getattr(thread, "native_id", 0) for thread in threads}
+    # A program that has not imported `threading` usually has only its main thread.
+    main_id = sys.modules["posix"].getpid() if len(positions) == 1 else 0
     # Thread IDs are addresses that decrease, except for the main thread's.
     for ident in sorted(positions, key=lambda it: (names.get(it) != "MainThread", -it)):
         title = f'Thread "{names[ident]}"' if ident in names else "Thread"
-        yield describe(title, positions[ident])
+        yield describe(title, positions[ident], remarks.get(ids.get(ident, main_id), ""))
     if "asyncio" in sys.modules:
         import gc
 
@@ -56,5 +62,7 @@ def sections() -> Iterator[str]:
                 yield describe(f'Task "{task.get_name()}"', task_stack(task))
 
 
-with open(globals()["OUTPUT"], "w", encoding="utf-8", errors="replace") as output:
-    output.writelines(sections())
+def write_sections(remarks: dict[int, str]) -> None:
+    """`remarks` has the last line of a thread's stack, by its native ID."""
+    with open(globals()["OUTPUT"], "w", encoding="utf-8", errors="replace") as output:
+        output.writelines(sections(remarks))

@@ -6,6 +6,7 @@
 
 use super::{Inspector, Language, Process};
 use crate::program::Program;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::io;
 use zabsim_shim::protocol::Output;
@@ -18,19 +19,33 @@ const STEPS_MAX: usize = 100;
 /// The number of characters of a command line that the heading of a process shows.
 const COMMAND_LINE_MAX: usize = 200;
 
+/// The last line of the stack of each thread that has one, by the thread's ID. The JVM and Go print
+/// such states themselves.
+type Remarks = BTreeMap<i32, &'static str>;
+
+fn remarks(inspector: &mut Inspector<'_>) -> io::Result<Remarks> {
+    let threads = inspector.threads()?.into_iter();
+    let remarks = threads.filter_map(|thread| match (thread.is_held, thread.wait_ns) {
+        (true, _) => Some((thread.id, "(writes output)")),
+        (_, 1..) => Some((thread.id, "(waits without a timeout)")),
+        _ => None,
+    });
+    Ok(remarks.collect())
+}
+
 /// Returns a heading and the stacks for each process, and kills the program.
 ///
 /// # Errors
 /// Fails if the program has already ended.
 pub fn stacks(program: &mut Program) -> io::Result<String> {
     let mut inspector = Inspector(program);
-    let mut sections = Vec::new();
+    let (mut sections, remarks) = (Vec::new(), remarks(&mut inspector)?);
     // Visit the first process last. A Go process exits after printing, and the exit of the first
     // process ends all others.
     for process in inspector.processes()?.iter().rev() {
-        let stacks = match runtime_stacks(&mut inspector, process) {
+        let stacks = match runtime_stacks(&mut inspector, process, &remarks) {
             Ok(stacks) if !stacks.trim().is_empty() => Ok(stacks),
-            _ => native_stacks(&mut inspector, process),
+            _ => native_stacks(&mut inspector, process, &remarks),
         };
         let stacks = stacks.unwrap_or_else(|error| format!("(cannot read the stacks: {error})"));
         let mut command: String = process.command_line.replace('\n', " ");
@@ -50,13 +65,21 @@ pub fn stacks(program: &mut Program) -> io::Result<String> {
 
 /// Returns the stacks that the process's runtime prints. The text is empty if there is no such
 /// runtime, or if it does not respond.
-fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result<String> {
+fn runtime_stacks(
+    inspector: &mut Inspector<'_>,
+    process: &Process,
+    remarks: &Remarks,
+) -> io::Result<String> {
     let pid = process.pid;
     // Python writes its stacks to a channel. The JVM and Go print theirs as ordinary output, so
     // `channel` is `None` for them.
     let channel = match process.language {
         Language::Native => return Ok(String::new()),
-        Language::Python => Some(inspector.run_python(pid, include_str!("stacks.py"))?[1]),
+        Language::Python => {
+            let script = include_str!("stacks.py");
+            let code = format!("{script}\nwrite_sections({remarks:?})\n");
+            Some(inspector.run_python(pid, &code)?[1])
+        }
         Language::Java | Language::Go => inspector.request(Request::Quit { pid }).map(|_| None)?,
     };
     inspector.request(Request::Isolate { pid })?;
@@ -95,9 +118,13 @@ fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Resul
 }
 
 /// Returns the native stacks of a process, with the frames of each thread numbered from 0.
-fn native_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result<String> {
+fn native_stacks(
+    inspector: &mut Inspector<'_>,
+    process: &Process,
+    remarks: &Remarks,
+) -> io::Result<String> {
     let (bytes, _) = inspector.data(Request::Backtraces { pid: process.pid })?;
-    let (mut text, mut next) = (String::new(), 0);
+    let (mut text, mut next, mut remark) = (String::new(), 0, None);
     // The shim omits its own frames, but they still count in its numbering, so renumber the frames.
     for line in String::from_utf8_lossy(&bytes).lines() {
         match line.trim_start().split_once(": ") {
@@ -106,6 +133,12 @@ fn native_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result
                 next += 1;
             }
             _ => {
+                if let Some(title) = line.strip_prefix("Thread ") {
+                    let id = title.split(' ').next().and_then(|id| id.parse().ok());
+                    remark = id.and_then(|id| remarks.get(&id));
+                } else if let Some(remark) = remark.take_if(|_| line.is_empty()) {
+                    let _ = writeln!(text, "  {remark}");
+                }
                 let _ = writeln!(text, "{line}");
                 // An empty line ends a thread, so the numbering restarts.
                 next *= u32::from(!line.is_empty());

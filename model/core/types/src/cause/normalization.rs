@@ -52,7 +52,7 @@ fn push_number(out: &mut String) {
 
 /// Replaces the contents of each list in square brackets that starts with a quote or has a comma.
 /// An index, as in `table["key"]`, is not a list. Phrases are kept, because they may be reasons.
-fn without_list_items(text: &str) -> String {
+pub fn without_list_items(text: &str) -> String {
     let mut parts = text.split('[');
     let mut out = parts.next().unwrap_or_default().to_owned();
     for part in parts {

@@ -3,6 +3,7 @@
 use super::fault_coverage::FaultCoverage;
 use super::symptom::symptom;
 use crate::campaign::{FailedRun, Failure, Spread, Summary};
+use crate::report::behavior::{Behavior, Location, title};
 use crate::report::circumstances::Acceptance;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,12 +65,14 @@ impl Insights {
                 &it.phase,
             )
         }));
+        let causes = self.failures.values().flat_map(|details| &details.causes);
+        let bugs = Vec::from_iter(causes.filter_map(|cause| Some(&cause.behavior.as_ref()?.text)));
         let others = self.other_failures(&failure.fingerprint);
-        let unlisted = others.filter(|(symptom, _)| !listed.contains(symptom));
+        let unlisted = others.filter(|(key, _)| !listed.contains(key) && !bugs.contains(key));
         unlisted.map(|(_, other)| other).collect()
     }
 
-    /// Returns `summary` with one failure for each cause. The first cause of a failure keeps that
+    /// Returns `summary` with one failure for each cause. Only an earlier release stored several. The first cause of a failure keeps that
     /// failure's fingerprint, and the others have their own.
     pub fn by_cause(&self, mut summary: Summary) -> Summary {
         for failure in std::mem::take(&mut summary.failures) {
@@ -121,16 +124,7 @@ impl Insights {
         later.unwrap_or((id, self.causes(id).first()))
     }
 
-    /// Returns the circumstance that shrinking must keep for the run that is saved in `dir`, which is
-    /// relative to the campaign. It is the one that tells the run's cause from the others.
-    pub fn circumstance_to_keep(&self, dir: &str) -> Option<&str> {
-        let several = self.failures.values().filter(|it| it.causes.len() > 1);
-        let mut causes = several.flat_map(|it| &it.causes);
-        let cause = causes.find(|it| it.saved.as_deref() == Some(dir))?;
-        (cause.circumstance.as_deref()).filter(|_| cause.evidence != CauseEvidence::None)
-    }
-
-    /// Returns what else went wrong in the runs of a failure, each with its symptom.
+    /// Returns what else went wrong in the runs of a failure, each with its behavior, or else its symptom.
     pub fn other_failures(
         &self,
         fingerprint: &str,
@@ -147,21 +141,21 @@ impl Insights {
 pub struct FailureDetails {
     /// The property that the failed program checks, if it is a check command.
     pub property: Option<String>,
-    /// The other failures in these runs, by symptom.
+    /// The other failures in these runs, by behavior or else by symptom.
     pub others: BTreeMap<String, OtherFailure>,
-    /// The causes, starting with that of the failure's first run. Empty unless it is an application's.
+    /// The description of an application's bug, or nothing. An earlier release stored several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<FailureCause>,
 }
 
-/// The runs of a failure that have one circumstance in common.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The runs with one bug of an application.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct FailureCause {
-    /// The ID, which depends only on the failure's symptom and the circumstance.
+    /// The ID of the bug, which depends only on its behavior.
     pub fingerprint: String,
-    /// The circumstance, or `None` if the runs need none to fail.
+    /// The most common trigger, or `None` if the runs need none to fail.
     pub circumstance: Option<String>,
-    /// The reason why this circumstance was chosen.
+    /// How often passing runs had that trigger.
     pub evidence: CauseEvidence,
     /// The number of runs.
     pub runs: u64,
@@ -177,30 +171,62 @@ pub struct FailureCause {
     pub is_minimal: bool,
     /// The entry that would accept these runs.
     pub acceptance: Option<Acceptance>,
-    /// The hashes of all circumstances of these runs.
+    /// The hashes of the circumstances of the runs in `seeds`.
     pub seen: BTreeSet<u32>,
     /// Whether earlier campaigns were given, and had the failure only with other causes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_new: bool,
-    /// The distinct lists of circumstances of these runs. They are not stored.
+    /// The behavior, with the longest duration and all claims. `None` for runs of an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub behavior: Option<Behavior>,
+    /// The code of the bug, if its saved run has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub location: Option<Location>,
+    /// The most common triggers, each with its number of runs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub triggers: Vec<(String, u64)>,
+    /// The properties that the runs report.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub properties: BTreeSet<String>,
+    /// The entries for the properties that `acceptance` does not cover.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_acceptances: Vec<Acceptance>,
+    /// The distinct runs, as an earlier release would identify them. They are not stored.
     #[serde(skip)]
-    pub members: Vec<Vec<String>>,
+    pub members: Vec<Member>,
 }
 
-/// The reason why a circumstance stands for a cause.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+impl FailureCause {
+    /// Returns the behavior with its place in the code, unless an earlier release stored the cause.
+    pub fn title(&self) -> Option<String> {
+        Some(title(self.behavior.as_ref()?, self.location.as_ref()))
+    }
+}
+
+/// A failed run, as an earlier release identifies it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Member {
+    /// The symptom of its first failure.
+    pub symptom: String,
+    /// The hashes of its circumstances.
+    pub circumstances: BTreeSet<u32>,
+}
+
+/// The relation of a trigger to the runs that passed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CauseEvidence {
-    /// It is a cause in itself, such as the name of an exception.
+    /// An earlier release took it for a cause in itself.
     Decisive,
-    /// Runs with it fail more often than others.
+    /// Some runs passed.
     Statistics {
         /// The number of passing runs that had it too.
         passed_with: u64,
         /// The number of all passing runs.
         passed: u64,
     },
-    /// No circumstance predicts the failure, so the most telling one was taken.
+    /// There is nothing to compare.
+    #[default]
     None,
 }
 
@@ -275,4 +301,7 @@ pub struct OtherFailure {
     pub fingerprint: String,
     /// The failure in one line.
     pub message: String,
+    /// The symptom of the failure, if it is listed by its behavior.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub symptom: Option<String>,
 }

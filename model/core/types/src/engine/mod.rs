@@ -1,6 +1,6 @@
 //! Types that the engine's crates share, and that no release has frozen.
 
-mod acceptance;
+pub mod acceptance;
 pub mod access;
 pub mod api_log;
 pub mod committed_log;

@@ -4,7 +4,8 @@
 //! drifting to a different failure. Both vary between the runs of one bug. A *symptom* omits them.
 
 use crate::cause::{Cause, OTHERS};
-use crate::fingerprint::Fingerprint;
+use crate::fingerprint::{EnsemblePhase, Fingerprint};
+use crate::report::Finding;
 
 /// The fields that depend on when a fault fired, by the code of their cause.
 const INCIDENTAL_FIELDS: [(&str, &str); 3] = [
@@ -21,13 +22,22 @@ pub fn symptom(check: &str, shape: &str, phase: &str) -> Option<String> {
     ))
 }
 
+/// Returns the symptom of an application's finding.
+pub fn symptom_of(finding: &Finding) -> Option<String> {
+    symptom(
+        &finding.check,
+        &finding.diagnosis.cause.shape(),
+        EnsemblePhase::Unknown.word(),
+    )
+}
+
 /// Returns `cause` with only the fields that belong to its symptom.
 pub fn essential(mut cause: Cause) -> Cause {
     let code = &*cause.code;
     (cause.fields).retain(|name, _| name != OTHERS && !INCIDENTAL_FIELDS.contains(&(code, name)));
     // Numbered resources, such as shards, share their code.
     if let Some(claim) = cause.fields.get_mut("claim") {
-        *claim = without_numbers(claim);
+        *claim = without_numbers(claim, '0');
     }
     if code == "overlapping-claims" {
         let mut holders = ["first", "second"].map(|it| cause.fields.remove(it).unwrap_or_default());
@@ -37,13 +47,11 @@ pub fn essential(mut cause: Cause) -> Cause {
     cause
 }
 
-/// Replaces each sequence of digits with one zero.
-fn without_numbers(name: &str) -> String {
-    let mut characters = Vec::from_iter(
-        name.chars()
-            .map(|it| if it.is_ascii_digit() { '0' } else { it }),
-    );
-    characters.dedup_by(|one, other| [*one, *other] == ['0'; 2]);
+/// Replaces each sequence of digits with one `placeholder`.
+pub fn without_numbers(name: &str, placeholder: char) -> String {
+    let replace = |c: char| if c.is_ascii_digit() { placeholder } else { c };
+    let mut characters = Vec::from_iter(name.chars().map(replace));
+    characters.dedup_by(|one, other| [*one, *other] == [placeholder; 2]);
     String::from_iter(characters)
 }
 

@@ -6,7 +6,7 @@
 
 use super::Violation;
 use crate::cause::digest;
-use crate::text::quoted;
+use crate::text::{duration, quoted};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,9 +28,6 @@ pub struct Circumstances {
     /// Whether the only text is a cause in itself, such as the name of an exception.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_decisive: bool,
-    /// A description of a well-known cause with its remedy, if this is one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub remedy: Option<String>,
 }
 
 impl Circumstances {
@@ -51,14 +48,6 @@ impl Circumstances {
             .filter(|_| self.is_decisive)
             .map(|it| &**it)
     }
-
-    /// Returns the most telling circumstance, or `None` if the violation needs none.
-    pub fn first(&self) -> Option<&str> {
-        self.texts
-            .first()
-            .map(|it| &**it)
-            .filter(|it| *it != NO_FAULT)
-    }
 }
 
 /// Returns the short form in which campaigns count a circumstance. JSON tools preserve 32 bits.
@@ -75,6 +64,12 @@ pub struct Acceptance {
     /// The code and the fields that the violation must have. It may have further fields.
     #[serde(default)]
     pub violation: BTreeMap<String, String>,
+    /// The text of the behavior that must have led to the violation. `None` means any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub behavior: Option<String>,
+    /// The upper bound of that behavior's duration, in microseconds. `None` means no bound.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_most_us: Option<u64>,
     /// The circumstance that the violation must have. `None` means any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<String>,
@@ -91,6 +86,7 @@ impl Acceptance {
     pub fn validate(&self) -> Result<(), String> {
         let texts = [
             ("property", Some(&self.property)),
+            ("behavior", self.behavior.as_ref()),
             ("when", self.when.as_ref()),
             ("reason", Some(&self.reason)),
         ];
@@ -110,6 +106,7 @@ impl Acceptance {
         let Acceptance {
             property,
             violation,
+            behavior,
             when,
             reason,
             ..
@@ -120,11 +117,10 @@ impl Acceptance {
         });
         let fields = is_ambiguous.then(|| format!(" {}", self.inline_table()));
         let when = when.as_ref().map(|it| format!(" when {it}"));
-        format!(
-            "{property}{}{} ({reason})",
-            fields.unwrap_or_default(),
-            when.unwrap_or_default()
-        )
+        let behavior = behavior.as_ref().map(|text| format!(" if {text}"));
+        let bound = (self.at_most_us).map(|us| format!(" for at most {}", duration(us)));
+        let conditions = String::from_iter([fields, behavior, bound, when].into_iter().flatten());
+        format!("{property}{conditions} ({reason})")
     }
 
     /// Formats the entry as in a scenario file.
@@ -133,15 +129,19 @@ impl Acceptance {
         if !self.violation.is_empty() {
             text += &format!("violation = {}\n", self.inline_table());
         }
+        text.extend(
+            (self.behavior.iter()).map(|behavior| format!("behavior = {}\n", quoted(behavior))),
+        );
+        text.extend((self.at_most_us).map(|us| format!("at_most = \"{}\"\n", duration(us))));
         if !self.explained_by.is_empty() {
             let texts = Vec::from_iter(self.explained_by.iter().map(|it| quoted(it)));
             text += &format!("explained_by = [{}]\n", texts.join(", "));
         }
-        text += &match &self.when {
-            Some(when) => format!("when = {}\n", quoted(when)),
-            None if !self.explained_by.is_empty() => String::new(),
-            None => "# Without `when`, this accepts every cause of the violation.\n".into(),
-        };
+        text.extend(
+            self.when
+                .iter()
+                .map(|when| format!("when = {}\n", quoted(when))),
+        );
         text + &format!("reason = {}\n", quoted(&self.reason))
     }
 
@@ -173,6 +173,9 @@ pub struct Accepted {
     /// The programs that they ended for good.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub ended: BTreeSet<String>,
+    /// The texts of their behaviors, if the entry names only a circumstance.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub behaviors: BTreeSet<String>,
 }
 
 impl Accepted {
@@ -183,6 +186,7 @@ impl Accepted {
             violations: 0,
             first: None,
             ended: BTreeSet::new(),
+            behaviors: BTreeSet::new(),
         }
     }
 

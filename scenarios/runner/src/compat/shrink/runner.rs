@@ -48,7 +48,7 @@ impl Released for Attempt {
                 preemptions: Vec::new(),
                 aims: Vec::new(),
                 situation: Default::default(),
-                circumstances: Default::default(),
+                bug: None,
             })),
             Attempt::Otherwise(unmet) => engine::Attempt::Otherwise(unmet),
             Attempt::NoRun => engine::Attempt::NoRun,

@@ -14,7 +14,7 @@ use zabsim_format::internal::format::{
 use zabsim_format::internal::library::{BUG_SCRIPTS, LIBRARY};
 use zabsim_model::holders::vacancy;
 use zabsim_simulator::internal::{
-    ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome, fault_free_period, remove_accepted,
+    Examiner, ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome, fault_free_period, remove_accepted,
 };
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::downtime::Subject;
@@ -122,12 +122,12 @@ impl<'a> Expectations<'a> {
     }
 
     /// Adds the unmet expectations to the outcome.
-    pub(super) fn check(&self, outcome: &mut RunOutcome) {
+    pub(super) fn check(&self, outcome: &mut RunOutcome, examiner: Examiner<'_>) {
         let (expect, mut problems) = (&self.scenario.expect, Problems::default());
         let is_evaluated =
             |report: &RunReport| [Verdict::Pass, expect.verdict].contains(&report.verdict());
         if is_evaluated(&outcome.report) {
-            self.check_holders(outcome, &mut problems);
+            self.check_holders(outcome, &mut problems, examiner);
         }
         self.explain_deadlock(outcome);
         let log = outcome.log.as_ref();
@@ -169,7 +169,12 @@ impl<'a> Expectations<'a> {
     /// Evaluates `held`, `within` and `as_holder_of`. If the run has passed so far, the first
     /// violation sets its verdict. If the run has already failed as expected, a violation with a
     /// different verdict counts as an unmet expectation.
-    fn check_holders(&self, outcome: &mut RunOutcome, problems: &mut Problems) {
+    fn check_holders(
+        &self,
+        outcome: &mut RunOutcome,
+        problems: &mut Problems,
+        examiner: Examiner<'_>,
+    ) {
         let (generated, ended_early) = (self.generated, self.ended_early);
         let within: Vec<_> = generated
             .programs
@@ -201,7 +206,10 @@ impl<'a> Expectations<'a> {
         found
             .iter_mut()
             .for_each(|finding| finding.at = finding.at.min(end));
-        let (found, verdict) = (remove_accepted(outcome, found), outcome.report.verdict());
+        let (found, verdict) = (
+            remove_accepted(outcome, found, examiner),
+            outcome.report.verdict(),
+        );
         if verdict == Verdict::Pass {
             return outcome.decide(found, self.scenario.expect.verdict);
         }

@@ -2,7 +2,7 @@
 //! those comments back.
 
 use super::{Shrunk, State};
-use crate::engine::header::{CAUSE_REMARK, remark};
+use crate::engine::header::{BEHAVIOR_REMARK, CAUSE_REMARK, remark};
 use crate::engine::run::display_seed;
 use crate::engine::run::fingerprint::EnsemblePhase;
 use crate::engine::verify::situation_comment;
@@ -46,6 +46,9 @@ pub fn text(shrunk: &Shrunk) -> String {
     ));
     remark(format!("Fingerprint {}.", shrunk.fingerprint.id()));
     remark(format!("{CAUSE_REMARK}{}.", shrunk.fingerprint.shape));
+    if let Some(bug) = &shrunk.bug {
+        remark(format!("{BEHAVIOR_REMARK}{bug}."));
+    }
     remark(format!(
         "Shrunk from {}, seed {} ({}), in {} runs, to {}.",
         origin.named,

@@ -44,7 +44,7 @@ mod simplify;
 #[cfg(test)]
 mod tests;
 
-pub use crate::engine::header::{CAUSE_REMARK, SITUATION_REMARK, remark, remarks};
+pub use crate::engine::header::{BEHAVIOR_REMARK, CAUSE_REMARK, SITUATION_REMARK, remark, remarks};
 pub use comments::comment;
 pub use comments::{header_fingerprint, name, sizes, text};
 pub use output_file::Kept;
@@ -75,8 +75,6 @@ pub struct Request<'a> {
     pub named: &'a str,
     /// The seed with which the scenario failed.
     pub seed: u64,
-    /// The circumstance that tells the run's cause from others of its failure, if a campaign found one.
-    pub circumstance: Option<&'a str>,
     /// The maximum number of runs.
     pub budget: u64,
     /// Executes the runs. Its parallelism does not affect the result.
@@ -92,6 +90,8 @@ pub struct Shrunk {
     pub seed: u64,
     /// The fingerprint shared by the original failure and the shrunk one.
     pub fingerprint: Fingerprint,
+    /// The text of the behavior that they share, if it identifies the bug.
+    pub bug: Option<String>,
     /// The violation in the shrunk scenario's run.
     pub violation: RunViolation,
     /// The conditions under which that run failed.
@@ -201,7 +201,7 @@ pub fn shrink(
     let fingerprint = original.fingerprint.clone();
     let passes = &Scenarios(runner);
     let mut search = Search::new(passes, fingerprint.clone(), seed, request.budget.max(1));
-    search.keep_cause(&original.circumstances, request.circumstance);
+    search.keep_bug(&original);
     let generated = expectations::keep_relevant(&request.scenario.generate(seed), &fingerprint);
     // A run that hung reports no aimed faults, so the last candidate leaves them to the seed.
     let aims = original.aims.iter().map(|(_, aim)| aim);
@@ -221,6 +221,7 @@ pub fn shrink(
         },
         seed: best.seed,
         fingerprint: fingerprint.clone(),
+        bug: best.failure.bug.clone(),
         violation: best.failure.violation.clone(),
         situation: best.failure.situation.clone(),
         origin: origin.clone(),

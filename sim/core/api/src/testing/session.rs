@@ -349,7 +349,6 @@ fn list_failures(summary: &Summary, lines: &[(u64, String)]) -> String {
         let group = summary
             .failures
             .all()
-            .iter()
             .find(|it| it.representative() == seed && it.runs > 1);
         text += &format!("\n{line}");
         text.extend(group.map(|it| format!(" ({} runs)", it.runs)));

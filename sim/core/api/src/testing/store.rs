@@ -10,6 +10,7 @@ use zabsim_driver::internal::cargo::{
 use zabsim_engine::internal::record::recording::PICTURE;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_guarantees::internal::history_file;
+use zabsim_types::internal::behavior::Location;
 use zabsim_types::internal::run::RunReport;
 
 /// The file of a saved run with what `ZABSIM_VERIFY` needs besides the report and the history.
@@ -120,6 +121,9 @@ pub(super) fn save(
         && let Some(activity) = programs.activity(outcome)
     {
         fs::write(location.join(programs.activity_file()), activity)?;
+    }
+    if let Some(code) = super::location::of(outcome) {
+        fs::write(location.join(Location::FILE), serde_json::to_string(&code)?)?;
     }
     let (call, aims) = (record.test.call, Case::aims(outcome));
     let mut test = serde_json::json!({ "schema": 1, "call": call, "aims": aims, "branch": branch });

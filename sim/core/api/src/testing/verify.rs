@@ -108,7 +108,7 @@ pub(super) fn verify(
     };
     let result = cargo::verify(
         &case,
-        saved.report.cause(),
+        (saved.report.cause(), saved.report.bug().map(String::from)),
         situation_of_failure(&run),
         code,
         effort,

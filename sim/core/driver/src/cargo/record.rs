@@ -60,6 +60,8 @@ pub struct Record {
     pub script: Script,
     /// The shape of the failure's fingerprint.
     pub cause: String,
+    /// The text of the behavior that identifies a program's bug, if there is one.
+    pub behavior: Option<String>,
     /// The conditions under which the run failed.
     pub situation: Situation,
     /// The value of `ZABSIM_BRANCH`, if the run aimed its faults. An exact replay must aim them
@@ -73,6 +75,7 @@ impl Record {
         Record {
             test: test.clone(),
             aimed: None,
+            behavior: failure.and_then(|run| run.bug.clone()),
             script,
             cause: failure
                 .map(|it| it.fingerprint.shape.clone())
@@ -86,6 +89,7 @@ impl Record {
         let cause =
             |shape: &str| Cause::parse(shape).map_or(shape.into(), |it| essential(it).shape());
         cause(&self.cause) == cause(&failure.fingerprint.shape)
+            || self.behavior.is_some() && self.behavior == failure.bug
     }
 
     /// Whether `text` is meant as a record, and not as a scenario.
@@ -119,6 +123,7 @@ impl Record {
                 input: table.optional("input", Value::string)?,
             },
             aimed: table.optional("aimed", Value::string)?,
+            behavior: table.optional("behavior", Value::string)?,
             cause: table.require("cause")?.string()?,
             situation: serde_json::from_str(situation.str()?)
                 .map_err(|error| situation.error(format!("invalid `situation`: {error}")))?,
@@ -157,6 +162,9 @@ impl fmt::Display for Record {
         }
         if let Some(branch) = &self.aimed {
             writeln!(f, "aimed = {}", quoted(branch))?;
+        }
+        if let Some(behavior) = &self.behavior {
+            writeln!(f, "behavior = {}", quoted(behavior))?;
         }
         if let Some(input) = &test.input {
             writeln!(f, "input = {}", quoted(input))?;

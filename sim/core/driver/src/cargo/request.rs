@@ -211,7 +211,7 @@ impl Request {
         };
         let result = verify(
             case,
-            Cause::parse(&record.cause),
+            (Cause::parse(&record.cause), record.behavior.clone()),
             record.situation.clone(),
             code,
             effort,

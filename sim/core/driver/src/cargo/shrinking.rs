@@ -94,7 +94,7 @@ pub fn shrink(
         }
     };
     let mut search = Search::new(cases, failure.fingerprint.clone(), case.seed, limits.runs);
-    search.keep_cause(&failure.circumstances, None);
+    search.keep_bug(failure);
     let mut shrinker = Shrinker {
         search,
         passes: cases,

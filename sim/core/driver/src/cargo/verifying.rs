@@ -23,11 +23,11 @@ pub struct Effort {
     pub may_stretch: bool,
 }
 
-/// Verifies the fix of a `case` that lists its faults, and failed with `cause` in `situation`. Then
+/// Verifies the fix of a `case` that lists its faults, and failed with `cause` and `behavior` in `situation`. Then
 /// tries the test's other random faults, because a fix may cover only those of one run.
 pub fn verify(
     case: &Case,
-    cause: Option<Cause>,
+    (cause, behavior): (Option<Cause>, Option<String>),
     situation: Situation,
     code: Code<'_>,
     effort: Effort,
@@ -41,6 +41,7 @@ pub fn verify(
     let verifier = &Verifier {
         original,
         cause,
+        behavior,
         situation,
     };
     let earliest_us = case.earliest_us();
@@ -84,8 +85,9 @@ pub fn verify(
             Box::new(move |worker| {
                 let mut outcome = run(worker);
                 if let Outcome::Failed(failed) = &mut outcome {
-                    // A decisive circumstance is a cause of its own, and the record does not name it.
-                    failed.is_same &= failed.details.1.report.circumstances.decisive().is_none();
+                    // The property may also fail for a bug that the fix was never about.
+                    let is_decisive = failed.details.1.report.circumstances.is_decisive;
+                    failed.is_same &= verifier.behavior.is_some() || !is_decisive;
                     failed.is_stretched = false;
                 }
                 outcome

@@ -27,6 +27,8 @@ impl Test for Script {
             ("s", _) => Outcome::Skipped(skip()),
             ("!", _) => Outcome::Disturbed("the disk is full".into()),
             (name, _) => Outcome::Failed(Failure {
+                behavior: None,
+                other_behaviors: Default::default(),
                 others: [].into(),
                 reason: Reason::Violation,
                 fingerprint: Fingerprint::from_outside(name, ""),

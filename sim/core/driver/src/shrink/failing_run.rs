@@ -5,7 +5,6 @@ use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::spec::Aim;
 use zabsim_engine::internal::verification::{ObservedRun, Situation, situation_of_failure};
 use zabsim_types::fingerprint::Fingerprint;
-use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::run::{CheckKind, RunViolation};
 use zabsim_types::internal::symptom::has_same_first_failure;
 use zabsim_types::timeline::Preemption;
@@ -28,8 +27,8 @@ pub struct FailingRun {
     pub aims: Vec<(Time, Aim)>,
     /// The conditions under which the run failed.
     pub situation: Situation,
-    /// The circumstances of the violation.
-    pub circumstances: Circumstances,
+    /// The text of the behavior that led to the violation, if it identifies the bug.
+    pub bug: Option<String>,
 }
 
 impl FailingRun {
@@ -52,7 +51,7 @@ impl FailingRun {
             violation,
             history: Vec::new(),
             situation: situation_of_failure(run),
-            circumstances: report.circumstances.clone(),
+            bug: report.bug().map(String::from),
         })
     }
 

@@ -9,7 +9,6 @@ use crate::pool::{Job, in_order};
 use std::ops::ControlFlow::{Break, Continue};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use zabsim_types::fingerprint::Fingerprint;
-use zabsim_types::internal::circumstances::Circumstances;
 
 /// The maximum number of seeds to try for one candidate.
 pub const SEEDS: u64 = 16;
@@ -35,10 +34,8 @@ pub trait Trials<S> {
 pub struct Search<'a, S> {
     trials: &'a dyn Trials<S>,
     wanted: Fingerprint,
-    /// The circumstance that a candidate must keep, if any.
-    circumstance: Option<String>,
-    /// Whether a candidate must keep the cause, and not only the fingerprint.
-    keeps_cause: bool,
+    /// The [bug](FailingRun::bug) that a candidate must have, or `None` if the fingerprint suffices.
+    bug: Option<Option<String>>,
     /// The first of the [`SEEDS`] consecutive seeds that candidates are tried with.
     first_seed: u64,
     runs_left: u64,
@@ -68,8 +65,7 @@ impl<'a, S: Clone> Search<'a, S> {
         Search {
             trials,
             wanted,
-            circumstance: None,
-            keeps_cause: false,
+            bug: None,
             first_seed,
             runs_left: runs,
             runs: 0,
@@ -77,12 +73,9 @@ impl<'a, S: Clone> Search<'a, S> {
         }
     }
 
-    /// Makes the search keep the cause of a violation with these `circumstances`. That is the
-    /// decisive one, or else `chosen`.
-    pub fn keep_cause(&mut self, circumstances: &Circumstances, chosen: Option<&str>) {
-        let chosen = chosen.filter(|it| circumstances.contains(it));
-        self.circumstance = circumstances.decisive().or(chosen).map(String::from);
-        self.keeps_cause = true;
+    /// Makes the search keep the bug of `original`, and not only its fingerprint.
+    pub fn keep_bug(&mut self, original: &FailingRun) {
+        self.bug = Some(original.bug.clone());
     }
 
     /// Whether no run is left.
@@ -119,14 +112,10 @@ impl<'a, S: Clone> Search<'a, S> {
             .map(|job| -> Job<'_, _> {
                 let (index, seed) = place(job);
                 let run = self.trials.prepare(&candidates[index], seed, &self.wanted);
-                let (kept, keeps_cause) = (self.circumstance.as_deref(), self.keeps_cause);
-                // A decisive circumstance is another cause, even if the original run had none.
-                let has_cause = move |it: &FailingRun| match kept {
-                    Some(kept) => it.circumstances.contains(kept),
-                    None => !(keeps_cause && it.circumstances.is_decisive),
-                };
+                let kept = self.bug.as_ref();
+                let has_bug = move |run: &FailingRun| kept.is_none_or(|bug| *bug == run.bug);
                 Box::new(move |worker| {
-                    let failure = run(worker).filter(has_cause);
+                    let failure = run(worker).filter(has_bug);
                     failure.inspect(|_| has_failure.store(true, Relaxed))
                 })
             });

@@ -34,6 +34,8 @@ fn read_entry(value: &Value<'_>) -> Result<Acceptance, FormatError> {
     let entry = Acceptance {
         property: table.require("property")?.str()?.into(),
         violation: fields.collect::<Result<_, FormatError>>()?,
+        behavior: table.optional("behavior", Value::string)?,
+        at_most_us: table.optional("at_most", Value::duration_us)?,
         when: table.optional("when", Value::string)?,
         explained_by: table.list("explained_by", Value::string)?,
         reason: table.require("reason")?.str()?.into(),

@@ -1,10 +1,11 @@
 //! Counts the uses of `[[accept]]` entries, and warns about those that match no violation. Such an
 //! entry may be misspelled, or outlive its bug and later hide another one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::internal::acceptance::fields_of;
 use zabsim_types::internal::circumstances::{Acceptance, Accepted};
 use zabsim_types::internal::run::RunReport;
-use zabsim_types::text::quoted;
+use zabsim_types::text::{quoted, rounded_duration};
 
 /// Returns 1 for each `[[accept]]` entry that a run has used and 0 for the others, by label.
 pub fn accepted_uses(report: &RunReport) -> BTreeMap<String, u64> {
@@ -36,22 +37,75 @@ pub fn unmatched_entries(
     }))
 }
 
+/// The behaviors that each entry with only a circumstance has covered, by the entry's label.
+pub type CoveredBugs = BTreeMap<String, BTreeSet<String>>;
+
+/// Returns the bugs that the entries have covered in one run.
+pub fn covered_bugs(report: &RunReport) -> CoveredBugs {
+    let entries = report
+        .accepted
+        .iter()
+        .filter(|accepted| !accepted.behaviors.is_empty());
+    entries
+        .map(|accepted| (label(accepted, report), accepted.behaviors.clone()))
+        .collect()
+}
+
+/// Adds the bugs of further runs to `all`.
+pub fn add_covered_bugs(all: &mut CoveredBugs, more: &CoveredBugs) {
+    for (label, bugs) in more {
+        all.entry(label.clone())
+            .or_default()
+            .extend(bugs.iter().cloned());
+    }
+}
+
+/// Returns a warning for each entry that covers several bugs.
+pub fn wide_entries(covered: &CoveredBugs) -> Vec<String> {
+    let wide = covered.iter().filter(|(_, bugs)| bugs.len() > 1);
+    Vec::from_iter(wide.map(|(label, bugs)| {
+        let lines = String::from_iter(
+            bugs.iter()
+                .map(|bug| format!("\n  behavior = {}", quoted(bug))),
+        );
+        format!(
+            "an [[accept]] entry covers {} bugs: {label}{lines}\n\
+             hint: replace its `when` by the `behavior` that you mean to accept",
+            bugs.len()
+        )
+    }))
+}
+
 /// Describes how each entry differs from the run's violation, by label. Empty without a violation.
 pub(super) fn mismatches(report: &RunReport) -> BTreeMap<String, String> {
     let describe = |entry: &Acceptance| {
-        let found = Acceptance::suggested(&report.violation.as_ref()?.check, report.cause()?, None);
-        if entry.property != found.property {
-            return Some(format!("the violated property is {}", found.property));
+        let (check, found) = (
+            &report.violation.as_ref()?.check,
+            fields_of(&report.cause()?),
+        );
+        let behavior = report.behavior.as_ref();
+        if *check != entry.property {
+            return Some(format!("the violated property is {check}"));
+        }
+        if let Some((wanted, behavior)) = entry.behavior.as_ref().zip(behavior)
+            && *wanted != behavior.text
+        {
+            return Some(format!("the behavior is {}", quoted(&behavior.text)));
+        }
+        if let Some((bound, us)) = entry
+            .at_most_us
+            .zip(behavior.and_then(|found| found.duration_us))
+            && us > bound
+        {
+            return Some(format!("the behavior lasts {}", rounded_duration(us)));
         }
         let mut fields = entry.violation.iter();
-        let field = fields.find(|(key, value)| found.violation.get(*key) != Some(value));
-        Some(
-            match field.map(|(key, _)| (key, found.violation.get(key))) {
-                Some((key, Some(value))) => format!("the violation has {key} = {}", quoted(value)),
-                Some((key, None)) => format!("the violation has no field {}", quoted(key)),
-                None => "the violation has other circumstances".into(),
-            },
-        )
+        let field = fields.find(|(key, value)| found.get(*key) != Some(value));
+        Some(match field.map(|(key, _)| (key, found.get(key))) {
+            Some((key, Some(value))) => format!("the violation has {key} = {}", quoted(value)),
+            Some((key, None)) => format!("the violation has no field {}", quoted(key)),
+            None => "the violation has other circumstances".into(),
+        })
     };
     let entries = report.accepted.iter();
     BTreeMap::from_iter(

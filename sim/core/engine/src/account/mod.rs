@@ -12,7 +12,9 @@ mod activity;
 mod gap;
 mod warnings;
 
-pub use acceptance::{accepted_uses, unmatched_entries};
+pub use acceptance::{
+    CoveredBugs, accepted_uses, add_covered_bugs, covered_bugs, unmatched_entries, wide_entries,
+};
 pub use activity::Activity;
 pub use gap::{Gap, Rule, Severity};
 pub use warnings::{ReportedWarnings, Warning, warnings_of};
@@ -53,6 +55,8 @@ pub struct Account {
     /// How each entry differs from the first violation that failed a run, by its label.
     #[serde(default)]
     mismatches: BTreeMap<String, String>,
+    #[serde(default)]
+    covered_bugs: CoveredBugs,
 }
 
 impl Account {
@@ -65,6 +69,7 @@ impl Account {
             gaps,
             accepted: accepted_uses(report),
             mismatches: acceptance::mismatches(report),
+            covered_bugs: covered_bugs(report),
             ..Account::default()
         };
         if let Some(activity) = activity {
@@ -104,6 +109,7 @@ impl Account {
         self.coverage.merge(other.coverage);
         self.inferred.extend(other.inferred);
         self.has_failed |= other.has_failed;
+        add_covered_bugs(&mut self.covered_bugs, &other.covered_bugs);
         for (label, mismatch) in other.mismatches {
             self.mismatches.entry(label).or_insert(mismatch);
         }
@@ -148,9 +154,13 @@ impl Account {
         conclusion
     }
 
-    /// Returns a warning for each `[[accept]]` entry that no run has used.
+    /// Returns a warning for each `[[accept]]` entry that no run has used, or that covers several bugs.
     pub fn unmatched_entries(&self) -> Vec<String> {
-        unmatched_entries(&self.accepted, &self.mismatches)
+        [
+            unmatched_entries(&self.accepted, &self.mismatches),
+            wide_entries(&self.covered_bugs),
+        ]
+        .concat()
     }
 
     /// Describes what the runs exercised, in a few lines. Returns `None` if they had no programs.

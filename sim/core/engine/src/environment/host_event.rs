@@ -132,6 +132,8 @@ pub enum HostEvent {
         /// The number of open descriptors.
         descriptors: u32,
     },
+    /// An instruction has caused a signal that ends a process. The text is the thread's native stack.
+    Crashed(String),
     /// The run has secrets, which are masked in the other inputs.
     MasksSecrets,
     /// If the run passes, it is compared with a fault-free run.

@@ -167,6 +167,7 @@ fn text_of(event: &mut ProgramEvent) -> Option<&mut String> {
             | HostEvent::Operation(text)
             | HostEvent::UnfinishedLine { text, .. }
             | HostEvent::Deadlocked { threads: text, .. }
+            | HostEvent::Crashed(text)
             | HostEvent::ProbeFailed { output: text, .. }
             | HostEvent::Unhealthy(text)
             | HostEvent::StaysUnhealthy(text)

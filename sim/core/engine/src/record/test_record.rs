@@ -11,6 +11,12 @@ pub struct TestRecord {
     pub processes: Vec<String>,
     /// The faults that the run aimed at the processes, each with the time of its choice.
     pub aims: Vec<(Time, Aim)>,
+    /// The time, the resource and the line of code of each claim.
+    pub claim_places: Vec<(
+        Time,
+        std::sync::Arc<str>,
+        &'static std::panic::Location<'static>,
+    )>,
     /// Whether aimed faults replaced the generated faults of the plan.
     pub has_replaced_faults: bool,
     /// Whether a random or scripted fault has fired, as opposed to one that the test's code

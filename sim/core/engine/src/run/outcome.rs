@@ -1,6 +1,8 @@
 //! The results of a run.
 
+use crate::environment::external::ExternalInput;
 use crate::environment::external::RecordedInputs;
+use crate::environment::host_event::HostEvent;
 use crate::record::redaction::Redaction;
 use crate::record::test_record::TestRecord;
 use crate::record::trace::TraceLine;
@@ -12,6 +14,7 @@ use std::fmt;
 use std::sync::Arc;
 use zabsim_guarantees::{CommittedLog, InitialTree, Options};
 use zabsim_types::HistoryEvent;
+use zabsim_types::ProgramId;
 use zabsim_types::internal::run::{Finding, RunReport, Verdict};
 use zabsim_types::recording::Recording;
 
@@ -56,6 +59,18 @@ impl RunOutcome {
     /// Returns the result of the comparison with a fault-free run, if there was one.
     pub fn inference(&self) -> Option<&Inference> {
         self.inputs.as_ref()?.inference()
+    }
+
+    /// Records `found` as the last input, in place of an earlier inference.
+    pub fn set_inference(&mut self, found: Inference) {
+        if let Some(inputs) = &mut self.inputs {
+            if inputs.inference().is_some() {
+                inputs.inputs.pop();
+            }
+            let event = HostEvent::Inferred(Box::new(found)).into();
+            (inputs.inputs).push((inputs.end, ExternalInput::Program(ProgramId(1), event)));
+            self.report.inputs = Some(inputs.inputs.len() as u64);
+        }
     }
 
     /// Calls [`RunReport::decide`], and updates the recording.

@@ -6,6 +6,7 @@ use super::HintLevel;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::Time;
+use zabsim_types::internal::behavior::Site;
 use zabsim_types::internal::run::Violation;
 
 /// A kind of evidence that a system works.
@@ -141,6 +142,9 @@ pub struct AcceptedLoss {
     pub entry: usize,
     /// The violation that the run would have reported. `None` if it only follows from another loss.
     pub violation: Option<Violation>,
+    /// The text of the behavior that led to the loss, unless the evidence is weak.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub behavior: Option<String>,
 }
 
 /// An inferred property that did not hold again.
@@ -204,4 +208,36 @@ pub struct Inference {
     pub obstacle: Option<String>,
     /// Set if the recorded run is a continuation of the run that its seed describes.
     pub continuation: Option<Continuation>,
+    /// What the hosts do at the end, and never without faults. `None` unless some work has stopped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub departures: Option<Vec<Departure>>,
+}
+
+/// Something that a host does at the end of a run, and never without faults.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Departure {
+    /// What it does.
+    pub kind: DepartureKind,
+    /// The functions, the error or the line, without anything that varies between runs.
+    pub subject: String,
+    /// The evidence.
+    pub site: Site,
+}
+
+/// The kinds of [`Departure`], the most telling first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DepartureKind {
+    /// Threads wait for a lock or a result.
+    Blocked,
+    /// A thread of the application is missing.
+    ThreadEnded,
+    /// A thread of a library is missing.
+    LibraryThreadEnded,
+    /// A request gets the same error repeatedly.
+    KeepsFailing,
+    /// Threads wait for an event or a queue.
+    Waits,
+    /// A line is printed repeatedly.
+    KeepsPrinting,
 }

@@ -34,6 +34,8 @@ pub struct Verifier {
     pub original: Original,
     /// The cause of the violation. With `None`, any violation counts as this failure.
     pub cause: Option<Cause>,
+    /// The text of the behavior that led to the violation, if it identifies the bug.
+    pub behavior: Option<String>,
     /// The conditions under which the failure occurred.
     pub situation: Situation,
 }
@@ -57,6 +59,8 @@ pub struct FailedVariation<T> {
     pub details: T,
     /// Whether this is the failure that is being verified.
     pub is_same: bool,
+    /// Whether its behavior shows that it is another bug.
+    pub is_other_bug: bool,
     /// Whether its faults may last longer than those of the original failure.
     pub is_stretched: bool,
 }
@@ -97,9 +101,12 @@ impl Verifier {
         let report = run.report;
         if report.violation.is_some() && !report.violates(CheckKind::NotExercised) {
             let mut pairs = run.plan.faults.iter().zip(&self.original.run.plan.faults);
+            let has_behavior = self.has_behavior(report);
+            let is_same = has_behavior.unwrap_or_else(|| self.matches(report));
             return Outcome::Failed(FailedVariation {
                 details: describe(),
-                is_same: report.verdict() != Verdict::Undecided && self.matches(report),
+                is_same: report.verdict() != Verdict::Undecided && is_same,
+                is_other_bug: has_behavior == Some(false),
                 is_stretched: !run.aims.is_empty()
                     || pairs.any(|(new, old)| new.lasts_us > old.lasts_us),
             });
@@ -110,6 +117,15 @@ impl Verifier {
             met: conditions.into_iter().map(|(_, it)| it).collect(),
             as_expected: report.as_expected(),
         }
+    }
+
+    /// Whether a failed run had this behavior, or `None` if the evidence is too weak to tell.
+    fn has_behavior(&self, report: &RunReport) -> Option<bool> {
+        let (known, first) = (self.behavior.as_ref()?, report.behavior.as_ref()?);
+        let all = || [first].into_iter().chain(report.other_behaviors.values());
+        let is_same = all().any(|found| found.text == *known);
+        let is_unclear = first.is_weak || all().any(|found| found.may_be_renamed(known));
+        (is_same || !is_unclear).then_some(is_same)
     }
 
     /// Whether a failed run had this failure, whatever else went wrong.
@@ -247,11 +263,18 @@ impl<T> Verification<T> {
         self.other_passes > 0 && self.never_met.iter().any(is_site)
     }
 
+    /// Whether every failed variation is known to have another bug.
+    pub fn has_only_other_bugs(&self) -> bool {
+        self.failures.iter().all(|failure| failure.is_other_bug)
+    }
+
     /// Returns `Pass` if the failure is fixed, `Fail` if it is not, and otherwise `Undecided`.
     pub fn verdict(&self) -> Verdict {
         match self.failures.first() {
             Some(failure) if failure.is_same => Verdict::Fail,
-            None if self.reached > 0 || self.has_lost_site() => Verdict::Pass,
+            _ if self.has_only_other_bugs() && (self.reached > 0 || self.has_lost_site()) => {
+                Verdict::Pass
+            }
             _ => Verdict::Undecided,
         }
     }

@@ -373,6 +373,14 @@ pub enum Control {
         /// connections. A destination on loopback applies unless this host listens there.
         forwards: Vec<(SocketAddrV4, SocketAddrV4)>,
     },
+    /// Stops the thread that completes a line on stdout or stderr, so that its stack can be read.
+    #[doc(hidden)]
+    HoldLine {
+        /// The time from which lines count.
+        from_ns: u64,
+        /// The number of lines to pass first.
+        skipped: u32,
+    },
     /// Changes the contents of `/etc/machine-id`.
     #[doc(hidden)]
     MachineId {
@@ -402,6 +410,7 @@ encode_enum!(Control {
     45 Forwards { forwards }
     46 FailNextSend { is_wanted }
     47 MachineId { id }
+    48 HoldLine { from_ns skipped }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.
@@ -633,6 +642,12 @@ pub enum Event {
         /// program has continued without each of its unsupported calls.
         call: Option<(String, u64)>,
     },
+    /// An instruction has caused a signal that ends its process.
+    #[doc(hidden)]
+    Crashed {
+        /// The native stack of the thread.
+        stack: String,
+    },
     /// The program has locked or unlocked a file that other hosts may share.
     #[doc(hidden)]
     Locked {
@@ -696,4 +711,5 @@ encode_enum!(Event {
     51 LoadsClasses { invocation }
     52 UnknownName { name }
     53 Spins { call }
+    54 Crashed { stack }
 });

@@ -5,6 +5,10 @@ use super::codec::{Field, encode_struct};
 /// A thread of the application. The threads of the JVM itself are omitted.
 #[derive(Clone, Debug)]
 pub struct ThreadState {
+    /// Its ID, as the program sees it.
+    pub id: i32,
+    /// Whether it has written the line that `Control::HoldLine` names.
+    pub is_held: bool,
     /// The ID of its process, as the program sees it.
     pub pid: i32,
     /// The name that the program has given it, or an empty string.
@@ -16,4 +20,4 @@ pub struct ThreadState {
     /// Its longest wait without a timeout, including the current one, in nanoseconds.
     pub longest_wait_ns: u64,
 }
-encode_struct!(ThreadState { pid name age_ns wait_ns longest_wait_ns });
+encode_struct!(ThreadState { id is_held pid name age_ns wait_ns longest_wait_ns });

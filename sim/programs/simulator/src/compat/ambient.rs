@@ -24,12 +24,14 @@ pub fn context() -> RunContext {
     let options = options();
     RunContext {
         start_images: None,
+        claims: Vec::new(),
         accepted: Vec::new(),
         secrets: None,
         machine_problem: None,
         extra_runs: EXTRA_RUNS.clone(),
         capture: options.capture,
         debugger: options.stops.map(|stops| Debugger {
+            held_line: None,
             stops,
             variable: VARIABLE.take().flatten(),
         }),

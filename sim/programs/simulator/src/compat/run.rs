@@ -168,7 +168,7 @@ fn apply_check(
         held,
         ..Requirements::default()
     };
-    apply(&[check], &required, &mut outcome);
+    apply(&[check], &required, &mut outcome, Default::default());
     let as_expected = released.report.as_expected;
     released.report = Released::from_engine(&outcome.report);
     // Callers can set this themselves.

@@ -85,6 +85,7 @@ impl Verifier {
 
     fn to_engine(&self) -> engine::Verifier {
         engine::Verifier {
+            behavior: None,
             original: engine::Original {
                 run: self.original.run.clone(),
                 programs: ProgramSpec::outlines(&self.original.programs),

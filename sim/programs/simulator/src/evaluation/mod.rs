@@ -7,20 +7,26 @@
 //! This module reads only recorded data, so a replay without the programs gives the same results.
 
 pub(crate) mod accept;
+pub(crate) mod behavior;
 pub(crate) mod check;
 pub(crate) mod checks;
 pub(crate) mod circumstances;
 pub(crate) mod downtime;
+pub(crate) mod final_state;
 pub(crate) mod index;
 pub(crate) mod unclaimed;
 
+pub use accept::remove_accepted;
+
+use crate::spec::programs::ClaimSpec;
 use check::{Check, Requirements, Run, Warning};
 use circumstances::RunCircumstances;
+use final_state::{Examiner, FinalProcesses};
 use index::Index;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_types::internal::run::{Finding, RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{Finding, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// The data about a run's programs that its outcome keeps for later checks.
@@ -28,6 +34,9 @@ use zabsim_types::timeline::TimelineEvent;
 pub(crate) struct Evaluation {
     pub(crate) index: Index,
     pub(crate) circumstances: Arc<RunCircumstances>,
+    /// The claims that the programs declare.
+    pub(crate) claims: Vec<ClaimSpec>,
+    pub(crate) processes: FinalProcesses,
 }
 
 impl Evaluation {
@@ -39,7 +48,12 @@ impl Evaluation {
 }
 
 /// Performs `checks` in order, and adds their results to the run.
-pub(crate) fn apply(checks: &[Check], required: &Requirements<'_>, outcome: &mut RunOutcome) {
+pub(crate) fn apply(
+    checks: &[Check],
+    required: &Requirements<'_>,
+    outcome: &mut RunOutcome,
+    examiner: Examiner<'_>,
+) {
     let evaluation = Evaluation::of(outcome);
     for check in checks {
         let results = (check.run)(&Run {
@@ -51,31 +65,31 @@ pub(crate) fn apply(checks: &[Check], required: &Requirements<'_>, outcome: &mut
         report.checks.extend(results.entries);
         report.reached.extend(results.reached);
         (outcome.captured.suspected_leaks).extend(results.suspected_leaks);
-        add_warnings(report, results.warnings, &evaluation.circumstances);
-        add_findings(outcome, results.findings, required.verdict);
+        add_warnings(outcome, results.warnings, examiner);
+        add_findings(outcome, results.findings, required.verdict, examiner);
     }
 }
 
 /// Decides the run again, with those of `findings` that its scenario does not accept.
-pub(crate) fn add_findings(outcome: &mut RunOutcome, findings: Vec<Finding>, expected: Verdict) {
-    let findings = remove_accepted(outcome, findings);
+pub(crate) fn add_findings(
+    outcome: &mut RunOutcome,
+    findings: Vec<Finding>,
+    expected: Verdict,
+    examiner: Examiner<'_>,
+) {
+    let findings = remove_accepted(outcome, findings, examiner);
     outcome.decide(findings, expected);
 }
 
-/// Returns the findings that the run's scenario does not accept, and counts the others.
-pub fn remove_accepted(outcome: &mut RunOutcome, findings: Vec<Finding>) -> Vec<Finding> {
-    let circumstances = &Evaluation::of(outcome).circumstances;
-    accept::filter(&mut outcome.report, circumstances, findings)
-}
-
 /// Adds each distinct warning that is not accepted to the timeline.
-fn add_warnings(report: &mut RunReport, warnings: Vec<Warning>, circumstances: &RunCircumstances) {
+fn add_warnings(outcome: &mut RunOutcome, warnings: Vec<Warning>, examiner: Examiner<'_>) {
     let mut seen = BTreeSet::new();
     for warning in warnings {
         let (who, summary) = (warning.who, warning.summary);
         let findings = Vec::from_iter(warning.finding);
         let is_accepted =
-            !findings.is_empty() && accept::filter(report, circumstances, findings).is_empty();
+            !findings.is_empty() && remove_accepted(outcome, findings, examiner).is_empty();
+        let report = &mut outcome.report;
         if is_accepted || !seen.insert((who.clone(), summary.clone())) {
             continue;
         }

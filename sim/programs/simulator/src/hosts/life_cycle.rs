@@ -82,8 +82,13 @@ impl Hosts {
     pub(crate) fn finish(&mut self, now: Time, capture: &Capture) -> BTreeSet<String> {
         machine_problem::check_space(self.directory.path(), machine_problem::FREE_BYTES_MIN);
         image_cache::check_images_if_due();
-        if capture.keeps_host_directories {
-            (0..self.machines.len()).for_each(|host| self.keep_survivor(host, now, None));
+        let first = if capture.keeps_host_directories {
+            0
+        } else {
+            self.servers
+        };
+        (first..self.machines.len()).for_each(|host| self.keep_survivor(host, now, None));
+        if capture.keeps_host_directories || !self.survivors.is_empty() {
             let directories = self.share_directories();
             capture.update(|captured| captured.host_directories = Some(directories));
         }

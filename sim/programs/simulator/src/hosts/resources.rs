@@ -1,7 +1,7 @@
 //! The parts of a run's context that its hosts receive when they are created.
 
 use super::{CheckpointUse, StartImages};
-use crate::debugger::HostVariable;
+use crate::debugger::{HeldLine, HostVariable};
 
 /// What the hosts of one execution can reuse from earlier runs, and a debugger's setting.
 #[derive(Clone)]
@@ -12,4 +12,6 @@ pub(crate) struct HostResources {
     pub(crate) start_images: Option<StartImages>,
     /// A debugger's additional environment variable for one host, if any.
     pub(crate) variable: Option<HostVariable>,
+    /// The line at which a debugger stops a thread, if any.
+    pub(crate) held_line: Option<HeldLine>,
 }

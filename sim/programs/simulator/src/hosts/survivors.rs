@@ -22,13 +22,15 @@ pub(super) struct Survivors {
 }
 
 impl Remains for Survivors {
-    fn take_stacks(&self) -> Vec<HostStacks> {
+    fn stacks(&self) -> Vec<HostStacks> {
         let mut hosts = self.hosts.lock().unwrap_or_else(PoisonError::into_inner);
-        let dump = |(host, program): Survivor| HostStacks {
-            text: (host.text).or_else(|| zabsim_programs::debug::stacks(&mut program?).ok()),
-            ..host
+        let dump = |(host, program): &mut Survivor| {
+            if let Some(mut program) = program.take().filter(|_| host.text.is_none()) {
+                host.text = zabsim_programs::debug::stacks(&mut program).ok();
+            }
+            host.clone()
         };
-        hosts.drain(..).map(dump).collect()
+        hosts.iter_mut().map(dump).collect()
     }
 }
 

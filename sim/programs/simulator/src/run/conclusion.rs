@@ -2,13 +2,20 @@
 
 use super::recovery::Comparison;
 use crate::evaluation::accept::losses;
+use crate::evaluation::behavior::Examination;
 use crate::evaluation::check::Requirements;
 use crate::evaluation::circumstances::RunCircumstances;
 use crate::evaluation::downtime::add_application_downtime;
+use crate::evaluation::final_state::Examiner;
 use crate::evaluation::{Evaluation, apply, checks};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_types::internal::run::{Class, Verdict};
+use zabsim_types::internal::symptom::symptom_of;
+
+/// The maximum number of a run's other failures that get a behavior.
+const OTHERS_MAX: usize = 100;
 
 /// Performs the checks that need the test's requirements. `check_expectations` adds those of a
 /// front end. A `comparison` may replace the outcome by that of a continuation. Returns the events
@@ -17,32 +24,68 @@ pub fn conclude(
     required: &Requirements<'_>,
     comparison: Option<Comparison<'_>>,
     outcome: &mut RunOutcome,
-    check_expectations: impl FnOnce(&mut RunOutcome),
+    check_expectations: impl FnOnce(&mut RunOutcome, Examiner<'_>),
 ) -> Arc<RunCircumstances> {
     // A continuation skips faults and check commands, so the declared requirements do not apply.
     let is_continuation = |outcome: &RunOutcome| {
         (outcome.inference()).is_some_and(|found| found.continuation.is_some())
     };
+    let habits = || comparison.as_ref()?.habits();
+    let examiner = Examiner {
+        habits: comparison.is_some().then_some(&habits),
+    };
     if !is_continuation(outcome) && outcome.report.machine_problem().is_none() {
-        apply(checks::OF_TESTS, required, outcome);
+        apply(checks::OF_TESTS, required, outcome, examiner);
         add_application_downtime(required, outcome);
-        check_expectations(outcome);
+        check_expectations(outcome, examiner);
+        examiner.examine(outcome, &outcome.report.failures());
+        Evaluation::of(outcome).processes.release();
         // A test that expects a failure may get it from the comparison.
         let report = &outcome.report;
         let may_recover = report.verdict() == Verdict::Pass
             || required.verdict != Verdict::Pass && report.class() == Some(Class::Expectation);
-        if let Some(comparison) = comparison.filter(|_| may_recover) {
+        if let Some(comparison) = comparison.as_ref().filter(|_| may_recover) {
             comparison.compare(outcome);
         }
     }
     losses::count(outcome);
-    apply(&[checks::recovery::CHECK], required, outcome);
+    apply(
+        &[checks::recovery::CHECK],
+        required,
+        outcome,
+        Examiner::default(),
+    );
     if is_continuation(outcome) {
         add_application_downtime(required, outcome);
         let unmet = outcome.report.mark_unexpected(required.verdict);
         outcome.report.unmet.extend(unmet);
     }
-    let circumstances = Arc::clone(&Evaluation::of(outcome).circumstances);
-    circumstances.add_to_report(&mut outcome.report);
-    circumstances
+    let evaluation = Evaluation::of(outcome);
+    evaluation.processes.release();
+    evaluation.circumstances.add_to_report(&mut outcome.report);
+    add_behaviors(&evaluation, outcome);
+    Arc::clone(&evaluation.circumstances)
+}
+
+/// Identifies the bugs of the run's failures.
+fn add_behaviors(evaluation: &Evaluation, outcome: &mut RunOutcome) {
+    let failures = outcome.report.failures();
+    let Some((first, others)) = failures.split_first() else {
+        return;
+    };
+    let examination = Examination::new(evaluation, outcome);
+    let (mut behavior, mut by_symptom) = (examination.behavior(first), BTreeMap::new());
+    let mut seen = BTreeSet::from([symptom_of(first)]);
+    for other in others
+        .iter()
+        .filter(|other| seen.insert(symptom_of(other)))
+        .take(OTHERS_MAX)
+    {
+        if let Some((symptom, found)) = symptom_of(other).zip(examination.behavior(other)) {
+            let same = behavior.iter_mut().filter(|first| first.text == found.text);
+            same.for_each(|first| first.claims.extend(found.claims.clone()));
+            by_symptom.insert(symptom, found.without_site());
+        }
+    }
+    (outcome.report.behavior, outcome.report.other_behaviors) = (behavior, by_symptom);
 }

@@ -4,6 +4,7 @@ use super::extra_runs::ExtraRuns;
 use crate::checkpoints::Checkpoints;
 use crate::debugger::Debugger;
 use crate::hosts::StartImages;
+use crate::spec::programs::ClaimSpec;
 use crate::spec::secrets::Mask;
 use zabsim_engine::internal::environment::starting_tree::StartingTree;
 use zabsim_engine::internal::spec::limits::Capture;
@@ -24,6 +25,8 @@ pub struct RunContext {
     pub machine_problem: Option<String>,
     /// The violations that do not fail a run with programs.
     pub accepted: Vec<Acceptance>,
+    /// The claims that the programs declare, which a replay needs too.
+    pub claims: Vec<ClaimSpec>,
     /// The cache of the set to which the run belongs. With a new one, the run repeats its controls.
     pub extra_runs: ExtraRuns,
     /// Not public, because an execution with checkpoints may have to be repeated.

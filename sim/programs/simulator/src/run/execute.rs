@@ -93,6 +93,7 @@ fn with_extension(
     let (execution, checkpoint_use) = cache
         .map(|cache| cache.begin(plan, &plan.branching.clone().for_seed(seed), seed))
         .unzip();
+    let held_line = (context.debugger.as_ref()).and_then(|debugger| debugger.held_line.clone());
     let (stops, variable) = context
         .debugger
         .map(|debugger| (debugger.stops, debugger.variable))
@@ -101,6 +102,7 @@ fn with_extension(
         checkpoint_use: checkpoint_use.unwrap_or(CheckpointUse::None),
         start_images,
         variable: variable.flatten(),
+        held_line,
     };
     let extension = HostExtension {
         has_programs,
@@ -109,6 +111,8 @@ fn with_extension(
         secrets: context.secrets,
         machine_problem: context.machine_problem,
         accepted: context.accepted,
+        claims: context.claims,
+        keeps_hosts: context.capture.keeps_host_directories,
         train: |plan, program| _ = run(plan, 1, vec![program], RunOptions::default()),
     };
     let options = engine::RunOptions {

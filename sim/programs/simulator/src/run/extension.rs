@@ -4,9 +4,11 @@ use super::{log_search, machine};
 use crate::checkpoints::Execution;
 use crate::evaluation::check::Requirements;
 use crate::evaluation::circumstances::RunCircumstances;
+use crate::evaluation::final_state::{Examiner, FinalProcesses};
 use crate::evaluation::index::Index;
 use crate::evaluation::{Evaluation, add_findings, apply, checks};
 use crate::hosts::{Driver, HostResources, Hosts};
+use crate::spec::programs::ClaimSpec;
 use crate::spec::secrets::Mask;
 use crate::wire::WireCodec;
 use std::collections::BTreeMap;
@@ -34,6 +36,9 @@ pub(super) struct HostExtension {
     pub(super) machine_problem: Option<String>,
     /// The violations that do not fail the run.
     pub(super) accepted: Vec<Acceptance>,
+    pub(super) claims: Vec<ClaimSpec>,
+    /// Whether the caller receives the directories and processes of the hosts.
+    pub(super) keeps_hosts: bool,
     /// Executes a training run. The classes that it loads form the JVM's class data sharing
     /// archive, which makes real servers start faster.
     pub(super) train: fn(&Plan, Program),
@@ -52,7 +57,7 @@ impl Extension for HostExtension {
         if let Some(execution) = self.execution.take() {
             simulator.use_checkpoints(Box::new(execution));
         }
-        simulator.recorder.redaction = self.secrets.take().map(Redaction::new).unwrap_or_default();
+        simulator.recorder.redaction = self.secrets.clone().map(Redaction::new).unwrap_or_default();
         let resources = self.resources.take().expect("a run has one simulation");
         match self.machine_problem.take() {
             Some(problem) => {
@@ -97,6 +102,10 @@ impl Extension for HostExtension {
     fn evaluate(&self, outcome: &mut RunOutcome, facts: RunFacts<'_>) {
         outcome.report.accepted =
             Vec::from_iter(self.accepted.iter().cloned().map(Accepted::unused));
+        let hosts = match self.keeps_hosts {
+            true => outcome.captured.host_directories.clone(),
+            false => outcome.captured.host_directories.take(),
+        };
         if let Some(inputs) = &outcome.inputs {
             let index = Index {
                 overloads: facts.overloads.to_vec(),
@@ -107,13 +116,20 @@ impl Extension for HostExtension {
             outcome.evaluation = Some(Arc::new(Evaluation {
                 index,
                 circumstances,
+                claims: self.claims.clone(),
+                processes: FinalProcesses::new(hosts, self.secrets.clone().unwrap_or_default()),
             }));
         }
-        add_findings(outcome, facts.findings, Verdict::Pass);
+        add_findings(outcome, facts.findings, Verdict::Pass, Examiner::default());
         let required = Requirements {
             plan: Some(facts.plan),
             ..Requirements::default()
         };
-        apply(checks::OF_EXECUTIONS, &required, outcome);
+        apply(
+            checks::OF_EXECUTIONS,
+            &required,
+            outcome,
+            Examiner::default(),
+        );
     }
 }

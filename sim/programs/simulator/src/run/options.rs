@@ -26,6 +26,7 @@ impl RunOptions {
             secrets: self.context.secrets.clone(),
             machine_problem: self.context.machine_problem.clone(),
             accepted: self.context.accepted.clone(),
+            claims: self.context.claims.clone(),
             extra_runs: self.context.extra_runs.clone(),
             checkpoints: None,
             start_images: self.context.start_images(),

@@ -100,6 +100,7 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::SharesMachine(_) => "shares the machine of another program".into(),
         HostEvent::Upgraded(true) => "is upgraded".into(),
         HostEvent::Upgraded(false) => "is rolled back".into(),
+        HostEvent::Crashed(_) => "has the stack of a crash".into(),
         HostEvent::MasksSecrets => "has masked output".into(),
         HostEvent::Infers => "is compared with a fault-free run".into(),
         HostEvent::Inferred(it) => format!("has {} inferred properties", it.properties.len()),

@@ -297,6 +297,7 @@ impl Simulator {
             // trace either.
             HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
             HostEvent::CutAssertion(_)
+            | HostEvent::Crashed(_)
             | HostEvent::MasksSecrets
             | HostEvent::ClockFault
             | HostEvent::ClockOffset(_)

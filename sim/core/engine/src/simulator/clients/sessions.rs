@@ -487,6 +487,10 @@ impl Simulator {
                 what,
                 end: Some(end),
             } => {
+                let place = self.clients[client].port.place_of_claim(&what);
+                if let Some((test, place)) = self.clients.test_driver.as_mut().zip(place) {
+                    (test.record.claim_places).push((self.now, what.clone(), place));
+                }
                 let grace = self.plan.claim_grace_us.iter().rfind(|it| *it.0 == *what);
                 let terms = super::claims::Terms {
                     grace_us: grace.map(|it| it.1),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use zabsim_types::Time;
 
 /// The thread stacks of one host.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct HostStacks {
     /// The host's name.
     pub name: String,
@@ -21,8 +21,8 @@ pub struct HostStacks {
 
 /// Owns the directories and processes of a finished run.
 pub trait Remains: Debug + Send + Sync + RefUnwindSafe {
-    /// Dumps the stacks of the processes, and kills them.
-    fn take_stacks(&self) -> Vec<HostStacks>;
+    /// Dumps the stacks of the processes, and kills them. A later call returns the same.
+    fn stacks(&self) -> Vec<HostStacks>;
 }
 
 /// The directories of a finished run's programs, real servers and volumes.
@@ -48,8 +48,8 @@ impl HostDirectories {
     /// Returns the stacks of each host at the end of the run. The processes must run for that, so
     /// copy their files first.
     #[doc(hidden)]
-    pub fn take_stacks(&self) -> Vec<HostStacks> {
-        self.owner.take_stacks()
+    pub fn stacks(&self) -> Vec<HostStacks> {
+        self.owner.stacks()
     }
 
     /// Returns the parent of the directories.

@@ -88,7 +88,7 @@ impl Task {
                 first_use_ns,
                 recent,
                 ..
-            } = &mut self.refusals;
+            } = &mut *self.refusals;
             recent.retain(|it| it.thread != thread || it.call != call);
             recent.push(Refusal {
                 call: call.into(),
@@ -164,7 +164,7 @@ impl Task {
         let now = self.now;
         let Refusals {
             recent, reported, ..
-        } = &mut self.refusals;
+        } = &mut *self.refusals;
         recent.retain(|it| it.until_ns > now);
         let suspect = recent
             .iter()

@@ -87,6 +87,7 @@ impl Task {
         match self.process().image.load_bias {
             Some(_) if adapter::is_connected() => scan_stack(registers),
             Some(bias) => self.walk_frame_pointers(registers, bias),
+            None if is_too_deep() => "  (the stack is too deep)".into(),
             None => {
                 let stack = std::backtrace::Backtrace::force_capture().to_string();
                 // The shim's own frames come first and have no symbols.
@@ -122,4 +123,24 @@ impl Task {
         let addresses = frames.map(|[_, address]| address.wrapping_sub(bias + 1));
         numbered(addresses.map(|it| name_at(&symbols, it).unwrap_or_else(|| format!("{it:#x}"))))
     }
+}
+
+/// Whether the running thread has so many frames that naming them could exhaust the shim's heap, as
+/// after a stack overflow.
+#[allow(unsafe_code, reason = "calls into the unwinder")]
+fn is_too_deep() -> bool {
+    const DEPTH_MAX: usize = 2_000;
+    type Visitor = extern "C" fn(usize, &mut usize) -> i32;
+    unsafe extern "C" {
+        fn _Unwind_Backtrace(visit: Visitor, depth: &mut usize) -> i32;
+    }
+    // Any result other than 0 ends the walk.
+    extern "C" fn count(_: usize, depth: &mut usize) -> i32 {
+        *depth += 1;
+        i32::from(*depth > DEPTH_MAX)
+    }
+    let mut depth = 0;
+    // SAFETY: the unwinder only reads the stack, and passes `depth` to `count` during this call.
+    unsafe { _Unwind_Backtrace(count, &mut depth) };
+    depth > DEPTH_MAX
 }

@@ -13,6 +13,8 @@ pub struct Link {
     /// Whether the simulator may start the next step before it has reached the step's time, which
     /// it does if a thread is still running.
     pub may_resume_early: bool,
+    /// The line at which a debugger stops a thread, if any.
+    pub held_line: Option<Box<HeldLine>>,
     /// Whether the first step has begun.
     pub started: bool,
     /// The system call that the running thread is executing, if any.
@@ -30,4 +32,13 @@ pub struct Link {
     pub text_bytes: usize,
     /// The encoded events that `queue_event_once` has already reported.
     pub reported: BTreeSet<Vec<u8>>,
+}
+
+/// The progress toward the line that `Control::HoldLine` names.
+#[derive(Clone, Copy)]
+pub enum HeldLine {
+    /// It follows this number of lines from this time, in nanoseconds.
+    Pending(u32, u64),
+    /// This thread has written it.
+    Written(i32),
 }

@@ -79,7 +79,7 @@ pub struct Kernel {
     pub network: Network,
     pub fs: FileSystem,
     pub ipc: Ipc,
-    pub refusals: Refusals,
+    pub refusals: Box<Refusals>,
     /// The `execve` in progress, if any.
     pub exec: Option<PendingExec>,
     /// The search for a spin loop in the running thread, if one is in progress.
@@ -116,7 +116,7 @@ impl Kernel {
             preemptions: Preemptions::default(),
             startup: Box::default(),
             link: Default::default(),
-            refusals: Refusals::default(),
+            refusals: Box::default(),
             network: Network::default(),
             fs: FileSystem::default(),
             ipc: Ipc::default(),

@@ -6,9 +6,10 @@
 
 use super::entry_for;
 use crate::evaluation::Evaluation;
+use crate::evaluation::behavior::Examination;
 use crate::evaluation::checks::recovery::finding_of;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{AcceptedLoss, Inference, Loss, Signal};
+use zabsim_engine::internal::spec::{AcceptedLoss, Departure, Inference, Loss, Signal};
 use zabsim_types::internal::circumstances::Accepted;
 use zabsim_types::internal::run::{CheckId, CheckKind};
 
@@ -19,11 +20,12 @@ struct Use {
     program: Option<String>,
 }
 
-/// Removes such `losses` from those of the continuation `outcome`. `entries` has the violations that
+/// Removes such `losses` from those of the continuation `outcome`, which has these `departures`. `entries` has the violations that
 /// the ordinary run has accepted.
 pub(crate) fn remove_accepted(
     losses: &mut Vec<Loss>,
     outcome: &RunOutcome,
+    departures: &[Departure],
     entries: &[Accepted],
 ) -> Vec<AcceptedLoss> {
     let Some(inputs) = outcome.inputs.as_ref().filter(|_| !entries.is_empty()) else {
@@ -32,9 +34,16 @@ pub(crate) fn remove_accepted(
     let evaluation = Evaluation::of(outcome);
     let (run, all) = (&evaluation.circumstances, std::mem::take(losses));
     let find = |loss| finding_of(loss, &Inference::default(), inputs, &evaluation.index);
+    let mut examination = Examination::new(&evaluation, outcome);
+    examination.departures = departures;
+    let entry_for = |finding: &_| {
+        entry_for(entries, &evaluation, finding, || {
+            examination.behavior(finding)
+        })
+    };
     let mut uses = Vec::from_iter(declared_uses(entries));
     for loss in &all {
-        if let Some(entry) = entry_for(entries, run, &find(loss)) {
+        if let Some(entry) = entry_for(&find(loss)) {
             let programs = loss.property.programs.iter().cloned().map(Some);
             uses.extend(programs.map(|program| Use { entry, program }));
         }
@@ -42,10 +51,18 @@ pub(crate) fn remove_accepted(
     let mut accepted = Vec::new();
     for loss in &all {
         let (finding, programs) = (find(loss), &loss.property.programs);
-        let own = entry_for(entries, run, &finding);
+        let own = entry_for(&finding);
         let circumstances = run.of_violation(&finding.check, finding.at, &finding.diagnosis.cause);
+        let behavior = examination
+            .behavior(&finding)
+            .filter(|behavior| !behavior.is_weak);
         let shared = uses.iter().find(|used| {
+            // A loss with another behavior is another bug.
+            let named = entries[used.entry].entry.behavior.as_ref();
             is_consequence(loss, &all)
+                && named
+                    .zip(behavior.as_ref())
+                    .is_none_or(|(text, own)| *text == own.text)
                 && (used.program.as_ref()).is_none_or(|program| programs.contains(program))
                 && entries[used.entry].entry.applies_in(&circumstances)
         });
@@ -54,6 +71,7 @@ pub(crate) fn remove_accepted(
                 property: loss.property.name(),
                 entry,
                 violation: own.map(|_| finding.violation().into()),
+                behavior: behavior.map(|behavior| behavior.text),
             }),
             None => losses.push(loss.clone()),
         }
@@ -67,6 +85,8 @@ pub(crate) fn count(outcome: &mut RunOutcome) {
     for loss in accepted.into_iter().flatten() {
         let entry = outcome.report.accepted.get_mut(loss.entry);
         if let Some((entry, violation)) = entry.zip(loss.violation) {
+            let is_wide = entry.entry.when.is_some() && entry.entry.behavior.is_none();
+            entry.behaviors.extend(loss.behavior.filter(|_| is_wide));
             entry.add(violation);
         }
     }

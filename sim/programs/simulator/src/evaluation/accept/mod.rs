@@ -2,45 +2,93 @@
 
 pub(crate) mod losses;
 
-use super::circumstances::RunCircumstances;
+use super::Evaluation;
+use super::behavior::Examination;
+use super::final_state::Examiner;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
+use zabsim_engine::internal::run::RunOutcome;
+use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::circumstances::Accepted;
-use zabsim_types::internal::run::{CheckKind, Class, Finding, ONLY_ACCEPTED, RunReport};
+use zabsim_types::internal::run::{CheckKind, Class, Finding, ONLY_ACCEPTED};
 
-/// Returns the index of the first of `entries` that covers `finding`.
-fn entry_for(entries: &[Accepted], run: &RunCircumstances, finding: &Finding) -> Option<usize> {
-    let (check, cause) = (&finding.check, &finding.diagnosis.cause);
+/// The number of an entry's violations in one run whose behaviors are compared.
+const COMPARED_MAX: u64 = 20;
+
+/// Returns the index of the first of `entries` that covers `finding`. `behavior` is called only if
+/// an entry needs it.
+fn entry_for(
+    entries: &[Accepted],
+    evaluation: &Evaluation,
+    finding: &Finding,
+    behavior: impl FnOnce() -> Option<Behavior>,
+) -> Option<usize> {
+    let (check, cause, run) = (
+        &finding.check,
+        &finding.diagnosis.cause,
+        &evaluation.circumstances,
+    );
     // A sanitizer's report about a real server is no failure of the application.
     if finding.class < Class::Exit && check.kind != CheckKind::OneHolder {
         return None;
     }
     let circumstances = LazyCell::new(|| run.of_violation(check, finding.at, cause));
+    let behavior = LazyCell::new(behavior);
     entries.iter().position(|Accepted { entry, .. }| {
-        entry.covers(check, cause, || &circumstances)
+        entry.covers((check, cause), || &circumstances, || behavior.as_ref())
             && run.explains_loss(&entry.explained_by, cause)
     })
 }
 
-/// Returns the findings that no entry of `report` covers. Counts the others there, and updates the
-/// lines of their checks.
-pub(super) fn filter(
-    report: &mut RunReport,
-    circumstances: &RunCircumstances,
+/// Counts a violation that `accepted` covers. A circumstance can cover several bugs, so an entry
+/// with only that keeps their behaviors.
+fn add_use(
+    accepted: &mut Accepted,
+    finding: &Finding,
+    behavior: impl FnOnce() -> Option<Behavior>,
+) {
+    let entry = &accepted.entry;
+    if entry.when.is_some() && entry.behavior.is_none() && accepted.violations < COMPARED_MAX {
+        let strong = behavior().filter(|behavior| !behavior.is_weak);
+        accepted
+            .behaviors
+            .extend(strong.map(|behavior| behavior.text));
+    }
+    accepted.add(finding.violation().into());
+}
+
+/// Returns the findings that the run's scenario does not accept. Counts the others in its report, and
+/// updates the lines of their checks.
+pub fn remove_accepted(
+    outcome: &mut RunOutcome,
     findings: Vec<Finding>,
+    examiner: Examiner<'_>,
 ) -> Vec<Finding> {
+    if (outcome.report.accepted.iter()).any(|accepted| accepted.entry.behavior.is_some()) {
+        examiner.examine(outcome, &findings);
+    }
+    let (evaluation, mut entries) = (
+        Evaluation::of(outcome),
+        std::mem::take(&mut outcome.report.accepted),
+    );
     let mut accepted_checks = BTreeSet::new();
-    let kept = Finding::filter(findings, |finding| {
-        let Some(entry) = entry_for(&report.accepted, circumstances, finding) else {
-            return false;
-        };
-        let accepted = &mut report.accepted[entry];
-        let program = finding.diagnosis.cause.fields.get("program");
-        (accepted.ended).extend(program.filter(|_| finding.class == Class::Exit).cloned());
-        accepted.add(finding.violation().into());
-        accepted_checks.insert(finding.check.clone());
-        true
-    });
+    let kept = {
+        let examination = LazyCell::new(|| Examination::new(&evaluation, outcome));
+        Finding::filter(findings, |finding| {
+            let behavior = || examination.behavior(finding);
+            let Some(entry) = entry_for(&entries, &evaluation, finding, behavior) else {
+                return false;
+            };
+            let accepted = &mut entries[entry];
+            let program = finding.diagnosis.cause.fields.get("program");
+            (accepted.ended).extend(program.filter(|_| finding.class == Class::Exit).cloned());
+            add_use(accepted, finding, behavior);
+            accepted_checks.insert(finding.check.clone());
+            true
+        })
+    };
+    let report = &mut outcome.report;
+    report.accepted = entries;
     for check in &mut report.checks {
         if accepted_checks.contains(&check.name) {
             let first = kept.iter().find(|finding| finding.check == check.name);

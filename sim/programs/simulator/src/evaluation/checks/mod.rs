@@ -2,7 +2,7 @@
 
 pub(crate) mod hints;
 pub(crate) mod holders;
-mod programming_error;
+pub(crate) mod programming_error;
 pub(crate) mod properties;
 pub(crate) mod recovery;
 mod restarts;

@@ -7,7 +7,6 @@ use zabsim_types::cause::Cause;
 use zabsim_types::internal::circumstances::Circumstances;
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::stack_traces::{exception_name, mentions_exception};
-use zabsim_types::text::{quoted, rounded_duration};
 use zabsim_types::{HistoryEvent, Time};
 
 /// The longest time after a pause in which a holder counts as releasing promptly, in microseconds.
@@ -46,15 +45,6 @@ pub(super) fn late_release(
                 host.program
             )],
             is_decisive: true,
-            remedy: Some(format!(
-                "{} was paused from {paused} to {resumed}, and released {} {} after it resumed. \
-                 A paused process cannot notice that it has lost a claim. If that delay is \
-                 harmless, raise the claim's `grace`. Otherwise, protect the resource with fencing \
-                 tokens (docs/concepts/claims.md).",
-                host.name,
-                quoted(claim),
-                rounded_duration(delay_us)
-            )),
         })
     })
 }
@@ -84,6 +74,5 @@ pub(super) fn hidden_exception(
             events.hosts[host].program
         )],
         is_decisive: true,
-        remedy: None,
     })
 }

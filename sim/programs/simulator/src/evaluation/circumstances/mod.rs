@@ -1,7 +1,6 @@
 //! Finds the circumstances of an application's violation.
 //!
-//! The result depends only on the run. A campaign then compares the circumstances of many runs, to
-//! tell the causes of a failure apart (see `causes.rs` in `zabsim-driver`).
+//! They name the trigger of a bug, and `when` in an `[[accept]]` entry matches them.
 
 mod decisive;
 mod events;
@@ -99,6 +98,27 @@ impl RunCircumstances {
             let at = Time::from_ms(violation.at_ms);
             report.circumstances = self.of_violation(&violation.check, at, &cause);
         }
+    }
+
+    /// Returns the most telling circumstance of a violation, apart from lines and successful requests.
+    pub(crate) fn trigger(&self, check: &CheckId, at: Time, cause: &Cause) -> Option<String> {
+        let is_routine = |text: &String| {
+            text == NO_FAULT
+                || (self.events.iter()).any(|event| event.text == *text && event.kind >= Kind::Line)
+        };
+        let mut texts = self.of_violation(check, at, cause).texts.into_iter();
+        texts
+            .find(|text| !is_routine(text))
+            .filter(|_| self.first_fault().is_some_and(|fault| fault <= at))
+    }
+
+    /// Iterates over the pauses of `host` that had begun by the time `at`.
+    pub(crate) fn pauses(&self, host: usize, at: Time) -> impl Iterator<Item = (Time, Time)> {
+        let events = self
+            .events
+            .of_host(host)
+            .filter(|event| event.happening == Happening::Paused);
+        events.flat_map(move |event| event.until(at))
     }
 
     /// Whether one of `texts` occurred after the submission of the item that `cause` reports as

@@ -168,6 +168,11 @@ impl Driver<'_> {
         }
         self.simulator.update_random_preemptions();
         let hosts = present(&mut self.simulator.hosts);
+        if let Some(line) = hosts.held_line.clone()
+            && hosts.host_named(&line.host) == Some(host)
+        {
+            hosts.machine(host).held_line = Some(line);
+        }
         if let Some(variable) = hosts.variable.clone()
             && hosts.host_named(&variable.host) == Some(host)
         {

@@ -70,13 +70,7 @@ impl Driver<'_> {
         }
         self.hosts().programs.peer_connections.finish();
         self.record_peer_connections();
-        let keeps_survivors = self
-            .simulator
-            .recorder
-            .trace()
-            .capture
-            .keeps_host_directories;
-        self.hosts().remove_programs(now, keeps_survivors);
+        self.hosts().remove_programs(now);
     }
 
     /// Records and applies an input. The other events that are due at the current time are handled

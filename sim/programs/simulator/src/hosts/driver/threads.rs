@@ -78,6 +78,9 @@ impl Driver<'_> {
                     self.simulator.control.halt_at_panic(failure);
                 }
             }
+            Event::Crashed { stack } if !is_server => {
+                self.report(host, HostEvent::Crashed(stack.clone()))
+            }
             Event::DeadlockEnded {} if !is_server => self.instance(host).end_deadlock(),
             _ => {}
         }

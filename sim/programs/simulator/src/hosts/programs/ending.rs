@@ -128,14 +128,12 @@ impl Hosts {
         )
     }
 
-    /// Takes the programs out of the simulation. Kills their processes unless it `keeps_survivors`.
-    pub(crate) fn remove_programs(&mut self, now: Time, keeps_survivors: bool) {
+    /// Takes the programs out of the simulation, and keeps their processes.
+    pub(crate) fn remove_programs(&mut self, now: Time) {
         for host in self.program_hosts() {
             self.network.stop(now, host, false);
             let stacks = self.send_go_stacks(host);
-            if keeps_survivors {
-                self.keep_survivor(host, now, stacks);
-            }
+            self.keep_survivor(host, now, stacks);
             self.machines[host] = None;
         }
         self.programs = Programs::default();

@@ -3,12 +3,15 @@
 use super::control::Control;
 use super::execution::{Executor, Schedule};
 use super::observation::Observation;
-use super::suspicion::Suspicion;
-use super::{record, requirements};
+use super::requirements;
+use super::suspicion::{Suspicion, patience_us};
+use crate::evaluation::Evaluation;
 use crate::evaluation::accept::losses;
+use crate::evaluation::behavior::departures::Habits;
+use crate::evaluation::final_state::Examiner;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::{
-    Continuation, HintLevel, Inference, InferredProperty, Omission, Signal,
+    Continuation, HintLevel, Inference, InferredProperty, Loss, Omission, Signal,
 };
 use zabsim_types::internal::run::Verdict;
 
@@ -29,7 +32,7 @@ pub struct Comparison<'a> {
 impl Comparison<'_> {
     /// Records the inferred properties of a run that has passed its other checks, and their losses.
     /// Replaces `outcome` if a continuation fails.
-    pub(in crate::run) fn compare(self, outcome: &mut RunOutcome) {
+    pub(in crate::run) fn compare(&self, outcome: &mut RunOutcome) {
         if requirements::requires_recovery(&self.executor, outcome)
             && self.seen.lifetime_us() >= LIFETIME_US_MIN
         {
@@ -39,8 +42,19 @@ impl Comparison<'_> {
             for name in lost.chain(found.accepted.iter().map(|loss| loss.property.clone())) {
                 found.unchecked.remove(&name);
             }
-            record(outcome, found);
+            let earlier = outcome
+                .inference()
+                .and_then(|earlier| earlier.departures.clone());
+            found.departures = earlier
+                .filter(|_| found.continuation.is_none())
+                .or(found.departures);
+            outcome.set_inference(found);
         }
+    }
+
+    /// Returns what the programs do without faults, in a run that is a little longer than this one.
+    pub(in crate::run) fn habits(&self) -> Option<Habits> {
+        Some(Control::new(&self.executor, 1).steady_state().ok()?.habits)
     }
 
     /// Returns those of `properties` that the scenario requires, at its levels.
@@ -116,12 +130,31 @@ impl Comparison<'_> {
                     .any(|name| programs.contains(name))
             });
         }
-        let entries = &outcome.report.accepted;
-        (found.accepted).extend(losses::remove_accepted(&mut losses, &continued, entries));
-        if losses
-            .iter()
-            .any(|loss| loss.property.level == HintLevel::Error)
-        {
+        let has_error = |losses: &[Loss]| {
+            losses
+                .iter()
+                .any(|loss| loss.property.level == HintLevel::Error)
+        };
+        let control = Control::new(&self.executor, patience_us(HintLevel::Error));
+        let examiner = Examiner {
+            habits: Some(&|| Some(control.steady_state().ok()?.habits)),
+        };
+        let departures = has_error(&losses)
+            .then(|| examiner.departures(&continued))
+            .flatten();
+        Evaluation::of(&continued).processes.release();
+        let (known, entries) = (
+            departures.as_deref().unwrap_or_default(),
+            &outcome.report.accepted,
+        );
+        (found.accepted).extend(losses::remove_accepted(
+            &mut losses,
+            &continued,
+            known,
+            entries,
+        ));
+        if has_error(&losses) {
+            found.departures = departures;
             found.losses = losses;
             found.continuation = Some(Continuation {
                 skips_faults_from: suspicion.skips_faults.then_some(suspicion.at),

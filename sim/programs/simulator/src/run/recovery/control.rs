@@ -7,8 +7,10 @@ use super::execution::{Executor, Schedule};
 use super::observation::Observation;
 use super::shared_controls::SharedControls;
 use super::steady_state::{ControlResult, SteadyState, infer};
+use crate::evaluation::behavior::Examination;
 use crate::evaluation::check::Requirements;
-use crate::evaluation::{apply, checks};
+use crate::evaluation::final_state::Examiner;
+use crate::evaluation::{Evaluation, apply, checks};
 use crate::hosts::Preloads;
 use crate::run::extra_runs::ExtraRuns;
 use crate::run::preloading;
@@ -135,10 +137,21 @@ impl<'a> Control<'a> {
             programs: &programs,
             ..Requirements::default()
         };
-        apply(&[checks::properties::CHECK], &required, outcome);
+        apply(
+            &[checks::properties::CHECK],
+            &required,
+            outcome,
+            Examiner::default(),
+        );
         let report = &outcome.report;
         if let Some(seen) = seen.filter(|_| report.verdict() == Verdict::Pass) {
+            let evaluation = Evaluation::of(outcome);
+            let dumps = (self.extension_us > 0)
+                .then(|| evaluation.processes.dump())
+                .flatten();
+            let habits = dumps.map(|dumps| Examination::new(&evaluation, outcome).habits(&dumps));
             return Ok(SteadyState {
+                habits: habits.unwrap_or_default(),
                 properties: infer(seen, self.extension_us > 0),
                 threads: seen.lasting_threads(),
                 successes: seen.successes(),

@@ -40,12 +40,10 @@ use crate::run::preloading;
 use crate::run::programs::{ProgramRun, run_with_programs};
 use control::Control;
 use execution::{Executor, Schedule};
-use zabsim_engine::internal::environment::external::{ExternalInput, RecordedInputs};
-use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::{Inference, Plan};
-use zabsim_types::ProgramId;
 use zabsim_types::internal::run::Verdict;
 
 /// Where a run gets its inferred properties.
@@ -122,7 +120,7 @@ pub fn run_for_comparison<'a>(
                 properties: steady_state::infer(&seen, false),
                 ..Inference::default()
             };
-            record(&mut outcome, found);
+            outcome.set_inference(found);
         }
         (Basis::Saved(Some(mut saved)), Some(seen)) => {
             // The programs may have been fixed since the run was saved.
@@ -138,18 +136,14 @@ pub fn run_for_comparison<'a>(
                 }
                 saved.losses = suspicion.map_or_else(Vec::new, |it| seen.losses(&it));
             }
-            record(&mut outcome, *saved);
+            outcome.set_inference(*saved);
+        }
+        (Basis::Saved(Some(saved)), None)
+            if saved.continuation.is_none() && saved.departures.is_some() =>
+        {
+            outcome.set_inference(*saved);
         }
         _ => {}
     }
     (outcome, None)
-}
-
-/// Appends `found` to the recorded inputs.
-fn record(outcome: &mut RunOutcome, found: Inference) {
-    if let Some(inputs) = &mut outcome.inputs {
-        let event = HostEvent::Inferred(Box::new(found)).into();
-        (inputs.inputs).push((inputs.end, ExternalInput::Program(ProgramId(1), event)));
-        outcome.report.inputs = Some(inputs.inputs.len() as u64);
-    }
 }

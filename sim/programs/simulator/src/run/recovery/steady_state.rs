@@ -7,6 +7,7 @@
 use super::observation::Observation;
 use super::series::{Period, Series, covered_us};
 use super::threads::ThreadGroup;
+use crate::evaluation::behavior::departures::Habits;
 use crate::evaluation::checks::recovery::{ANY_REQUEST, READ};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -29,6 +30,8 @@ pub(super) struct SteadyState {
     pub(super) threads: Vec<ThreadGroup>,
     /// The subjects of the requests that succeed after the startup, however rare they are.
     pub(super) successes: BTreeSet<String>,
+    /// What identifies the bug of a stalled run. Only a long run has it.
+    pub(super) habits: Habits,
 }
 
 /// The steady state of a control run, or the reason why that run has not passed.

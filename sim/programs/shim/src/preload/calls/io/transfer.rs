@@ -148,7 +148,11 @@ impl Task {
                 self.hand_over_text();
                 let bytes = buffers.gather(done, WINDOW)?;
                 let length = bytes.len();
+                let is_held = self.completes_held_line(&bytes);
                 self.queue_output(Output::Text { stream, bytes });
+                if is_held {
+                    self.hold_thread();
+                }
                 Ok(length)
             }
             _ => Err(EINVAL),

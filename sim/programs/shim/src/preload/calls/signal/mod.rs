@@ -272,6 +272,8 @@ impl Task {
     pub fn deliver_fault(&mut self, context: &mut Context, info: SignalInfo) {
         let is_blocked = self.thread().mask & bit(info.signal) != 0;
         if is_blocked || disposition(self.process(), info.signal, 0) != Disposition::Handle {
+            let stack = self.native_stack(&context.registers);
+            self.queue_event(crate::protocol::Event::Crashed { stack });
             self.exit_process(info.signal);
         }
         self.run_handler(context, info);

@@ -69,7 +69,12 @@ pub(super) fn find(lines: &[Line], end: Time) -> Option<&str> {
             false => next_message(lines, trace).is_none() && !MINOR_LEVEL.is_match(heading(trace)),
         });
     let name = unframed(&lines[uncaught.or(last)?.name]);
-    (PROGRAMMING_ERROR.is_match(name) && !IO_ERROR.is_match(name)).then_some(name)
+    is_programming_error(name).then_some(name)
+}
+
+/// Whether a line names an exception that no design would rely on.
+pub(crate) fn is_programming_error(line: &str) -> bool {
+    PROGRAMMING_ERROR.is_match(line) && !IO_ERROR.is_match(line)
 }
 
 /// Returns the stack traces in `lines`, in order.

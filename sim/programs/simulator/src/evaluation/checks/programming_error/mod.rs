@@ -6,6 +6,8 @@
 
 mod exceptions;
 
+pub(crate) use exceptions::is_programming_error;
+
 use crate::spec::programs::regex;
 use regex::Regex;
 use std::sync::LazyLock;

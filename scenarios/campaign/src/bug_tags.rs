@@ -1,0 +1,127 @@
+//! Collects what varies between the runs of one bug: its triggers, properties, claims and durations.
+//!
+//! The result does not depend on the order of the runs, so shards and their merge agree.
+
+use super::record::FailureRecord;
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::internal::behavior::Behavior;
+use zabsim_types::internal::circumstances::{Acceptance, NO_FAULT, circumstance_hash};
+use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Member};
+
+/// The number of triggers that an entry lists.
+const TRIGGERS_MAX: usize = 5;
+
+/// The number of names of claims that an entry lists.
+const CLAIMS_MAX: usize = 12;
+
+/// The number of passing runs, and of those with each circumstance.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PassingRuns {
+    runs: u64,
+    /// By [`circumstance_hash`].
+    with: BTreeMap<u32, u64>,
+}
+
+impl PassingRuns {
+    /// Adds a run with the circumstances that have these hashes.
+    pub(super) fn add(&mut self, hashes: &BTreeSet<u32>) {
+        self.runs += 1;
+        for hash in hashes {
+            *self.with.entry(*hash).or_default() += 1;
+        }
+    }
+}
+
+/// The tags of one bug.
+#[derive(Debug, Default)]
+pub(super) struct Tags {
+    /// The number of runs with each trigger.
+    triggers: BTreeMap<String, u64>,
+    /// The violated properties, each with whether its work has stopped.
+    properties: BTreeSet<(String, bool)>,
+    claims: BTreeSet<String>,
+    duration_us: Option<u64>,
+    members: BTreeSet<Member>,
+}
+
+impl Tags {
+    pub(super) fn add(&mut self, failure: &FailureRecord) {
+        let (behavior, texts) = (failure.behavior.as_ref(), &failure.circumstances.texts);
+        let trigger = match behavior {
+            Some(behavior) => behavior.trigger.as_ref(),
+            None => {
+                (failure.released_cause.as_ref()).or(texts.first().filter(|text| *text != NO_FAULT))
+            }
+        };
+        if let Some(trigger) = trigger {
+            *self.triggers.entry(trigger.clone()).or_default() += 1;
+        }
+        if let Some(behavior) = behavior {
+            self.properties.insert((
+                failure.check.to_string(),
+                behavior.is_stall && !behavior.is_weak,
+            ));
+            self.duration_us = self.duration_us.max(behavior.duration_us);
+            self.claims.extend(behavior.claims.iter().cloned());
+        }
+        self.members.insert(Member {
+            symptom: failure.released_symptom(),
+            circumstances: texts.iter().map(|text| circumstance_hash(text)).collect(),
+        });
+    }
+
+    /// Completes the description of a bug. `behavior` is that of its first run, if it has one, and
+    /// `passing` has the other runs of its scenarios.
+    pub(super) fn describe(
+        &self,
+        behavior: Option<&Behavior>,
+        passing: &[&PassingRuns],
+    ) -> FailureCause {
+        let mut triggers = Vec::from_iter(
+            self.triggers
+                .iter()
+                .map(|(text, runs)| (text.clone(), *runs)),
+        );
+        triggers.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
+        triggers.truncate(TRIGGERS_MAX);
+        let circumstance = triggers.first().map(|(text, _)| text.clone());
+        let behavior = behavior.map(|behavior| Behavior {
+            duration_us: self.duration_us,
+            trigger: circumstance.clone(),
+            claims: self.claims.iter().take(CLAIMS_MAX).cloned().collect(),
+            ..behavior.clone()
+        });
+        // One entry covers all work that the bug stops.
+        let first_stall = self.properties.iter().find(|(_, is_stall)| *is_stall);
+        let properties = self
+            .properties
+            .iter()
+            .filter(|property| !property.1 || Some(*property) == first_stall);
+        let mut entries = properties
+            .filter_map(|(check, _)| Some(Acceptance::suggested(check, behavior.as_ref()?)));
+        let passed = passing.iter().map(|runs| runs.runs).sum();
+        let evidence = circumstance
+            .as_deref()
+            .map(circumstance_hash)
+            .filter(|_| passed > 0);
+        let evidence = evidence.map(|hash| CauseEvidence::Statistics {
+            passed_with: passing.iter().filter_map(|runs| runs.with.get(&hash)).sum(),
+            passed,
+        });
+        FailureCause {
+            circumstance,
+            evidence: evidence.unwrap_or_default(),
+            acceptance: entries.next(),
+            further_acceptances: entries.collect(),
+            properties: self
+                .properties
+                .iter()
+                .map(|(check, _)| check.clone())
+                .collect(),
+            members: self.members.iter().cloned().collect(),
+            triggers,
+            behavior,
+            ..FailureCause::default()
+        }
+    }
+}

@@ -1,0 +1,281 @@
+//! Finds what the hosts of a stalled run do at its end, and never do without faults.
+//!
+//! This needs the processes, so the result is recorded with the run's inputs.
+
+use super::Examination;
+use super::examination::{Reply, describe_op};
+use super::stable_text::stable_line;
+use crate::stack_text::{Printed, read_stacks};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
+use zabsim_engine::internal::spec::{Departure, DepartureKind};
+use zabsim_types::Time;
+use zabsim_types::internal::behavior::{Site, Step};
+use zabsim_types::internal::stack::{Frame, Origin, Stack};
+
+/// How often a host must repeat a line or an error after the faults.
+const REPETITIONS_MIN: usize = 3;
+
+/// The maximum number of distinct lines and errors of a program that a control run keeps.
+const STEPS_MAX: usize = 10_000;
+
+/// The maximum number of stacks of a departure.
+const STACKS_MAX: usize = 4;
+
+/// The parts of the names of the functions in which a thread waits for work, in lowercase. Any other
+/// wait is for a lock or a result.
+const IDLE_CALLS: [&str; 9] = [
+    "threading.py:wait",
+    "queue.py:get",
+    "locks.py:wait",
+    "queues.py:get",
+    "chanrecv",
+    "queue.take",
+    ".await",
+    "object.wait",
+    "cond",
+];
+
+/// The dump of each host's threads, by the name of the host.
+pub(crate) type Dumps = BTreeMap<String, String>;
+
+/// What each program does without faults, by its name.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Habits(BTreeMap<String, Habit>);
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Habit {
+    /// The threads that every copy has, by their outermost function.
+    threads: BTreeMap<String, Stack>,
+    /// The [`place`] of each thread of any copy.
+    places: BTreeSet<String>,
+    /// Its lines, and its requests that fail.
+    steps: BTreeSet<String>,
+}
+
+fn entry(stack: &Stack) -> Option<&Frame> {
+    stack.own_frames().next_back()
+}
+
+/// Describes where a thread is, by its own functions and the one that they call.
+fn place(stack: &Stack) -> String {
+    Vec::from_iter(stack.telling_frames().iter().map(|frame| &*frame.function)).join(" ")
+}
+
+/// Whether a thread waits for an event or a queue of the application. That is also what a thread does
+/// whose watch is lost, so it is no cause in itself.
+fn is_idle(stack: &Stack) -> bool {
+    let mut calls = stack
+        .frames
+        .iter()
+        .take_while(|frame| frame.origin != Origin::Application);
+    calls.clone().all(|frame| frame.origin == Origin::Runtime)
+        && calls.any(|frame| {
+            let name = format!("{}:{}", frame.file, frame.function).to_lowercase();
+            IDLE_CALLS.iter().any(|call| name.contains(call))
+        })
+}
+
+/// Lists the functions of `frames`, as in `` `flush`, `relay` ``.
+fn names<'a>(frames: impl Iterator<Item = &'a Frame>) -> String {
+    let names = BTreeSet::from_iter(frames.map(|frame| format!("`{}`", frame.name())));
+    Vec::from_iter(names).join(", ")
+}
+
+impl Examination<'_> {
+    fn threads(&self, host: usize, dumps: &Dumps) -> Option<Vec<Printed>> {
+        let threads = read_stacks(dumps.get(&self.hosts[host].name)?.lines());
+        (!threads.is_empty()).then_some(threads)
+    }
+
+    /// Returns the text of each failed request and each line of `host` since the time `from`, with the
+    /// kind of departure that its repetition is, and its times.
+    fn steps(&self, host: usize, from: Time) -> BTreeMap<(DepartureKind, String), Vec<Time>> {
+        let mut steps = BTreeMap::<_, Vec<Time>>::new();
+        for call in self.activity.calls.iter().filter(|call| call.at >= from) {
+            if let (Reply::Error(error), true) =
+                (Reply::of(call), self.owner(call.session) == Some(host))
+            {
+                let text = format!("{} for {}", error.name(), describe_op(call.request, &[]));
+                steps
+                    .entry((DepartureKind::KeepsFailing, text))
+                    .or_default()
+                    .push(call.at);
+            }
+        }
+        let is_message = |line: &str| !line.starts_with([' ', '\t']) && !is_progress_report(line);
+        for (at, line) in self
+            .lines(host)
+            .filter(|(at, line)| *at >= from && is_message(line))
+        {
+            let text = format!("'{}'", stable_line(&plain_line(line)));
+            steps
+                .entry((DepartureKind::KeepsPrinting, text))
+                .or_default()
+                .push(at);
+        }
+        steps
+    }
+
+    /// Describes this run, which has no faults.
+    pub(crate) fn habits(&self, dumps: &Dumps) -> Habits {
+        let mut habits = BTreeMap::<String, Habit>::new();
+        for host in 0..self.hosts.len() {
+            let threads = self.threads(host, dumps).unwrap_or_default();
+            let stacks = Vec::from_iter(threads.into_iter().map(|thread| thread.stack));
+            // The place at which a thread happens to be says nothing about its end.
+            let outermost = stacks.iter().filter_map(entry).map(|frame| {
+                let stack = Stack {
+                    error: None,
+                    frames: vec![frame.clone()],
+                };
+                (frame.function.clone(), stack)
+            });
+            let own = BTreeMap::from_iter(outermost);
+            let habit = habits
+                .entry(self.program(host).into())
+                .or_insert_with(|| Habit {
+                    threads: own.clone(),
+                    ..Habit::default()
+                });
+            habit
+                .threads
+                .retain(|function, _| own.contains_key(function));
+            habit.places.extend(stacks.iter().map(place));
+            // The lines of a startup are unusual if a host repeats them forever.
+            let steps = self.steps(host, Time(self.index.end.0 / 3)).into_keys();
+            habit
+                .steps
+                .extend(steps.map(|(_, text)| text).take(STEPS_MAX));
+        }
+        Habits(habits)
+    }
+
+    /// Returns the departures of all hosts from `habits`.
+    pub(crate) fn find_departures(&self, dumps: &Dumps, habits: &Habits) -> Vec<Departure> {
+        let (mut found, none) = (Vec::new(), Habit::default());
+        for host in 0..self.hosts.len() {
+            let habit = habits.0.get(self.program(host)).unwrap_or(&none);
+            if let Some(threads) = self.threads(host, dumps) {
+                found.extend(self.departures_of_threads(host, &threads, habit));
+            }
+            found.extend(self.repetitions(host, habit));
+        }
+        found
+    }
+
+    fn departures_of_threads(
+        &self,
+        host: usize,
+        threads: &[Printed],
+        habit: &Habit,
+    ) -> Vec<Departure> {
+        let is_own = |stack: &Stack| {
+            stack
+                .location()
+                .is_some_and(|frame| frame.origin == Origin::Application)
+        };
+        let has_own_code = threads.iter().any(|thread| is_own(&thread.stack));
+        let waiting = threads
+            .iter()
+            .filter(|thread| thread.is_waiting)
+            .map(|thread| &thread.stack);
+        let unusual = waiting.filter(|stack| {
+            stack.location().is_some()
+                && is_own(stack) == has_own_code
+                && !habit.places.contains(&place(stack))
+        });
+        let (idle, mut blocked): (Vec<_>, Vec<_>) = unusual.partition(|stack| is_idle(stack));
+        // The threads of single requests pile up behind a lock by chance.
+        let is_lasting = |stack: &&Stack| {
+            entry(stack).is_some_and(|entry| habit.threads.contains_key(&entry.function))
+        };
+        if blocked.iter().any(is_lasting) {
+            blocked.retain(is_lasting);
+        }
+        let running = BTreeSet::from_iter(
+            threads
+                .iter()
+                .flat_map(|thread| &thread.stack.frames)
+                .map(|frame| &frame.function),
+        );
+        let ended = habit
+            .threads
+            .iter()
+            .filter(|(function, _)| !running.contains(function));
+        let (own, library): (Vec<_>, Vec<_>) = ended
+            .map(|(_, stack)| stack)
+            .partition(|stack| is_own(stack));
+        let kinds = [
+            (DepartureKind::Blocked, blocked),
+            (DepartureKind::ThreadEnded, own),
+            (DepartureKind::LibraryThreadEnded, library),
+            (DepartureKind::Waits, idle),
+        ];
+        let departures = kinds
+            .into_iter()
+            .filter(|(_, stacks)| !stacks.is_empty())
+            .map(|(kind, mut stacks)| {
+                let has_ended = matches!(
+                    kind,
+                    DepartureKind::ThreadEnded | DepartureKind::LibraryThreadEnded
+                );
+                let subject = names(stacks.iter().filter_map(|stack| {
+                    if has_ended {
+                        entry(stack)
+                    } else {
+                        stack.location()
+                    }
+                }));
+                stacks.sort_by_key(|stack| place(stack));
+                stacks.dedup_by_key(|stack| place(stack));
+                let stacks = stacks.into_iter().take(STACKS_MAX).cloned().collect();
+                let site = Site {
+                    host: self.hosts[host].name.clone(),
+                    at: self.index.end,
+                    step: if has_ended {
+                        Step::Ended(stacks)
+                    } else {
+                        Step::Blocked(stacks)
+                    },
+                };
+                Departure {
+                    kind,
+                    subject,
+                    site,
+                }
+            });
+        departures.collect()
+    }
+
+    /// Returns the first unusual error and line that `host` repeats until the end.
+    fn repetitions(&self, host: usize, habit: &Habit) -> Vec<Departure> {
+        let (end, healed) = (self.index.end, self.index.healed.unwrap_or(Time::ZERO));
+        let late = healed.plus(end.since(healed) / 3 * 2);
+        let steps = self.steps(host, healed).into_iter();
+        let mut lasting = Vec::from_iter(steps.filter(|((_, text), times)| {
+            times.len() >= REPETITIONS_MIN
+                && times.last() >= Some(&late)
+                && text.contains(char::is_alphabetic)
+                && !habit.steps.contains(text)
+        }));
+        lasting.dedup_by_key(|((kind, _), _)| *kind);
+        let departure = |((kind, subject), times): ((DepartureKind, String), Vec<Time>)| {
+            let site = match kind {
+                DepartureKind::KeepsFailing => {
+                    self.site_of_call(self.calls_until(host, times[0]).next_back()?)
+                }
+                _ => self.site_of_line(host, times[0], |line| {
+                    format!("'{}'", stable_line(line)) == subject
+                }),
+            };
+            Some(Departure {
+                kind,
+                site: site?,
+                subject,
+            })
+        };
+        lasting.into_iter().filter_map(departure).collect()
+    }
+}

@@ -1,0 +1,182 @@
+//! Identifies the bug that lost or repeated an item, by the requests that touched its node.
+
+use super::Examination;
+use super::examination::{Reply, describe_op, time_of};
+use super::stable_text::contains_word;
+use crate::evaluation::index::activity::Call;
+use zabsim_types::internal::behavior::Behavior;
+use zabsim_types::internal::run::Finding;
+use zabsim_types::{Op, Time};
+
+/// The number of an item's last operations that identify a bug.
+const STEPS_MAX: usize = 2;
+
+fn item_of(finding: &Finding) -> Option<&str> {
+    Some(finding.diagnosis.cause.context.get("item")?)
+}
+
+impl<'a> Examination<'a> {
+    /// Returns the first node that a request has created or written for `item`.
+    fn node_of(&self, item: &str) -> Option<&'a str> {
+        let has_item = |data: &[u8]| contains_word(&String::from_utf8_lossy(data), item);
+        self.activity.calls.iter().find_map(|call| {
+            let position = call.ops().iter().position(|op| match op {
+                Op::Create { path, data, .. } => {
+                    contains_word(path, item) || data.as_deref().is_some_and(has_item)
+                }
+                _ => false,
+            })?;
+            match call.effects().nth(position)? {
+                (_, zabsim_model::TxnKind::Create { path, .. }) => Some(&**path),
+                _ => None,
+            }
+        })
+    }
+
+    /// Whether the node of a lost item still exists, so that its processing has only stopped.
+    pub(super) fn is_item_pending(&self, finding: &Finding) -> bool {
+        let path = item_of(finding).and_then(|item| self.node_of(item));
+        let node = path.and_then(|path| self.activity.latest_node(path));
+        node.is_some_and(|node| node.removal.is_none() && node.owner.is_none())
+    }
+
+    /// Returns the last operations of one process on an item, each with its call. Repetitions of one
+    /// kind count once, with the last result.
+    fn last_operations(
+        &self,
+        host: usize,
+        until: Time,
+        touches: impl Fn(&Op) -> bool,
+    ) -> Vec<(&Call<'a>, &'a Op)> {
+        let calls = self.calls_until(host, until).rev();
+        let mut found = Vec::from_iter(
+            calls.filter_map(|call| Some((call, call.ops().iter().find(|op| touches(op))?))),
+        );
+        found.dedup_by_key(|(_, op)| op.kind());
+        found.truncate(STEPS_MAX);
+        found
+    }
+
+    pub(super) fn lost_item(&self, finding: &Finding) -> Option<Behavior> {
+        let (item, submitter) = (item_of(finding)?, *self.named_hosts(finding).first()?);
+        let submitted = finding.diagnosis.cause.last_progress()?;
+        let Some(path) = self.node_of(item) else {
+            return Some(self.unstored_item(finding, item, submitter, submitted));
+        };
+        let removal = self.activity.latest_node(path)?.removal?;
+        let is_removal = |call: &&Call<'_>| call.txn.is_some_and(|txn| txn.zxid == removal.zxid);
+        let Some(deletion) = self.activity.calls.iter().find(is_removal) else {
+            let text = format!(
+                "{} kept an item in an ephemeral node, which ended with its session",
+                self.program(submitter)
+            );
+            return Some(Behavior {
+                site: self.last_step(submitter, submitted),
+                ..Behavior::new(text)
+            });
+        };
+        let host = self.owner(deletion.session)?;
+        let steps = self.last_operations(host, deletion.at, |op| {
+            op.path().is_some_and(|other| **other == *path)
+        });
+        let earlier = steps.get(1).map_or("without reading it".into(), |(_, op)| {
+            format!("after {}", op.kind().name())
+        });
+        let request = describe_op(
+            steps.first().map_or(deletion.request, |(_, op)| op),
+            &[item],
+        );
+        Some(Behavior {
+            site: self.site_of_call(deletion),
+            remedy: Some("remove an item only after it has been processed".into()),
+            ..Behavior::new(format!(
+                "{} removed an unprocessed item with {request}, {earlier}",
+                self.program(host)
+            ))
+        })
+    }
+
+    /// Describes the loss of an item that never had a node.
+    fn unstored_item(
+        &self,
+        finding: &Finding,
+        item: &str,
+        host: usize,
+        submitted: Time,
+    ) -> Behavior {
+        let program = self.program(host);
+        let site = self.site_of_line(host, submitted, |line| contains_word(line, item));
+        let is_create = |call: &&Call<'_>| {
+            call.ops()
+                .iter()
+                .any(|op| matches!(op, Op::Create { mode, .. } if !mode.is_ephemeral()))
+        };
+        // The item is lost elsewhere unless the program keeps other items in nodes.
+        let own = self.activity.calls.iter().filter(|call| {
+            self.owner(call.session)
+                .is_some_and(|other| self.program(other) == program)
+        });
+        let has_queue = own
+            .filter(is_create)
+            .filter(|call| call.txn.is_some())
+            .any(|call| {
+                describe_op(call.request, &[]).contains('*')
+                    || matches!(call.request, Op::Create { mode, .. } if mode.is_sequential())
+            });
+        if has_queue {
+            return Behavior {
+                site,
+                remedy: Some("acknowledge an item only after its write has succeeded".into()),
+                ..Behavior::new(format!(
+                    "{program} acknowledged an item that it had not stored"
+                ))
+            };
+        }
+        let stops = self.hosts.iter().flat_map(|host| &host.stops);
+        let next_stop = stops.filter(|stop| **stop >= submitted).min();
+        Behavior {
+            is_weak: true,
+            duration_us: next_stop.map(|stop| stop.since(submitted)),
+            site,
+            ..Behavior::new(format!(
+                "an item that {program} had submitted was lost ({})",
+                finding.check
+            ))
+        }
+    }
+
+    pub(super) fn repeated_item(&self, finding: &Finding) -> Option<Behavior> {
+        let (item, hosts) = (item_of(finding)?, self.named_hosts(finding));
+        let (host, path) = (*hosts.last()?, self.node_of(item));
+        let touches = |op: &Op| {
+            op.path()
+                .is_some_and(|other| Some(&**other) == path || contains_word(other, item))
+        };
+        let steps = self.last_operations(host, time_of(finding), touches);
+        let describe = |(call, op): &(&Call<'_>, &Op)| {
+            format!(
+                "{} {}",
+                describe_op(op, &[item]),
+                Reply::of(call).describe()
+            )
+        };
+        // A request that failed explains more than the read that every processing begins with.
+        let failed = steps
+            .iter()
+            .find(|(call, _)| Reply::of(call) != Reply::Success);
+        let step = failed.or(steps.first());
+        let after = step.map(|step| format!(" after {}", describe(step)));
+        let line = || self.site_of_line(host, finding.at, |line| contains_word(line, item));
+        Some(Behavior {
+            is_weak: failed.is_none(),
+            site: failed
+                .and_then(|(call, _)| self.site_of_call(call))
+                .or_else(line),
+            ..Behavior::new(format!(
+                "{} processed an item again{}",
+                self.program(host),
+                after.unwrap_or_default()
+            ))
+        })
+    }
+}

@@ -1,0 +1,138 @@
+//! Identifies the bug behind an application's violation, by the behavior of the host at fault.
+//!
+//! The result depends only on one run, and on what its programs do without faults. A text names what
+//! the host did, and never the fault that made it do so, because one bug has many triggers. If in
+//! doubt, a rule splits one bug instead of joining two.
+
+pub(crate) mod departures;
+mod examination;
+mod exceptions;
+mod exits;
+mod items;
+mod lost_state;
+mod overlaps;
+mod stable_text;
+mod stalls;
+
+pub(crate) use examination::Examination;
+
+use stable_text::stable_line;
+use zabsim_engine::internal::spec::Signal;
+use zabsim_types::internal::behavior::Behavior;
+use zabsim_types::internal::run::{CheckKind, Finding};
+use zabsim_types::internal::symptom::essential;
+
+/// The kinds of violations, by the evidence that identifies their bugs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// A resource had too many holders.
+    Overlap,
+    /// A program ended.
+    Exit,
+    /// A program printed a forbidden line.
+    Line,
+    LostItem,
+    RepeatedItem,
+    Vacancy,
+    LostNode,
+    LostWatch,
+    /// Other work stopped, or never finished.
+    Stall,
+    /// The fields of the violation identify the bug.
+    Specific,
+    Other,
+}
+
+impl Kind {
+    fn of(finding: &Finding) -> Kind {
+        match (&*finding.diagnosis.cause.code, Signal::of(&finding.check)) {
+            (
+                "overlapping-claims"
+                | "too-many-holders"
+                | "shared-and-exclusive"
+                | "token-not-increasing",
+                _,
+            ) => Kind::Overlap,
+            ("exited" | "killed" | "restarted" | "not-running", _) => Kind::Exit,
+            ("forbidden-line", _) => Kind::Line,
+            ("never-processed", _) => Kind::LostItem,
+            ("processed-twice", _) => Kind::RepeatedItem,
+            ("vacant", _) | (_, Some(Signal::Holder)) => Kind::Vacancy,
+            ("missing-znode", _) | (_, Some(Signal::Ephemeral)) => Kind::LostNode,
+            ("no-view" | "stale-view", _) | (_, Some(Signal::Watch)) => Kind::LostWatch,
+            (
+                "no-progress" | "missing-line" | "not-finished" | "never-ready" | "deadlock"
+                | "unhealthy",
+                _,
+            )
+            | (_, Some(_)) => Kind::Stall,
+            ("misuse" | "hung" | "not-runnable", _) => Kind::Specific,
+            _ if matches!(
+                finding.check.kind,
+                CheckKind::Assertions | CheckKind::Sanitizers
+            ) =>
+            {
+                Kind::Specific
+            }
+            _ => Kind::Other,
+        }
+    }
+}
+
+impl Examination<'_> {
+    /// Whether `finding` reports work that has stopped. Its behavior then needs the
+    /// [departures](departures).
+    pub(crate) fn is_stall(&self, finding: &Finding) -> bool {
+        match Kind::of(finding) {
+            Kind::Vacancy | Kind::LostNode | Kind::LostWatch | Kind::Stall => true,
+            Kind::LostItem => self.is_item_pending(finding),
+            _ => false,
+        }
+    }
+
+    /// Returns the behavior that led to `finding`, or `None` if that is not an application's.
+    pub(crate) fn behavior(&self, finding: &Finding) -> Option<Behavior> {
+        let cause = &finding.diagnosis.cause;
+        if self.hosts.is_empty() || !cause.is_applications(&finding.check) {
+            return None;
+        }
+        let (kind, is_stall) = (Kind::of(finding), self.is_stall(finding));
+        let found = match kind {
+            _ if is_stall => self.stall(finding, kind),
+            Kind::Overlap => self.overlap(finding),
+            Kind::Exit => self.exit(finding),
+            Kind::Line => self.forbidden_line(finding),
+            Kind::LostItem => self.lost_item(finding),
+            Kind::RepeatedItem => self.repeated_item(finding),
+            _ => None,
+        };
+        let mut behavior = found.unwrap_or_else(|| self.symptom(finding, kind));
+        behavior.is_stall = is_stall;
+        behavior.trigger = self
+            .circumstances
+            .trigger(&finding.check, finding.at, cause);
+        Some(behavior)
+    }
+
+    /// Describes a violation by its own fields.
+    fn symptom(&self, finding: &Finding, kind: Kind) -> Behavior {
+        let cause = essential(finding.diagnosis.cause.clone());
+        let fields = cause.fields.iter().map(|(name, value)| match &**name {
+            "claim" => format!(", {}", self.claim_label(value).0),
+            "error" | "line" => format!(", {name} {}", stable_line(value)),
+            _ => format!(", {name} {value}"),
+        });
+        let text = format!(
+            "{} failed ({}{})",
+            finding.check,
+            cause.code,
+            String::from_iter(fields)
+        );
+        let host = self.named_hosts(finding).first().copied();
+        Behavior {
+            is_weak: kind != Kind::Specific,
+            site: host.and_then(|host| self.last_step(host, examination::time_of(finding))),
+            ..Behavior::new(text)
+        }
+    }
+}

@@ -1,0 +1,345 @@
+//! Reads the stacks that Python, the JVM, Node.js, Go and native code print, for exceptions and in
+//! dumps of their threads.
+
+use zabsim_types::internal::stack::{Frame, Origin, Stack};
+use zabsim_types::internal::stack_traces::{
+    caused_by, failed_thread, frame_text, is_rust_panic, is_traceback, without_margin,
+};
+use zabsim_types::text::short;
+
+/// The remarks with which `zabsim-programs` ends the stack of a Python or native thread.
+const HELD_THREAD: &str = "(writes output)";
+const WAITING_THREAD: &str = "(waits without a timeout)";
+
+/// The maximum number of frames of a stack. Deeper ones lose their middle.
+const FRAMES_MAX: usize = 60;
+
+/// The maximum number of characters of an exception's line.
+const ERROR_CHARS_MAX: usize = 300;
+
+/// The starts of the functions of runtimes, and of logging and test frameworks.
+const RUNTIME_FUNCTIONS: &str = "java. javax. jdk. sun. com.sun. kotlin. scala. org.junit. \
+    org.opentest4j. org.assertj. org.hamcrest. org.slf4j. org.apache.log ch.qos. std:: core:: \
+    alloc:: tokio:: log:: tracing test:: zabsim";
+
+/// The parts of the paths of such code.
+const RUNTIME_FILES: [&str; 7] = [
+    "<frozen ",
+    "node:",
+    "/rustc/",
+    "/_pytest/",
+    "/pluggy/",
+    "/zabsim/",
+    "/usr/include/",
+];
+
+/// The starts of the functions of installed libraries.
+const LIBRARY_FUNCTIONS: &str = "org.apache.zookeeper. org.apache.curator. org.apache.jute. \
+    org.apache.commons. com.google. io.netty. zoo_ zookeeper_ wait_sync_completion";
+
+/// The parts of the paths of installed libraries.
+const LIBRARY_FILES: [&str; 6] = [
+    "-packages/",
+    "node_modules/",
+    "/pkg/mod/",
+    "/vendor/",
+    "/.cargo/",
+    "@v",
+];
+
+/// The roots of Go's standard packages in which a goroutine can wait or panic.
+const GO_RUNTIME: &str = "bufio bytes context crypto database encoding fmt internal io log net os \
+    panic reflect runtime sync syscall testing time";
+
+/// The states of goroutines that wait without a timeout.
+const GO_WAITS: [&str; 4] = ["chan ", "sync.", "semacquire", "select (no cases)"];
+
+/// The lines that precede a Python exception that no code of the application has caught.
+const UNCAUGHT_HEADINGS: [&str; 3] = ["Exception ignored ", "Exception in callback ", "future: <"];
+
+/// A stack in a program's output or in a dump.
+#[derive(Debug, Default)]
+pub struct Printed {
+    /// The stack.
+    pub stack: Stack,
+    /// The index of the line that names the exception or the thread.
+    pub line: usize,
+    /// Whether the thread waits without a timeout.
+    pub is_waiting: bool,
+    /// Whether the thread is writing output.
+    pub is_writing: bool,
+    /// Whether no code of the application has caught the exception.
+    pub is_uncaught: bool,
+    /// Whether the frames were printed outermost first.
+    is_python: bool,
+}
+
+/// Returns the stacks in `lines`, in order.
+pub fn read_stacks<'a>(lines: impl IntoIterator<Item = &'a str>) -> Vec<Printed> {
+    let mut reader = Reader::default();
+    for (index, line) in lines.into_iter().enumerate() {
+        reader.read(index, without_margin(line));
+    }
+    reader.finish();
+    reader.stacks
+}
+
+#[derive(Default)]
+struct Reader<'a> {
+    stacks: Vec<Printed>,
+    current: Printed,
+    /// The latest line that was no part of a stack, with its index.
+    heading: (usize, &'a str),
+    /// The first line of the Go panic whose stack has yet to follow.
+    panic: Option<(usize, &'a str)>,
+    /// Whether the lines belong to a goroutine.
+    is_go: bool,
+}
+
+impl<'a> Reader<'a> {
+    fn read(&mut self, index: usize, line: &'a str) {
+        let (text, is_indented) = (line.trim(), line.starts_with([' ', '\t']));
+        if self.is_go && self.read_go(line) {
+            return;
+        }
+        if is_indented {
+            return self.read_detail(text);
+        }
+        let (_, previous) = self.heading;
+        if self.current.is_python && self.current.stack.error.is_some() {
+            (self.current.stack.error, self.current.line) = (Some(error(text)), index);
+        } else if is_rust_panic(previous) && self.current.line + 1 == index {
+            self.current.stack.error = Some(error(&format!("panic: {text}")));
+            return;
+        } else if text == "stack backtrace:" {
+            return;
+        }
+        // An exception's last stack shows its root cause.
+        let continues = caused_by(text).is_some() && self.current.is_uncaught
+            || previous.ends_with(" exception occurred:")
+                | previous.ends_with("following exception:")
+                && self.stacks.last().is_some_and(|last| last.is_uncaught);
+        self.finish();
+        self.current.line = index;
+        self.current.is_uncaught = continues || failed_thread(text).is_some();
+        if is_traceback(text) {
+            self.current.stack.error = Some(String::new());
+            self.current.is_uncaught |= failed_thread(previous).is_some()
+                || UNCAUGHT_HEADINGS
+                    .iter()
+                    .any(|start| previous.contains(start));
+        } else if let Some((_, state)) = text
+            .strip_prefix("goroutine ")
+            .and_then(|rest| rest.split_once('['))
+        {
+            self.is_go = true;
+            self.current.is_waiting = GO_WAITS.iter().any(|start| state.starts_with(start));
+            if let Some((line, panic)) = self.panic.take() {
+                self.current.stack.error = Some(error(panic));
+                (self.current.line, self.current.is_uncaught) = (line, true);
+            }
+        } else if text.starts_with("panic: ") || text.starts_with("fatal error: ") {
+            self.panic.get_or_insert((index, text));
+        } else if let Some((_, place)) = text
+            .split_once(" panicked at ")
+            .filter(|_| is_rust_panic(text))
+        {
+            self.push("", place.trim_end_matches(':'));
+        } else if text.starts_with("Task \"") {
+            self.current.is_waiting = true;
+        }
+        if !text.is_empty() {
+            self.heading = (index, text);
+        }
+    }
+
+    /// Reads a line of a goroutine's stack, and returns whether it was one.
+    fn read_go(&mut self, line: &str) -> bool {
+        let call = line
+            .strip_suffix(')')
+            .and_then(|call| call.rsplit_once('('));
+        match (line.strip_prefix(['\t', ' ']), call) {
+            (Some(place), _) => {
+                if let Some(frame) = self.current.stack.frames.last_mut() {
+                    let place = place.split_whitespace().next().unwrap_or_default();
+                    (frame.file, frame.line) = split_place(place);
+                    frame.origin = go_origin(frame);
+                }
+            }
+            (None, Some((function, _))) if !function.contains(' ') => self.push(function, ""),
+            _ => return false,
+        }
+        true
+    }
+
+    /// Reads an indented line.
+    fn read_detail(&mut self, text: &str) {
+        if let Some((file, rest)) = text
+            .strip_prefix("File \"")
+            .and_then(|rest| rest.rsplit_once("\", line "))
+        {
+            let (line, function) = rest.split_once(", in ").unwrap_or((rest, ""));
+            self.current.is_python = true;
+            self.push(function, &format!("{file}:{line}"));
+        } else if let Some(state) = text.strip_prefix("java.lang.Thread.State: ") {
+            self.current.is_waiting = state.starts_with("BLOCKED") || state.starts_with("WAITING");
+        } else if text == WAITING_THREAD {
+            self.current.is_waiting = true;
+        } else if text == HELD_THREAD {
+            self.current.is_writing = true;
+        } else if self.current.is_python {
+            // This is a source line.
+        } else if let Some(call) = frame_text(text) {
+            self.read_call(call.trim_end_matches(" {"));
+        } else if let Some((_, function)) = text
+            .split_once(": ")
+            .filter(|(index, _)| index.parse::<u32>().is_ok())
+        {
+            // A backtrace repeats the place of a panic, with its function.
+            self.current
+                .stack
+                .frames
+                .retain(|frame| !frame.function.is_empty());
+            self.push(function, "");
+        }
+    }
+
+    /// Reads what follows `at`: a frame of the JVM or Node.js, or the place of a native one.
+    fn read_call(&mut self, call: &str) {
+        let frames = &mut self.current.stack.frames;
+        match (
+            call.strip_suffix(')').and_then(|call| call.split_once('(')),
+            frames.last_mut(),
+        ) {
+            (Some((function, place)), _) => {
+                let function = function.trim().trim_start_matches("async ");
+                // The JVM names the module before the class.
+                let function = function.split_once('/').map_or(function, |(module, rest)| {
+                    if module.contains('$') {
+                        module
+                    } else {
+                        rest.trim_start_matches('/')
+                    }
+                });
+                self.push(function, place);
+            }
+            (None, Some(frame)) if frame.file.is_empty() => {
+                (frame.file, frame.line) = split_place(call);
+                // A distribution builds its packages with relative paths.
+                let is_system = !frame.file.starts_with('/') || frame.function.starts_with("__");
+                frame.origin = if is_system && !frame.function.contains("::") {
+                    Origin::Runtime
+                } else {
+                    origin(frame)
+                };
+            }
+            (None, _) => self.push("", call),
+        }
+        let (_, heading) = self.heading;
+        if self.current.stack.error.is_none()
+            && !heading.starts_with(['"'])
+            && !heading.starts_with("Thread ")
+        {
+            let message = caused_by(heading).unwrap_or(heading);
+            let message = failed_thread(heading)
+                .and_then(|_| Some(heading.split_once("\" ")?.1))
+                .unwrap_or(message);
+            self.current.stack.error = Some(error(message));
+        }
+    }
+
+    fn push(&mut self, function: &str, place: &str) {
+        let (file, line) = split_place(place);
+        let mut frame = Frame {
+            function: function.into(),
+            file,
+            line,
+            ..Frame::default()
+        };
+        frame.origin = origin(&frame);
+        let frames = &mut self.current.stack.frames;
+        if frames.len() == FRAMES_MAX {
+            frames.remove(FRAMES_MAX / 2);
+        }
+        frames.push(frame);
+    }
+
+    fn finish(&mut self) {
+        let mut printed = std::mem::take(&mut self.current);
+        self.is_go = false;
+        let frames = &mut printed.stack.frames;
+        if printed.is_python {
+            // A traceback starts at the frame that has caught the exception.
+            let origins = || frames.iter().map(|frame| frame.origin);
+            printed.is_uncaught |= printed.stack.error.is_some()
+                && origins().next() != Some(Origin::Application)
+                && origins().any(|origin| origin == Origin::Application);
+            frames.reverse();
+        }
+        // The native frames of CPython say nothing about its script.
+        if frames.iter().any(|frame| frame.function.starts_with("Py_")) {
+            frames.clear();
+        }
+        let has_call = |names: &[&str]| {
+            let mut calls = frames
+                .iter()
+                .take_while(|frame| frame.origin == Origin::Runtime);
+            calls.any(|frame| names.contains(&&*frame.function))
+        };
+        printed.is_writing |= has_call(&["os.(*File).Write", "java.io.FileOutputStream.write"]);
+        printed.is_waiting &= !has_call(&["sleep", "wait_for"]);
+        if !frames.is_empty() {
+            self.stacks.push(printed);
+        }
+    }
+}
+
+fn error(line: &str) -> String {
+    short(line.into(), ERROR_CHARS_MAX)
+}
+
+/// Splits `FILE:LINE` or `FILE:LINE:COLUMN`. Returns no file without a line.
+fn split_place(place: &str) -> (String, u32) {
+    let number = |text| {
+        str::rsplit_once(text, ':').and_then(|(rest, digits)| Some((rest, digits.parse().ok()?)))
+    };
+    let found = number(place).map(|last| number(last.0).unwrap_or(last));
+    found.map_or((String::new(), 0), |(file, line)| (file.into(), line))
+}
+
+fn origin(frame: &Frame) -> Origin {
+    let Frame { function, file, .. } = frame;
+    let function = function.trim_start_matches('<');
+    let starts = |list: &str| {
+        list.split_whitespace()
+            .any(|start| function.starts_with(start))
+    };
+    let has = |parts: &[&str]| parts.iter().any(|part| file.contains(part));
+    match () {
+        () if starts(RUNTIME_FUNCTIONS) || has(&RUNTIME_FILES) => Origin::Runtime,
+        () if starts(LIBRARY_FUNCTIONS) || has(&LIBRARY_FILES) => Origin::Library,
+        // Native code without debug information is usually the C library's.
+        () if file.contains("/lib/python") || file.is_empty() && !function.contains("::") => {
+            Origin::Runtime
+        }
+        () => Origin::Application,
+    }
+}
+
+fn go_origin(frame: &Frame) -> Origin {
+    let Frame { function, file, .. } = frame;
+    let end = function.rfind('/').unwrap_or(0);
+    let package = &function[..function[end..]
+        .find('.')
+        .map_or(function.len(), |at| end + at)];
+    let directory = file.rsplit_once('/').map_or("", |(directory, _)| directory);
+    let root = package.split('/').next().unwrap_or_default();
+    match () {
+        () if GO_RUNTIME.split_whitespace().any(|name| name == root) => Origin::Runtime,
+        () if LIBRARY_FILES.iter().any(|part| directory.contains(part)) => Origin::Library,
+        () => Origin::Application,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,208 @@
+"""A run identifies its own bug, and a saved run shows the code."""
+
+import json
+import re
+import subprocess
+from textwrap import dedent
+
+import pytest
+from images import KILL, fault
+from looping_app import EXPIRE, EXPIRE_ALL, app
+
+REGISTERS_ONCE = """
+def register(zk):
+    create(zk, '/members', 0), create(zk, '/members/' + name)
+run(lambda zk, second: second or fresh and register(zk))
+"""
+ACCEPTS_OLD_NODE = """
+def register(zk):
+    create(zk, '/members', 0), create(zk, '/members/' + name)
+run(lambda zk, second: second or register(zk))
+"""
+WORKER = """
+import threading
+lock, sessions = threading.Lock(), []
+def upload(zk):
+    with lock:
+        zk.call(SET, '/', 0, -1)
+def work():
+    zk = Session(server)
+    while True:
+        try:
+            upload(zk)
+        except (OSError, EOFError):
+            {on_error}
+            zk = Session(server)
+        time.sleep(1)
+threading.Thread(target=work).start()
+run(lambda *_: None)
+"""
+RESTART = fault(KILL | {"crash": "app-1"}, at=5, lasts=1)
+MEMBER = {"expect": [{"znode": "/members/{name}"}]}
+
+
+def from_file(project, text, **keys):
+    """Return a looping program whose code is in the file app.py."""
+    program = app(text, **keys)
+    python, options, _, source, servers = program["run"]
+    return program | {"run": [python, options, str(project.write("app.py", source)), servers]}
+
+
+def bug(project, *programs, code=1, **keys):
+    """Return the text of a failed run's behavior, and the explanation of the saved run."""
+    project.scenario(*programs, **{"servers": 1} | keys)
+    project.zabsim("run", "app.toml", "--out", "saved", code=code)
+    report = json.loads((project.directory / "saved/run.json").read_text())
+    return report["behavior"]["text"], project.zabsim("explain", "saved")
+
+
+def marked_line(explanation):
+    return re.search(r"^ +> +\d+ \| *(.*)", explanation, re.M)[1]
+
+
+@pytest.mark.parametrize("keys", [MEMBER, {}])
+def test_a_lost_node_is_named_by_its_last_request_whichever_property_notices(project, keys):
+    text, _ = bug(project, app(REGISTERS_ONCE, **keys), fault=[EXPIRE])
+    assert text == "app did not create /members/* again in its new session"
+    text, _ = bug(project, app(ACCEPTS_OLD_NODE, restart="1s", **keys), fault=[RESTART])
+    assert text == "app did not create /members/* again after the request got NodeExists"
+
+
+@pytest.mark.parametrize("on_error, expected, line", [
+    ("lock.acquire()", "app is blocked in `upload`", "with lock:"),
+    ("return", "app lost its thread `work`", "time.sleep(1)"),
+    ("sessions.pop()", "app failed with IndexError in `work`", "sessions.pop()"),
+])
+def test_stopped_work_is_named_by_its_thread(project, on_error, expected, line):
+    program = from_file(project, WORKER.format(on_error=on_error), copies=1)
+    text, explanation = bug(project, program, fault=[EXPIRE_ALL])
+    assert (text, marked_line(explanation)) == (expected, line)
+
+    # The entry survives an edit, and a replay needs no processes to apply it.
+    accept = [{"property": "stalled-requests", "behavior": text, "reason": "known"}]
+    program = from_file(project, "\n\n" + WORKER.format(on_error=on_error), copies=1)
+    project.scenario(program, servers=1, fault=[EXPIRE_ALL], accept=accept)
+    project.zabsim("run", "app.toml", "--out", "accepted")
+    assert "Accepted: stalled-requests" in project.zabsim("explain", "accepted")
+
+
+def test_a_declared_property_has_the_behavior_of_an_inferred_one(project):
+    source = WORKER.format(on_error="lock.acquire()")
+    source = source.replace("time.sleep(1)", "print('sent'), time.sleep(1)")
+    program = from_file(project, source, copies=1, expect=[{"prints": "^sent", "every": "10s"}])
+    text, explanation = bug(project, program, fault=[EXPIRE_ALL])
+    assert text == "app is blocked in `upload`" and "`prints:app` was violated" in explanation
+
+
+def test_the_stack_of_a_line_comes_from_another_execution(project):
+    source = """
+        def audit():
+            print('checking'), print('fine')
+        def total():
+            print('wrong total')
+        run(lambda zk, second: second == 3 and (audit(), total(), audit()))"""
+    program = from_file(project, source, copies=1, expect=[{"never_prints": "^wrong"}])
+    pause = fault({"pause": "app"}, at=1, lasts=1)
+    _, explanation = bug(project, program, fault=[pause])
+    assert "app printed 'wrong total', in `total` (app.py:" in explanation
+    assert marked_line(explanation) == "print('wrong total')"
+
+
+def test_a_native_crash_is_named_by_its_function(project):
+    source = project.write("crash.c", dedent("""
+        #include <stdio.h>
+        int *volatile missing;
+        void flush_batch(void) { *missing = 1; }
+        int main(void) { fputs("error: retrying\\n", stderr); flush_batch(); }"""))
+    subprocess.run(["cc", "-g", "-o", project.directory / "crash", source], check=True)
+    text, explanation = bug(project, {"name": "app", "run": ["./crash"]}, code=5, servers=0)
+    assert text == "app crashed in `flush_batch`" and "*missing = 1" in marked_line(explanation)
+
+
+def test_source_lines_have_no_secrets(project):
+    project.write(".env", "DB_PASSWORD=correct-horse\n")
+    program = from_file(project, "password = 'correct-horse'\n{}['owner']", copies=1)
+    program["environment"] |= {"PASSWORD": "{variable:DB_PASSWORD}"}
+    variables = {"DB_PASSWORD": {"dotenv": ".env"}}
+    _, explanation = bug(project, program, code=5, variables=variables)
+    assert "password = '***" in explanation and "horse" not in explanation
+
+
+def test_an_entry_with_only_a_circumstance_warns_if_it_covers_several_bugs(project):
+    source = """
+        import os
+        def step(zk, second):
+            fresh or (os.urandom(1)[0] % 2 and {}['a'] or [][0])
+        run(step)"""
+    accept = [{"property": "program", "when": "app lost its session", "reason": "known"}]
+    program = from_file(project, source, copies=1)
+    project.scenario(program, servers=1, fault=[EXPIRE_ALL], accept=accept)
+    project.zabsim("campaign", "app.toml", "--seeds", "1..8", "--out", "found")
+    assert "entry covers 2 bugs" in (project.directory / "found/summary.txt").read_text()
+
+
+def test_verify_reports_a_fixed_bug_although_another_remains(project):
+    source = """
+        import os
+        def step(zk, second):
+            if not fresh and not second:
+                {first}
+                os.urandom(1)[0] % 3 or [][0]
+        run(step)"""
+    program = from_file(project, source.format(first="{}['a']"), copies=1)
+    bug(project, program, fault=[EXPIRE_ALL], code=5)
+    assert "NOT FIXED" in project.zabsim("verify", "saved", "--runs", "8", code=1)
+    from_file(project, source.format(first="pass"), copies=1)
+    output = project.zabsim("verify", "saved", "--runs", "8")
+    assert re.search("fixed: .* failed in another way", output)
+
+
+def test_each_entry_has_its_own_report_with_the_code(project):
+    source = "import os\nos.urandom(1)[0] % 2 and {}['<b>'] or [][0]"
+    project.scenario(from_file(project, source, copies=1))
+    project.zabsim("campaign", "app.toml", "--seeds=1..8", "--no-shrink", "--out=found", code=5)
+    project.zabsim("report", "found")
+    pages = [page.read_text() for page in project.directory.glob("found/failures/*/report.html")]
+    assert len(pages) == 2 and all("{}['&lt;b&gt;']" in page for page in pages)
+    assert (project.directory / "found/report.html").read_text().count("/report.html") == 2
+
+
+def test_verify_recognizes_a_bug_in_a_renamed_function(project):
+    source = """
+        import os
+        def {name}(zk, second):
+            fresh or second or os.urandom(1)[0] % 2 or {{}}['a']
+        run({name})"""
+    program = from_file(project, source.format(name="step"), copies=1)
+    project.scenario(program, servers=1, fault=[EXPIRE_ALL])
+    project.zabsim("campaign", "app.toml", "--seeds=1..8", "--no-shrink", "--out=found", code=5)
+    from_file(project, source.format(name="tick"), copies=1)
+    saved, = project.directory.glob("found/failures/*")
+    assert "NOT FIXED" in project.zabsim("verify", str(saved), "--runs", "8", code=1)
+
+
+def test_a_handled_exception_does_not_stand_for_a_later_exit(project):
+    source = """
+        import traceback
+        def poll():
+            raise ConnectionError()
+        try:
+            poll()
+        except ConnectionError:
+            traceback.print_exc()
+        time.sleep(5)
+        print('working\\n' * 12)
+        sys.exit('fatal: ledger is damaged')"""
+    text, explanation = bug(project, from_file(project, source, copies=1), code=5)
+    assert "ledger is damaged" in text and "may contain several bugs" in explanation
+
+
+@pytest.mark.parametrize("line", ["FATAL {}", '{{"severity":"FATAL","text":"{}"}}'])
+def test_an_accepted_line_does_not_cover_the_next_one(project, line):
+    def program(*messages):
+        script = "".join(f"echo '{line.format(message)}'; " for message in messages) + "sleep 99"
+        return {"name": "app", "run": ["sh", "-c", script], "expect": [{"never_prints": "FATAL"}]}
+    text, _ = bug(project, program("cache is cold"), servers=0)
+    accept = [{"property": "never-prints:app", "behavior": text, "reason": "known"}]
+    project.scenario(program("cache is cold", "ledger is damaged"), servers=0, accept=accept)
+    assert "ledger is damaged" in project.zabsim("run", "app.toml", code=1)
