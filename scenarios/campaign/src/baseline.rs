@@ -178,15 +178,15 @@ impl Baseline {
     /// Returns how the failure that a group's runs report is known, if it is.
     fn knows_first(&self, failure: &Failure, insights: &Insights) -> Option<Known> {
         let symptom = symptom(&failure.check, &failure.shape, &failure.phase).unwrap_or_default();
-        let cause = insights.causes(&failure.fingerprint).first();
-        let behavior = cause.and_then(|cause| cause.behavior.as_ref());
+        let causes = insights.causes(&failure.fingerprint);
+        let behavior = causes.first().and_then(|cause| cause.behavior.as_ref());
         if behavior.is_some_and(|behavior| self.knows_behavior(&behavior.text, &symptom)) {
             return Some(Known::Exactly);
         }
         let is_released =
             Symptom::parse(&symptom).is_some_and(|symptom| self.released.contains_key(&symptom));
-        let members = cause.map_or(&[][..], |cause| &cause.members);
-        let is_known = match members {
+        let members = Vec::from_iter(causes.iter().flat_map(|cause| &cause.members));
+        let is_known = match members[..] {
             _ if self.fingerprints.contains(&failure.fingerprint) => true,
             [_, ..] if is_released => members.iter().all(|member| self.knows_released(member)),
             _ if behavior.is_some() => is_released,

@@ -4,8 +4,10 @@
 
 use super::record::FailureRecord;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::cause::Cause;
+use zabsim_types::internal::acceptance::fields_of;
 use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::circumstances::{Acceptance, NO_FAULT, circumstance_hash};
+use zabsim_types::internal::circumstances::{Acceptance, circumstance_hash};
 use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Member};
 
 /// The number of triggers that an entry lists.
@@ -48,13 +50,11 @@ impl Tags {
     pub(super) fn add(&mut self, failure: &FailureRecord) {
         let (behavior, texts) = (failure.behavior.as_ref(), &failure.circumstances.texts);
         let trigger = match behavior {
-            Some(behavior) => behavior.trigger.as_ref(),
-            None => {
-                (failure.released_cause.as_ref()).or(texts.first().filter(|text| *text != NO_FAULT))
-            }
+            Some(behavior) => behavior.trigger.as_deref(),
+            None => failure.circumstance(),
         };
         if let Some(trigger) = trigger {
-            *self.triggers.entry(trigger.clone()).or_default() += 1;
+            *self.triggers.entry(trigger.into()).or_default() += 1;
         }
         if let Some(behavior) = behavior {
             self.properties.insert((
@@ -70,13 +70,9 @@ impl Tags {
         });
     }
 
-    /// Completes the description of a bug. `behavior` is that of its first run, if it has one, and
+    /// Completes the description of a bug. `first` is the failure of its first run, and
     /// `passing` has the other runs of its scenarios.
-    pub(super) fn describe(
-        &self,
-        behavior: Option<&Behavior>,
-        passing: &[&PassingRuns],
-    ) -> FailureCause {
+    pub(super) fn describe(&self, first: &FailureRecord, passing: &[&PassingRuns]) -> FailureCause {
         let mut triggers = Vec::from_iter(
             self.triggers
                 .iter()
@@ -85,7 +81,7 @@ impl Tags {
         triggers.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
         triggers.truncate(TRIGGERS_MAX);
         let circumstance = triggers.first().map(|(text, _)| text.clone());
-        let behavior = behavior.map(|behavior| Behavior {
+        let behavior = first.behavior.as_ref().map(|behavior| Behavior {
             duration_us: self.duration_us,
             trigger: circumstance.clone(),
             claims: self.claims.iter().take(CLAIMS_MAX).cloned().collect(),
@@ -108,10 +104,21 @@ impl Tags {
             passed_with: passing.iter().filter_map(|runs| runs.with.get(&hash)).sum(),
             passed,
         });
+        // Without a behavior, only the violation's fields and the circumstance can name the runs.
+        let by_fields = || {
+            Some(Acceptance {
+                violation: fields_of(&Cause::parse(&first.shape)?),
+                behavior: None,
+                when: circumstance.clone(),
+                ..Acceptance::suggested(&first.check, &Behavior::default())
+            })
+        };
+        let seen = self.members.iter().flat_map(|member| &member.circumstances);
         FailureCause {
+            acceptance: entries.next().or_else(by_fields),
+            seen: seen.copied().collect(),
             circumstance,
             evidence: evidence.unwrap_or_default(),
-            acceptance: entries.next(),
             further_acceptances: entries.collect(),
             properties: self
                 .properties

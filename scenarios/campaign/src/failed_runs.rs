@@ -10,13 +10,12 @@ use super::record::{Derived, FailureRecord, RunRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
-use zabsim_driver::internal::{Example, Group, Groups};
+use zabsim_driver::internal::{Example, Group, Groups, Symptoms};
 use zabsim_reports::internal::typed;
 use zabsim_runner::internal::location;
 use zabsim_runner::internal::shrink::is_minimal;
 use zabsim_types::campaign::{FailedRun, Failure};
 use zabsim_types::cause::digest;
-use zabsim_types::internal::circumstances::circumstance_hash;
 use zabsim_types::internal::insights::{FailureCause, FailureDetails, OtherFailure};
 
 /// The number of a group's runs whose scenarios are kept, apart from the examples.
@@ -31,7 +30,10 @@ pub(super) struct FailedRuns {
     groups: Groups<Failed>,
     /// The [`FailureDetails::property`] of each group that has one, by its identity.
     properties: BTreeMap<String, String>,
-    /// The tags of each group of an application, by its identity.
+    /// The causes of each group of an application, by its identity. A group with a behavior has one.
+    /// Other runs stay divided as their release divided them.
+    causes: BTreeMap<String, Groups<Failed>>,
+    /// The tags of each cause, by its identity.
     tags: BTreeMap<String, Tags>,
     /// The circumstances of the passing runs, by the name of their scenario.
     passing: BTreeMap<String, PassingRuns>,
@@ -161,10 +163,19 @@ impl FailedRuns {
         };
         let (symptoms, run) = (failure.symptoms(), Failed::of(describe(), record, failure));
         if failure.behavior.is_some() || !failure.circumstances.is_empty() {
-            self.tags
-                .entry(symptoms.first.clone())
+            let first = match failure.behavior {
+                Some(_) => symptoms.first.clone(),
+                None => format!(
+                    "{}\0{}",
+                    symptoms.first,
+                    failure.circumstance().unwrap_or_default()
+                ),
+            };
+            self.tags.entry(first.clone()).or_default().add(failure);
+            let (causes, others) = (self.causes.entry(symptoms.first.clone()), BTreeMap::new());
+            causes
                 .or_default()
-                .add(failure);
+                .insert(run.clone(), &Symptoms { first, others });
         }
         self.groups.insert(run, &symptoms);
         if let Some(property) = &failure.property {
@@ -173,14 +184,12 @@ impl FailedRuns {
         }
     }
 
-    /// Returns the run that represents each group, and one for each failure without its own group. The
+    /// Returns the run that represents each cause, and one for each failure without its own group. The
     /// shortest come first, because an interrupted campaign has time to save only those.
     pub(super) fn to_save(&self) -> Vec<ToSave> {
-        self.groups
-            .to_save()
-            .into_iter()
-            .map(Failed::to_save)
-            .collect()
+        let causes = self.causes.values().flat_map(Groups::to_save);
+        let runs = BTreeSet::from_iter(self.groups.to_save().into_iter().chain(causes));
+        runs.into_iter().map(Failed::to_save).collect()
     }
 
     /// Returns each group with the ID of its entry: the fingerprint of its first run, unless another
@@ -251,10 +260,17 @@ impl FailedRuns {
                     };
                     (identity.clone(), other)
                 });
+            let causes = self.causes.get(&group.symptom);
+            let mut causes = Vec::from_iter(causes.into_iter().flat_map(Groups::all));
+            causes.sort_by_key(|cause| cause.representative());
             let details = FailureDetails {
                 property: self.properties.get(&group.symptom).cloned(),
                 others: others.collect(),
-                causes: Vec::from_iter(self.describe_bug(group, campaign_dir)),
+                causes: Vec::from_iter(
+                    causes
+                        .into_iter()
+                        .map(|cause| self.describe_cause(cause, campaign_dir)),
+                ),
             };
             (fingerprint, details)
         });
@@ -263,17 +279,13 @@ impl FailedRuns {
             .collect()
     }
 
-    /// Describes the bug of a group, if it is an application's.
-    fn describe_bug(&self, group: &Group<Failed>, campaign_dir: &Path) -> Option<FailureCause> {
+    /// Describes one of the [`FailedRuns::causes`].
+    fn describe_cause(&self, group: &Group<Failed>, campaign_dir: &Path) -> FailureCause {
         let scenarios = BTreeSet::from_iter(group.examples.iter().map(Example::test));
         let passing = Vec::from_iter(scenarios.iter().filter_map(|name| self.passing.get(*name)));
-        let (first, tags) = (group.representative(), self.tags.get(&group.symptom)?);
+        let (first, tags) = (group.representative(), &self.tags[&group.symptom]);
         let (saved, minimal, is_minimal) = first.files(campaign_dir);
-        let texts = group
-            .examples
-            .iter()
-            .flat_map(|run| &run.failure.circumstances.texts);
-        Some(FailureCause {
+        FailureCause {
             fingerprint: digest([&*group.symptom]),
             runs: group.runs,
             seeds: group
@@ -286,8 +298,7 @@ impl FailedRuns {
             saved,
             minimal,
             is_minimal,
-            seen: texts.map(|text| circumstance_hash(text)).collect(),
-            ..tags.describe(first.failure.behavior.as_ref(), &passing)
-        })
+            ..tags.describe(&first.failure, &passing)
+        }
     }
 }

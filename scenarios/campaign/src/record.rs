@@ -183,17 +183,14 @@ impl FailureRecord {
             phase: EnsemblePhase::from_word(&self.phase),
         };
         let behaviors = (self.behavior.as_ref(), &self.other_behaviors);
-        let mut symptoms = Symptoms::new(&fingerprint, &self.fingerprint, &self.others, behaviors);
-        let cause = self
-            .released_cause
+        Symptoms::new(&fingerprint, &self.fingerprint, &self.others, behaviors)
+    }
+
+    /// Returns the circumstance under which an earlier release lists a run without a behavior.
+    pub(super) fn circumstance(&self) -> Option<&str> {
+        self.released_cause
             .as_deref()
-            .or(self.circumstances.decisive());
-        (symptoms.first).extend(
-            cause
-                .filter(|_| self.behavior.is_none())
-                .map(|text| format!("\0{text}")),
-        );
-        symptoms
+            .or(self.circumstances.decisive())
     }
 
     /// Returns the symptom by which earlier releases group the run.
