@@ -247,7 +247,8 @@ def test_exceptions_before_the_same_last_line_are_different_causes(project):
     project.scenario(job(script))
     _, summary = campaign(project, "--seeds", "1..8", code=5)
     names = ["IndexException", "LeaseException"]
-    assert sorted(causes(summary)) == [f"app exited with 'ERROR closed' after {it}" for it in names]
+    start = "app exited with code 1: 'ERROR closed' after"
+    assert sorted(causes(summary)) == [f"{start} {it}" for it in names]
 
 
 @pytest.mark.parametrize("entry, problem", [

@@ -37,8 +37,12 @@ fn entry_in(output: &str) -> &str {
 fn random_names_split_no_bug_and_other_words_do() {
     let test_dir = TestDir::new();
     let campaign = |code, message: &str, options: &str| {
-        let script = format!("d=$(mktemp -d); echo {message} $d/settings ${{d##*.}}x >&2; exit 1");
-        test_dir.write_file("app.toml", &shell(&script, ""));
+        // A program that fails before it has done any work is never a known failure.
+        let script = format!(
+            "echo leads; sleep 3; d=$(mktemp -d); echo {message} $d/settings ${{d##*.}}x >&2; exit 1"
+        );
+        let claims = "claims = { what = 'leader', from = 'leads' }";
+        test_dir.write_file("app.toml", &shell(&script, claims));
         test_dir.printed(
             code,
             &format!("campaign app.toml --jobs 1 --no-shrink {options}"),
@@ -46,7 +50,7 @@ fn random_names_split_no_bug_and_other_words_do() {
     };
     let text = campaign(5, "cannot read", "--seeds 1..8 --out first");
     assert!(
-        text.contains("\n1. app exited with 'cannot read settings *'\n"),
+        text.contains("\n1. app exited with code 1: 'cannot read settings *'\n"),
         "{text}"
     );
     assert_eq!(test_dir.summary("first").failures.len(), 1, "{text}");

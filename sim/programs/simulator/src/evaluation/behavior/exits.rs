@@ -6,7 +6,7 @@ use super::exceptions::Exception;
 use super::stable_text::stable_line;
 use crate::evaluation::index::activity::Call;
 use crate::stack_text::read_stacks;
-use zabsim_engine::internal::spec::lines::plain_line;
+use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
 use zabsim_properties::internal::line_field;
 use zabsim_types::internal::behavior::{Behavior, Site, Step};
 use zabsim_types::internal::run::Finding;
@@ -44,17 +44,18 @@ impl Examination<'_> {
         if let Some(position) = exceptions.iter().rposition(is_reason) {
             return Some(self.failure_with(exceptions.swap_remove(position)));
         }
-        let mut lines = Vec::from_iter(reason.split(REASON_SEPARATOR).map(stable_line));
+        let lines = reason
+            .split(REASON_SEPARATOR)
+            .filter(|line| !is_progress_report(line));
+        let mut lines = Vec::from_iter(lines.map(stable_line));
         lines.retain(|line| !line.is_empty());
         lines.dedup();
         let mut text = match (cause.fields.get("signal"), cause.fields.get("status")) {
             (Some(signal), _) => format!("{program} crashed with signal {signal}"),
-            (_, Some(status)) if lines.is_empty() => format!("{program} exited with code {status}"),
+            (_, Some(status)) => format!("{program} exited with code {status}"),
             _ => format!("{program} exited"),
         };
-        text.extend(
-            (!lines.is_empty()).then(|| format!(" with '{}'", lines.join(REASON_SEPARATOR))),
-        );
+        text.extend((!lines.is_empty()).then(|| format!(": '{}'", lines.join(REASON_SEPARATOR))));
         // An orderly shutdown can hide the exception that started it.
         let is_own = |exception: &Exception| {
             exception
