@@ -88,4 +88,4 @@ def test_a_campaign_of_only_skips_does_not_pass(project):
 
 def test_a_skip_hides_no_failure_of_another_host(project):
     project.scenario(without_image(job(SKIP)), without_image(job("exit 1", name="other")))
-    assert "2 crashed" in project.zabsim(*CAMPAIGN, "--seeds=1..2", code=5)
+    assert "2 crashed" in project.zabsim(*CAMPAIGN, "--seeds=1..2", "-v", code=5)

@@ -300,7 +300,7 @@ def test_a_directory_of_manifests_passes_a_default_campaign(project):
     )
     output = project.zabsim("campaign", "deploy", "--seeds=1..11", "--jobs=1", "--recheck=20%")
     assert "no failure in 11 runs" in output
-    assert "check:http-reader" in output
+    assert "the check http-reader succeeds" in output
 
 
 @pytest.mark.parametrize(

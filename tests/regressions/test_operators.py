@@ -114,7 +114,7 @@ def test_a_correct_program_survives_each_kind(project, kind):
 def test_destructive_kinds_need_the_setting(project, is_destructive):
     program = script(VISITOR + WRITER, kind="service")
     project.scenario(program, servers=3, random=STANDARD | {"destructive": is_destructive})
-    summary = project.zabsim("campaign", "app.toml", "--seeds", "1..2", "--out", "night")
+    summary = project.zabsim("campaign", "app.toml", "--seeds", "1..2", "--out", "night", "-v")
     assert ("Not tried" in summary) != is_destructive
     coverage = (project.directory / "night/coverage.json").read_text()
     assert ('"rebuild"' in coverage) == is_destructive

@@ -168,7 +168,7 @@ def test_a_clock_jump_may_end_finite_work(project):
 
 def table(project):
     """Run a campaign, and return the rest of each property's row by its name."""
-    lines = project.zabsim("campaign", "app.toml", "--seeds", "1..2", "--jobs", "1").splitlines()
+    lines = project.zabsim("campaign", "app.toml", "--seeds=1..2", "--jobs=1", "-v").splitlines()
     return {line.split("  ")[0]: " ".join(line.split("  ", 1)[-1].split()) for line in lines}
 
 

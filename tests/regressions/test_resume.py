@@ -16,7 +16,7 @@ def start(project, program, **keys):
     """Run the first of a campaign's three seeds."""
     project.scenario(program, **keys)
     options = ["--seeds", "1..3", "--jobs", "1", "--for", "1ms", "--out", "night"]
-    assert "\n1 run in " in project.zabsim("campaign", "app.toml", *options)
+    assert " 1 run in " in project.zabsim("campaign", "app.toml", *options)
 
 
 @pytest.mark.parametrize(("name", "keys"), [
@@ -36,7 +36,7 @@ def test_a_changed_file_is_named(project, name, keys):
     file.write_bytes(original + b"\n")
     assert f'started: "./{name}"\n' in project.zabsim(*RESUME, "--for", "1h", code=2)
     file.write_bytes(original)
-    assert "3 pass" in project.zabsim(*RESUME, "--for", "1h")
+    assert "no failure in 3 runs" in project.zabsim(*RESUME, "--for", "1h")
 
 
 def test_a_rebuilt_image_is_named(project):
@@ -44,7 +44,7 @@ def test_a_rebuilt_image_is_named(project):
     project.image({"new": "file"})
     assert 'app.tar"\n' in project.zabsim(*RESUME, "--for", "1h", code=2)
     project.image()
-    assert "3 pass" in project.zabsim(*RESUME, "--for", "1h")
+    assert "no failure in 3 runs" in project.zabsim(*RESUME, "--for", "1h")
 
 
 def test_an_executable_that_a_variable_names_is_compared(project):
@@ -78,7 +78,7 @@ def test_a_moved_checkout_and_the_programs_own_writes_are_no_change(project):
     start(project, without_image(job(run=["sh", "{here}/main.sh", "{here}/log"])))
     project.directory = project.directory.rename(f"{project.directory}-moved")
     os.utime(project.directory / "main.sh", (1, 1))
-    assert "3 pass" in project.zabsim(*RESUME, "--for", "1h")
+    assert "no failure in 3 runs" in project.zabsim(*RESUME, "--for", "1h")
     assert "have changed" not in (project.directory / "night/summary.txt").read_text()
 
 
