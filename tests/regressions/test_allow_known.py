@@ -102,7 +102,7 @@ ANY_LINE = [{"never_prints": "^x"}]
     (shell(PRINT, expect=ANY_LINE), names(2)),
     (shell(PRINT, expect=ANY_LINE), names(120)),
     pytest.param(shell(PRINT, expect=ANY_LINE), ["."] * 100_001 + names(2), marks=pytest.mark.slow),
-    (shell(PRINT, claims={"from": "^(?<what>x.*)"}, copies=2), names(2)),
+    (shell(PRINT, claims=[{"what": it, "from": f"^{it}$"} for it in names(2)], copies=2), names(2)),
     (shell(PRINT), [f"==1==ERROR: AddressSanitizer: {it} on address 0x1" for it in names(2)]),
     (shell("cat {here}/lines >>$ANTITHESIS_SDK_LOCAL_OUTPUT"), [*map(assertion, names(5_010))]),
 ], ids=["patterns", "lines", "many-lines", "late-lines", "claims", "sanitizer", "assertions"])
