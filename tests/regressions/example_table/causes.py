@@ -3,7 +3,6 @@
 import json
 import re
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 from tasklib.paths import ROOT
 

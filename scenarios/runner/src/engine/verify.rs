@@ -29,6 +29,8 @@ pub struct FailedScenario {
     pub scenario: Scenario,
     /// The violation in one line.
     pub reason: String,
+    /// Whether its behavior shows that it is another bug.
+    is_other_bug: bool,
 }
 
 /// A failure to verify.
@@ -177,6 +179,7 @@ impl KnownFailure {
                     .with_listed_aims(run.aims.iter().copied())
             },
             reason: reason(&finished.report),
+            is_other_bug: verifier.has_behavior(&finished.report) == Some(false),
         });
         (outcome, finished.report.circumstances.clone())
     }
@@ -222,6 +225,7 @@ pub fn verify(
         Box::new(move |worker| failure.run(verifier, &variation, worker))
     };
     let mut result = run_variations(verifier, wanted, threads, &prepare, on_progress);
+    result.excuse(|failed| failed.is_other_bug);
     // Other faults can last longer than those of the failure.
     if let Some(original) = failure.original.as_ref().filter(|_| failure.may_stretch) {
         let mut runs = other_seeds(verifier.original.run.seed, wanted).map(|seed| -> Job<'_, _> {

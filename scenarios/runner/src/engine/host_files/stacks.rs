@@ -80,7 +80,7 @@ pub fn save_stacks(
 ) -> Result<Option<PathBuf>, String> {
     let hosts = hosts
         .filter(|_| needs_stacks(report))
-        .map_or(Vec::new(), |it| it.stacks());
+        .map_or(Vec::new(), |it| it.take_stacks());
     if hosts.iter().all(|it| it.text.is_none()) {
         return Ok(None);
     }

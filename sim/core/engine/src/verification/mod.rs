@@ -59,8 +59,6 @@ pub struct FailedVariation<T> {
     pub details: T,
     /// Whether this is the failure that is being verified.
     pub is_same: bool,
-    /// Whether its behavior shows that it is another bug.
-    pub is_other_bug: bool,
     /// Whether its faults may last longer than those of the original failure.
     pub is_stretched: bool,
 }
@@ -101,12 +99,12 @@ impl Verifier {
         let report = run.report;
         if report.violation.is_some() && !report.violates(CheckKind::NotExercised) {
             let mut pairs = run.plan.faults.iter().zip(&self.original.run.plan.faults);
-            let has_behavior = self.has_behavior(report);
-            let is_same = has_behavior.unwrap_or_else(|| self.matches(report));
+            let is_same = self
+                .has_behavior(report)
+                .unwrap_or_else(|| self.matches(report));
             return Outcome::Failed(FailedVariation {
                 details: describe(),
                 is_same: report.verdict() != Verdict::Undecided && is_same,
-                is_other_bug: has_behavior == Some(false),
                 is_stretched: !run.aims.is_empty()
                     || pairs.any(|(new, old)| new.lasts_us > old.lasts_us),
             });
@@ -120,7 +118,7 @@ impl Verifier {
     }
 
     /// Whether a failed run had this behavior, or `None` if the evidence is too weak to tell.
-    fn has_behavior(&self, report: &RunReport) -> Option<bool> {
+    pub fn has_behavior(&self, report: &RunReport) -> Option<bool> {
         let (known, first) = (self.behavior.as_ref()?, report.behavior.as_ref()?);
         let all = || [first].into_iter().chain(report.other_behaviors.values());
         let is_same = all().any(|found| found.text == *known);
@@ -187,6 +185,8 @@ pub struct Verification<T> {
     pub other_runs: u64,
     /// The number of those that passed.
     other_passes: u64,
+    /// The number of `failures` that are known to have another bug.
+    other_bugs: usize,
 }
 
 impl<T> Verification<T> {
@@ -200,6 +200,7 @@ impl<T> Verification<T> {
             is_aimed_again: false,
             other_runs: 0,
             other_passes: 0,
+            other_bugs: 0,
         }
     }
 
@@ -263,9 +264,20 @@ impl<T> Verification<T> {
         self.other_passes > 0 && self.never_met.iter().any(is_site)
     }
 
+    /// Notes which failed variations have another bug, so that they do not prevent a pass.
+    #[doc(hidden)]
+    pub fn excuse(&mut self, is_other_bug: impl Fn(&T) -> bool) {
+        let others = self
+            .failures
+            .iter()
+            .filter(|failure| is_other_bug(&failure.details));
+        self.other_bugs = others.count();
+    }
+
     /// Whether every failed variation is known to have another bug.
+    #[doc(hidden)]
     pub fn has_only_other_bugs(&self) -> bool {
-        self.failures.iter().all(|failure| failure.is_other_bug)
+        self.failures.len() == self.other_bugs
     }
 
     /// Returns `Pass` if the failure is fixed, `Fail` if it is not, and otherwise `Undecided`.

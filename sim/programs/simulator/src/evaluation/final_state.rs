@@ -36,7 +36,7 @@ impl FinalProcesses {
 
     /// Dumps the stacks of the processes, and releases them.
     pub(crate) fn dump(&self) -> Option<Dumps> {
-        let stacks = self.release()?.stacks().into_iter();
+        let stacks = self.release()?.take_stacks().into_iter();
         let dumps = stacks
             .filter_map(|host| Some((host.name, self.secrets.apply(&host.text?).into_owned())));
         Some(dumps.collect())

@@ -48,7 +48,7 @@ impl HostDirectories {
     /// Returns the stacks of each host at the end of the run. The processes must run for that, so
     /// copy their files first.
     #[doc(hidden)]
-    pub fn stacks(&self) -> Vec<HostStacks> {
+    pub fn take_stacks(&self) -> Vec<HostStacks> {
         self.owner.stacks()
     }
 
