@@ -171,7 +171,7 @@ pub struct FailureCause {
     pub is_minimal: bool,
     /// The entry that would accept these runs.
     pub acceptance: Option<Acceptance>,
-    /// The hashes of the circumstances of the runs in `seeds`.
+    /// The hashes of all circumstances of these runs.
     pub seen: BTreeSet<u32>,
     /// Whether earlier campaigns were given, and had the failure only with other causes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
