@@ -1,4 +1,4 @@
-//! What the host at fault did wrong. A *behavior* identifies an application's bug.
+//! The faulty conduct of a host. Such a *behavior* identifies an application's bug.
 //!
 //! Scenarios and campaigns store the texts of behaviors, so rewording one makes an accepted or known
 //! bug look new.
@@ -74,7 +74,7 @@ pub struct Site {
     pub host: String,
     /// The virtual time.
     pub at: Time,
-    /// What the host did then.
+    /// The step of the host at that time.
     pub step: Step,
 }
 

@@ -208,7 +208,7 @@ pub struct Inference {
     pub obstacle: Option<String>,
     /// Set if the recorded run is a continuation of the run that its seed describes.
     pub continuation: Option<Continuation>,
-    /// What the hosts do at the end, and never without faults. `None` unless some work has stopped.
+    /// The final states that no fault-free run has. `None` unless some work has stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub departures: Option<Vec<Departure>>,
 }
@@ -216,7 +216,7 @@ pub struct Inference {
 /// Something that a host does at the end of a run, and never without faults.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Departure {
-    /// What it does.
+    /// The behavior of the host.
     pub kind: DepartureKind,
     /// The functions, the error or the line, without anything that varies between runs.
     pub subject: String,

@@ -40,7 +40,7 @@ const IDLE_CALLS: [&str; 9] = [
 /// The dump of each host's threads, by the name of the host.
 pub(crate) type Dumps = BTreeMap<String, String>;
 
-/// What each program does without faults, by its name.
+/// The fault-free activity of each program, by its name.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Habits(BTreeMap<String, Habit>);
 

@@ -30,7 +30,7 @@ pub(super) struct SteadyState {
     pub(super) threads: Vec<ThreadGroup>,
     /// The subjects of the requests that succeed after the startup, however rare they are.
     pub(super) successes: BTreeSet<String>,
-    /// What identifies the bug of a stalled run. Only a long run has it.
+    /// The baseline for the behavior of a stalled run. Only a long run has it.
     pub(super) habits: Habits,
 }
 
