@@ -5,6 +5,7 @@ import time
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from .campaign import Campaign, Failure
 from .catalog import Bug, Release
@@ -14,6 +15,7 @@ from .trials import POLL_INTERVAL_S
 NIGHT_BUDGET_S = 120
 SECOND_NIGHT_SEED = 1_000_001
 ENTRIES_MAX = 3
+LOCATIONS_MAX = 3
 
 
 @dataclass(frozen=True)
@@ -24,6 +26,8 @@ class Nights:
     first: int
     second: int
     new: int
+    # The title and the first functions of the first campaign's most frequent entry.
+    location: str
 
     @property
     def is_quiet(self) -> bool:
@@ -33,30 +37,38 @@ class Nights:
         if not self.first:
             return f"{self.bug.name}: missed in the first campaign"
         return (f"{self.bug.name}: {'quiet' if self.is_quiet else 'NOISY'}, with {self.first} and "
-                f"then {self.second} entries, {self.new} of them new")
+                f"then {self.second} entries, {self.new} of them new\n  {self.location}")
 
 
-def entries(bug: Bug, failures: list[Failure], out: Path) -> list[bool]:
-    """Returns, for each entry of a campaign that lists a run with the bug, whether it is new."""
+@dataclass(frozen=True)
+class Entry:
+    is_new: bool
+    location: str
+
+
+def describe_location(cause: dict[str, Any]) -> str:
+    stacks = cause.get("location", {}).get("stacks", [])
+    functions = [frame["function"] for stack in stacks for frame in stack["frames"]
+                 if frame["origin"] != "runtime"]
+    return f"{cause.get('behavior', {}).get('text')}: {', '.join(functions[:LOCATIONS_MAX])}"
+
+
+def entries(bug: Bug, failures: list[Failure], out: Path) -> list[Entry]:
+    """Returns the entries of a campaign that list a run with the bug, the most frequent first."""
     seeds = {each.seed for each in failures if bug.is_shown_by(each.text, each.circumstances)}
     summary = json.loads((out / "summary.json").read_text())
-    details = json.loads((out / "insights.json").read_text()).get("failures", {})
-    found = []
-    for failure in summary["failures"]:
-        causes = details.get(failure["fingerprint"], {}).get("causes") or [failure]
-        # A known failure is listed as new too if only some of its causes are.
-        is_new = (failure["fingerprint"] in summary.get("new_failures", [])
-                  and not any(cause.get("is_new") for cause in causes))
-        found += [is_new or cause.get("is_new", False) for cause in causes
-                  if any(int(run["seed"], 16) in seeds for run in cause["seeds"])]
-    return found
+    return [Entry(failure["fingerprint"] in summary.get("new_failures", []),
+                  describe_location(cause))
+            for failure in summary["failures"]
+            for cause in summary.get("causes", {}).get(failure["fingerprint"], [failure])
+            if any(int(run["seed"], 16) in seeds for run in cause["seeds"])]
 
 
 def measure_nights(zabsim: Path, release: Release, bugs: list[Bug], out: Path,
                    scale: float) -> list[Nights]:
     """Runs both campaigns. The second is skipped if the first finds none of the bugs."""
 
-    def night(name: Path, *options: str) -> list[list[bool]]:
+    def night(name: Path, *options: str) -> list[list[Entry]]:
         failures: list[Failure] = []
         scenario = release.sources / "scenario.toml"
         with closing(Campaign(zabsim, scenario, executables, name, options)) as campaign:
@@ -70,5 +82,6 @@ def measure_nights(zabsim: Path, release: Release, bugs: list[Bug], out: Path,
         second = first if not any(first) else night(
             out / f"{release}-second", f"--seeds={SECOND_NIGHT_SEED}..",
             f"--after={out}/{release}-first")
-    return [Nights(bug, len(before), len(after), sum(after))
+    return [Nights(bug, len(before), len(after), sum(entry.is_new for entry in after),
+                   before[0].location if before else "")
             for bug, before, after in zip(bugs, first, second, strict=True)]

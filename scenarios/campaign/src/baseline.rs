@@ -137,21 +137,20 @@ impl Baseline {
         let first = symptom(&line.check, &line.shape, &line.phase);
         for text in first.iter().chain(other_symptoms) {
             // The part of the input that a check skipped may have new failures.
-            let parse = || Symptom::parse(text).filter(|symptom| !symptom.is_truncation());
-            self.symptoms.extend(parse());
-            if let Some(symptom) =
-                parse().filter(|_| causes.iter().all(|cause| cause.behavior.is_none()))
-            {
-                let hashes = self.released.entry(symptom).or_default();
+            let Some(symptom) = Symptom::parse(text).filter(|symptom| !symptom.is_truncation())
+            else {
+                continue;
+            };
+            if causes.iter().all(|cause| cause.behavior.is_none()) {
+                let hash =
+                    |cause: &FailureCause| cause.circumstance.as_deref().map(circumstance_hash);
+                let hashes = self.released.entry(symptom.clone()).or_default();
                 match Some(text) == first.as_ref() && !causes.is_empty() {
-                    true => hashes.extend(
-                        causes
-                            .iter()
-                            .map(|cause| cause.circumstance.as_deref().map(circumstance_hash)),
-                    ),
+                    true => hashes.extend(causes.iter().map(hash)),
                     false => _ = hashes.insert(None),
                 }
             }
+            self.symptoms.insert(symptom);
         }
         if has_other_failures(&line.shape) && other_symptoms.is_empty() {
             self.fingerprints.insert(line.fingerprint);
@@ -162,11 +161,14 @@ impl Baseline {
         Symptom::parse(symptom).is_some_and(|it| self.symptoms.contains(&it))
     }
 
+    /// Returns the circumstances of a symptom that was listed without a behavior.
+    fn released(&self, symptom: &str) -> Option<&BTreeSet<Option<u32>>> {
+        self.released.get(&Symptom::parse(symptom)?)
+    }
+
     /// Whether an earlier release has listed a run like `member`.
     fn knows_released(&self, member: &Member) -> bool {
-        let causes =
-            Symptom::parse(&member.symptom).and_then(|symptom| self.released.get(&symptom));
-        let mut causes = causes.into_iter().flatten();
+        let mut causes = self.released(&member.symptom).into_iter().flatten();
         causes.any(|cause| cause.is_none_or(|hash| member.circumstances.contains(&hash)))
     }
 
@@ -183,8 +185,7 @@ impl Baseline {
         if behavior.is_some_and(|behavior| self.knows_behavior(&behavior.text, &symptom)) {
             return Some(Known::Exactly);
         }
-        let is_released =
-            Symptom::parse(&symptom).is_some_and(|symptom| self.released.contains_key(&symptom));
+        let is_released = self.released(&symptom).is_some();
         let members = Vec::from_iter(causes.iter().flat_map(|cause| &cause.members));
         let is_known = match members[..] {
             _ if self.fingerprints.contains(&failure.fingerprint) => true,
@@ -205,9 +206,7 @@ impl Baseline {
         let new = others.find(|(key, other)| {
             let is_known = match &other.symptom {
                 Some(symptom) => {
-                    self.knows_behavior(key, symptom)
-                        || Symptom::parse(symptom)
-                            .is_some_and(|symptom| self.released.contains_key(&symptom))
+                    self.knows_behavior(key, symptom) || self.released(symptom).is_some()
                 }
                 None => self.knows(key),
             };

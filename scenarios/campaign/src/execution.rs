@@ -140,6 +140,9 @@ impl Campaign {
         let failure = record.failure.as_ref()?;
         let check = failure.property.as_deref().unwrap_or(&failure.check);
         let mut summary = format!("{check}: {}", failure.message);
+        if let Some(behavior) = &failure.behavior {
+            summary = format!("{}\n{summary}", behavior.text);
+        }
         // The new failure may be one of these.
         summary.extend(
             failure

@@ -32,11 +32,17 @@ pub(super) struct FailedRuns {
     properties: BTreeMap<String, String>,
     /// The causes of each group of an application, by its identity. A group with a behavior has one.
     /// Other runs stay divided as their release divided them.
-    causes: BTreeMap<String, Groups<Failed>>,
-    /// The tags of each cause, by its identity.
-    tags: BTreeMap<String, Tags>,
+    causes: BTreeMap<String, Causes>,
     /// The circumstances of the passing runs, by the name of their scenario.
     passing: BTreeMap<String, PassingRuns>,
+}
+
+/// The causes of one group.
+#[derive(Debug, Default)]
+struct Causes {
+    runs: Groups<Failed>,
+    /// The tags of each cause, by its identity.
+    tags: BTreeMap<String, Tags>,
 }
 
 /// A failed run. Runs are ordered by their number of events.
@@ -171,11 +177,10 @@ impl FailedRuns {
                     failure.circumstance().unwrap_or_default()
                 ),
             };
-            self.tags.entry(first.clone()).or_default().add(failure);
-            let (causes, others) = (self.causes.entry(symptoms.first.clone()), BTreeMap::new());
-            causes
-                .or_default()
-                .insert(run.clone(), &Symptoms { first, others });
+            let causes = self.causes.entry(symptoms.first.clone()).or_default();
+            causes.tags.entry(first.clone()).or_default().add(failure);
+            let others = BTreeMap::new();
+            causes.runs.insert(run.clone(), &Symptoms { first, others });
         }
         self.groups.insert(run, &symptoms);
         if let Some(property) = &failure.property {
@@ -187,7 +192,10 @@ impl FailedRuns {
     /// Returns the run that represents each cause, and one for each failure without its own group. The
     /// shortest come first, because an interrupted campaign has time to save only those.
     pub(super) fn to_save(&self) -> Vec<ToSave> {
-        let causes = self.causes.values().flat_map(Groups::to_save);
+        let causes = self
+            .causes
+            .values()
+            .flat_map(|causes| causes.runs.to_save());
         let runs = BTreeSet::from_iter(self.groups.to_save().into_iter().chain(causes));
         runs.into_iter().map(Failed::to_save).collect()
     }
@@ -234,10 +242,10 @@ impl FailedRuns {
         entries.into_iter().map(summarize).collect()
     }
 
-    /// Returns the fingerprint that represents the group of a run, if the run was added.
-    pub(super) fn fingerprint(&self, failure: &FailureRecord) -> Option<String> {
-        let (identity, mut entries) = (failure.symptoms().first, self.entries().into_iter());
-        Some(entries.find(|(_, group)| group.symptom == identity)?.0)
+    /// Returns the fingerprint that represents each group, by the group's identity.
+    pub(super) fn fingerprints(&self) -> BTreeMap<&str, String> {
+        let entries = self.entries().into_iter();
+        (entries.map(|(fingerprint, group)| (&*group.symptom, fingerprint))).collect()
     }
 
     /// Returns the details of the groups that have any, by fingerprint.
@@ -261,16 +269,10 @@ impl FailedRuns {
                     (identity.clone(), other)
                 });
             let causes = self.causes.get(&group.symptom);
-            let mut causes = Vec::from_iter(causes.into_iter().flat_map(Groups::all));
-            causes.sort_by_key(|cause| cause.representative());
             let details = FailureDetails {
                 property: self.properties.get(&group.symptom).cloned(),
                 others: others.collect(),
-                causes: Vec::from_iter(
-                    causes
-                        .into_iter()
-                        .map(|cause| self.describe_cause(cause, campaign_dir)),
-                ),
+                causes: causes.map_or_else(Vec::new, |causes| self.describe(causes, campaign_dir)),
             };
             (fingerprint, details)
         });
@@ -279,11 +281,24 @@ impl FailedRuns {
             .collect()
     }
 
-    /// Describes one of the [`FailedRuns::causes`].
-    fn describe_cause(&self, group: &Group<Failed>, campaign_dir: &Path) -> FailureCause {
+    fn describe(&self, causes: &Causes, campaign_dir: &Path) -> Vec<FailureCause> {
+        let mut groups = Vec::from_iter(causes.runs.all());
+        groups.sort_by_key(|group| group.representative());
+        let describe = |group: &Group<Failed>| {
+            self.describe_cause(group, &causes.tags[&group.symptom], campaign_dir)
+        };
+        groups.into_iter().map(describe).collect()
+    }
+
+    fn describe_cause(
+        &self,
+        group: &Group<Failed>,
+        tags: &Tags,
+        campaign_dir: &Path,
+    ) -> FailureCause {
         let scenarios = BTreeSet::from_iter(group.examples.iter().map(Example::test));
         let passing = Vec::from_iter(scenarios.iter().filter_map(|name| self.passing.get(*name)));
-        let (first, tags) = (group.representative(), &self.tags[&group.symptom]);
+        let first = group.representative();
         let (saved, minimal, is_minimal) = first.files(campaign_dir);
         FailureCause {
             fingerprint: digest([&*group.symptom]),

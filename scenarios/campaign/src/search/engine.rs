@@ -109,13 +109,14 @@ fn summarize(campaign: &Campaign, ended: &CampaignEnd) -> Result<SearchSummary, 
     };
     // For each fingerprint, the number of its runs, and the position and the strategy of the first.
     let mut found = BTreeMap::new();
+    let fingerprints = campaign.totals.failed.fingerprints();
     read_stored(&dir.join(JOURNAL), |line| {
         let Entry::Run(run) = line else { return Ok(()) };
         let strategy = run.derived.map_or(Strategy::Generate, |it| it.strategy);
         summary.count_run(strategy, run.new.states.len() as u64, &run);
         summary.states += run.new.states.len();
-        let groups = &campaign.totals.failed;
-        let Some(fingerprint) = run.failure.and_then(|it| groups.fingerprint(&it)) else {
+        let identity = run.failure.as_ref().map(|failure| failure.symptoms().first);
+        let Some(fingerprint) = identity.and_then(|identity| fingerprints.get(&*identity)) else {
             return Ok(());
         };
         let (runs, _) = found

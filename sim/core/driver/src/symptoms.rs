@@ -59,7 +59,7 @@ impl<'a> Symptoms<'a> {
 }
 
 /// The parts of a symptom.
-#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Symptom {
     check: String,
     phase: EnsemblePhase,

@@ -274,6 +274,11 @@ impl<'a> Reader<'a> {
             printed.is_uncaught |= printed.stack.error.is_some()
                 && origins().next() != Some(Origin::Application)
                 && origins().any(|origin| origin == Origin::Application);
+            // kazoo raises one exception in all waiting threads, and Python joins their frames.
+            if let Some(raiser) = frames.last().filter(|last| last.origin == Origin::Library) {
+                let first = frames.iter().position(|frame| frame == raiser);
+                frames.truncate(first.unwrap_or(frames.len()) + 1);
+            }
             frames.reverse();
         }
         // The native frames of CPython say nothing about its script.

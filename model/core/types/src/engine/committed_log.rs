@@ -41,6 +41,17 @@ pub struct CommittedTxn {
     pub what: TxnKind,
 }
 
+impl CommittedTxn {
+    /// Returns the parts of a multi, or else the transaction's own effect.
+    #[doc(hidden)]
+    pub fn parts(&self) -> &[TxnKind] {
+        match &self.what {
+            TxnKind::Multi { parts } => parts,
+            what => std::slice::from_ref(what),
+        }
+    }
+}
+
 /// The effect of a transaction. Paths include their sequence numbers, and versions have already
 /// been checked.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

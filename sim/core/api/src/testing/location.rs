@@ -1,13 +1,15 @@
 //! Finds the line of a test's own code at which it failed, for `zabsim explain` and the report.
 
 use std::path::Path;
+use zabsim_engine::internal::record::overlaps::holder_at_fault;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_guarantees::holders::terms;
+use zabsim_types::HistoryKind;
 use zabsim_types::internal::behavior::Location;
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::stack::{Frame, Stack};
 
-/// Returns the line of a panic or an error, or the one that made the older of two claims.
+/// Returns the line of a panic or an error, or the claim of the holder at fault.
 pub(super) fn of(outcome: &RunOutcome) -> Option<Location> {
     let (step, mut frame) = of_claim(outcome).or_else(|| of_error(outcome))?;
     // The compiler names a file relative to the workspace, and a test runs in its package.
@@ -44,11 +46,14 @@ fn frame_at(file: &str, line: u32) -> Frame {
 fn of_claim(outcome: &RunOutcome) -> Option<(String, Frame)> {
     let (violation, cause) = (outcome.report.violation.as_ref()?, outcome.report.cause()?);
     let facts = facts_of(&cause);
-    let (what, who) = (facts.claims.first()?, facts.hosts.first()?);
+    let (what, who) = match holder_at_fault(outcome).map(|(event, _)| &event.kind) {
+        Some(HistoryKind::Claim(claim)) => (&*claim.what, &*claim.who),
+        _ => (&**facts.claims.first()?, &**facts.hosts.first()?),
+    };
     let mut own = terms(&outcome.history, what).into_iter();
-    let term = own.rfind(|term| term.who == *who && term.from.as_ms() <= violation.at_ms)?;
+    let term = own.rfind(|term| term.who == who && term.from.as_ms() <= violation.at_ms)?;
     let mut places = outcome.test.claim_places.iter();
-    let (_, _, place) = places.rfind(|(at, name, _)| *at <= term.from && **name == **what)?;
+    let (_, _, place) = places.rfind(|(at, name, _)| *at <= term.from && **name == *what)?;
     let step = format!("{who} claimed {what} at {}", term.from);
     Some((step, frame_at(place.file(), place.line())))
 }

@@ -2,7 +2,7 @@
 
 use super::assertions::{checks_no_client, source};
 use super::exercise::Exercise;
-use super::{branch, call, events, store};
+use super::{branch, call, events, location, store};
 use std::cell::{Cell, OnceCell};
 use std::io::{self, Write};
 use std::panic::Location;
@@ -13,6 +13,7 @@ use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::ProgramOutline;
 use zabsim_engine::internal::spec::seed::{parse_seed, short_seed};
+use zabsim_types::internal::behavior::title;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::by_name;
 use zabsim_types::visible::shown;
@@ -132,8 +133,9 @@ impl Reporter {
         };
         let (seed, command) = (short_seed(case.seed), &address.command);
         let mut full = format!(
-            "seed {seed}: {word}\n{}{}\nreproduce with: {command}",
+            "seed {seed}: {word}\n{}{}{}\nreproduce with: {command}",
             shown(&violation),
+            shown(&reason.map_or_else(|| describe_bug(outcome), |_| String::new())),
             shown(&timeline),
         );
         let script = case.listed(outcome).script();
@@ -236,6 +238,19 @@ impl Reporter {
             )
         })
     }
+}
+
+/// Returns the lines with the behavior, the code and the remedy of a run's bug, each after a newline.
+fn describe_bug(outcome: &RunOutcome) -> String {
+    let lines = outcome.report.behavior.as_ref().map(|behavior| {
+        let remedy = behavior
+            .remedy
+            .as_ref()
+            .map(|text| format!("\nhint: {text}"));
+        let title = title(behavior, location::of(outcome).as_ref());
+        format!("\nbug: {title}{}", remedy.unwrap_or_default())
+    });
+    lines.unwrap_or_default()
 }
 
 /// Summarizes what was checked in a passing run.

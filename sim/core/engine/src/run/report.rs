@@ -6,6 +6,7 @@ use super::history_checks::check_options;
 use super::outcome::{RunOutcome, Trace};
 use crate::environment::real_time;
 use crate::record::coverage::history_marks;
+use crate::record::overlaps::holder_at_fault;
 use crate::record::{claims, client_timeline, downtime, violation_writes};
 use crate::simulator::{Ending, Simulator};
 use std::collections::BTreeMap;
@@ -76,7 +77,7 @@ pub(super) fn conclude(
     let (plan, seed) = (simulator.plan.clone(), simulator.branches.run_seed);
     let redaction = std::mem::take(&mut simulator.recorder.redaction);
     let capture = simulator.recorder.trace().capture.clone();
-    let test = simulator.take_test_record();
+    let (test, is_test) = (simulator.take_test_record(), simulator.has_test_driver());
     let (hash, lines) = simulator.finish();
     let wall = started.elapsed();
     let mut report = RunReport::default();
@@ -138,6 +139,9 @@ pub(super) fn conclude(
         extension.evaluate(&mut outcome, facts);
     } else {
         outcome.decide(findings, Verdict::Pass);
+    }
+    if is_test {
+        outcome.report.behavior = holder_at_fault(&outcome).map(|(_, behavior)| behavior);
     }
     outcome
 }

@@ -9,6 +9,7 @@ use crate::spec::programs::{ClaimSpec, regex};
 use std::sync::LazyLock;
 use zabsim_engine::internal::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
 use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::record::overlaps::zxid_at;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::Departure;
 use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
@@ -222,17 +223,7 @@ impl<'a> Examination<'a> {
 
     /// Returns the latest transaction that any client had seen by the time `at`.
     pub(super) fn zxid_at(&self, at: Time) -> Zxid {
-        let events = self
-            .activity
-            .history
-            .iter()
-            .take_while(|event| event.time <= at);
-        let zxids = events.filter_map(|event| match event.kind {
-            HistoryKind::Ok { zxid, .. } | HistoryKind::Fail { zxid, .. } => Some(zxid),
-            HistoryKind::Watch { zxid, .. } => zxid,
-            _ => None,
-        });
-        zxids.max().unwrap_or(Zxid::ZERO)
+        zxid_at(self.activity.history, at)
     }
 
     /// Iterates over the lines that a host has printed, in time order.

@@ -187,16 +187,17 @@ impl<'a> Examination<'a> {
                     && (at..=at.plus(REREAD_US)).contains(&time)
             })
         };
+        let is_new_session = Some(call.session) != self.last_session(host);
         let when = match (fired, reread.map(Reply::of)) {
             (_, Some(Reply::Error(error))) => format!("after the read got {}", error.name()),
             (_, Some(Reply::Missing)) => "after a read had failed".into(),
             _ if call.at < self.start_of_process(host, end) => "after a restart".into(),
             (Some(_), Some(Reply::Success)) => "when it read the node".into(),
+            // The notification may have been lost with the session.
+            (Some(at), None) if is_interrupted(at) && is_new_session => "in its new session".into(),
             (Some(at), None) if is_interrupted(at) => "after a read had failed".into(),
             (Some(_), None) => "after a notification".into(),
-            (None, _) if Some(call.session) != self.last_session(host) => {
-                "in its new session".into()
-            }
+            (None, _) if is_new_session => "in its new session".into(),
             (None, _) if !is_listed => "on its new connection".into(),
             (None, _) => return None,
         };

@@ -53,7 +53,7 @@ impl<'a> Call<'a> {
     /// zxid of the call's transaction.
     pub(crate) fn effects(&self) -> impl Iterator<Item = (Zxid, &'a TxnKind)> + use<'a> {
         let txn = self.txn.into_iter();
-        txn.flat_map(|txn| parts(txn).iter().map(|part| (txn.zxid, part)))
+        txn.flat_map(|txn| txn.parts().iter().map(|part| (txn.zxid, part)))
     }
 }
 
@@ -195,7 +195,7 @@ impl<'a> Activity<'a> {
     fn read_log(&mut self, log: &'a CommittedLog) {
         let mut closes = BTreeMap::new();
         for txn in &log.txns {
-            for part in parts(txn) {
+            for part in txn.parts() {
                 match part {
                     TxnKind::Create {
                         path, ephemeral, ..
@@ -265,14 +265,6 @@ impl<'a> Activity<'a> {
             return false;
         };
         host.is_running && loss.max(healed).max(start).plus(RESTORE_US) <= self.end
-    }
-}
-
-/// The parts of a multi, or else the transaction itself.
-fn parts(txn: &CommittedTxn) -> &[TxnKind] {
-    match &txn.what {
-        TxnKind::Multi { parts } => parts,
-        what => std::slice::from_ref(what),
     }
 }
 

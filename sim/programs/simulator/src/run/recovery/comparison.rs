@@ -54,7 +54,12 @@ impl Comparison<'_> {
 
     /// Returns what the programs do without faults, in a run that is a little longer than this one.
     pub(in crate::run) fn habits(&self) -> Option<Habits> {
-        Some(Control::new(&self.executor, 1).steady_state().ok()?.habits)
+        self.habits_in(1)
+    }
+
+    fn habits_in(&self, extension_us: u64) -> Option<Habits> {
+        let control = Control::new(&self.executor, extension_us);
+        Some(control.steady_state().ok()?.habits)
     }
 
     /// Returns those of `properties` that the scenario requires, at its levels.
@@ -135,9 +140,8 @@ impl Comparison<'_> {
                 .iter()
                 .any(|loss| loss.property.level == HintLevel::Error)
         };
-        let control = Control::new(&self.executor, patience_us(HintLevel::Error));
         let examiner = Examiner {
-            habits: Some(&|| Some(control.steady_state().ok()?.habits)),
+            habits: Some(&|| self.habits_in(patience_us(HintLevel::Error))),
         };
         let departures = has_error(&losses)
             .then(|| examiner.departures(&continued))
