@@ -3,23 +3,47 @@
 use crate::node::Node;
 use crate::project::{Inputs, Project, command, env_file};
 use crate::reference::EnvFiles;
+use crate::zookeeper::observed::RunningServers;
 use crate::{Context, Result, Translation, manifests, scenario};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+/// The inputs of a translation in addition to its files.
+#[derive(Clone, Copy)]
+pub struct Options<'a> {
+    /// The manifests of an upgrade, or nothing.
+    pub next: &'a [PathBuf],
+    /// The namespace of the Kubernetes objects that name none, or `None` for `default`.
+    pub namespace: Option<&'a str>,
+    /// The ZooKeeper servers that a run of an earlier translation has shown.
+    pub servers: &'a RunningServers,
+    /// The end of each key of `[variables]`.
+    pub key_suffix: &'a str,
+    /// Returns whether a variable's name suggests a secret.
+    pub is_credential: fn(&str) -> bool,
+}
+
 /// Like [`translate`](crate::translate), but also accepts Kubernetes manifests, and refers to the
-/// values of variables instead of storing them. `next` has the manifests of an upgrade, if any.
-/// `key_suffix` ends each key of `[variables]`. `is_credential` returns whether a variable's name
-/// suggests a secret.
+/// values of variables instead of storing them.
 pub fn translate_with_references(
-    [files, next]: [&[PathBuf]; 2],
+    files: &[PathBuf],
     context: &dyn Context,
-    key_suffix: &str,
-    is_credential: fn(&str) -> bool,
+    options: Options<'_>,
 ) -> Result<Translation> {
-    let inputs = Inputs::new(context, key_suffix);
+    let Options {
+        next,
+        namespace,
+        is_credential,
+        ..
+    } = options;
+    let mut inputs = Inputs::new(context, options.key_suffix);
+    inputs.servers.clone_from(options.servers);
     let (mut scenario, project) = if manifests::are_manifests(files, context) {
-        manifests::translate(files, next, inputs)?
+        manifests::translate([files, next], namespace, inputs)?
+    } else if namespace.is_some() {
+        return Err(Node::at(&files[0], 0).error(
+            "`namespace` needs Kubernetes manifests, but this is a Compose file\nhint: remove the key",
+        ));
     } else if !next.is_empty() {
         return Err(Node::at(&files[0], 0).error(
             "`upgrade` needs Kubernetes manifests, but this is a Compose file\n\

@@ -31,10 +31,11 @@ pub use zabsim_images::HealthCheck;
 /// The interface for zabsim's other crates. Any release can change it.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::deferred::{read_env_files, split_command, translate_with_references};
+    pub use crate::deferred::{Options, read_env_files, split_command, translate_with_references};
     pub use crate::manifests::read_secrets;
     pub use crate::reference::{EnvFiles, Source, Variable, WORDS, placeholder};
     pub use crate::scenario::{escape_braces, zookeeper_workload};
+    pub use crate::zookeeper::observed::{RunningServer, RunningServers};
     pub use crate::zookeeper::settings::parse_number;
 }
 
@@ -47,6 +48,11 @@ pub trait Context {
     fn variable(&self, name: &str) -> Option<String>;
     /// Describes an image, or returns `None` if it is unavailable. Called at most once per image.
     fn image(&self, reference: &str) -> Option<ImageFacts>;
+    /// Returns an image's `USER`, or `None` if that is unknown.
+    #[doc(hidden)]
+    fn image_user(&self, _reference: &str) -> Option<String> {
+        None
+    }
 }
 
 /// The parts of an image's configuration that affect the translation.
@@ -94,6 +100,23 @@ impl fmt::Display for Error {
 impl std::error::Error for Error {}
 
 type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// Returns all values, or else one error that lists every distinct problem.
+fn all_or_errors<T>(results: impl IntoIterator<Item = Result<T>>) -> Result<Vec<T>> {
+    let (mut values, mut errors) = (Vec::new(), Vec::new());
+    for result in results {
+        match result {
+            Ok(value) => values.push(value),
+            Err(error) if errors.contains(&error) => {}
+            Err(error) => errors.push(error),
+        }
+    }
+    let joined = errors.into_iter().reduce(|mut first, other| {
+        first.message += &format!("\nerror: {other}");
+        first
+    });
+    joined.map_or(Ok(values), Err)
+}
 
 /// Merges `files` like `docker compose -f A -f B`, and translates the result. A single file with a
 /// default name, such as `compose.yaml`, is merged with its override file. The scenario contains

@@ -15,7 +15,6 @@ use std::time::Duration;
 use std::{io, thread};
 use zabsim_campaign::stop::Stop;
 use zabsim_driver::internal::{Deadline, STACK_BYTES, Seeds, Variables};
-use zabsim_format::internal::library;
 use zabsim_simulator::internal::remove_own_run_directories;
 use zabsim_support::USAGE;
 use zabsim_types::internal::run::Verdict;
@@ -158,9 +157,7 @@ fn run(
 }
 
 fn load(arguments: &Arguments, file: &Path) -> Result<ScenarioTest, Problem> {
-    let found = library::find_named(file.as_os_str());
-    let scenario = found.map_err(|it| Problem::Usage(it.to_string().into()))?;
-    let survey = super::survey::survey(scenario, &mut |_| {});
+    let survey = super::survey::survey(file.as_os_str(), &mut |_| {});
     let mut scenario = survey.map_err(|it| Problem::Usage(it.into()))?.scenario;
     select_servers(&mut scenario, None).map_err(|it| Problem::Usage(it.into()))?;
     let threads = arguments.jobs.map_or_else(cores, NonZeroUsize::get);

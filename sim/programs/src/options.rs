@@ -140,6 +140,9 @@ pub struct Options {
     /// The probes and the stop hook, or `None` if the host is not a pod's main container.
     #[doc(hidden)]
     pub kubelet: Option<Kubelet>,
+    /// Whether to report the command and the configuration of each process that listens.
+    #[doc(hidden)]
+    pub reports_listeners: bool,
 }
 
 impl Options {

@@ -7,7 +7,7 @@ use crate::observed::{Line, Observed};
 use crate::spec::{Expectation, ITEM};
 use crate::znodes;
 use regex::Regex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use zabsim_types::text::{duration, short};
 use zabsim_types::timeline::deadline_after;
 use zabsim_types::{Time, diagnosis};
@@ -275,6 +275,9 @@ fn check_recurring(
     Evaluation::new(examined, detail).failing_first(failures)
 }
 
+/// The number of the oldest lost items that are reported.
+const LOST_MAX: usize = 2_000;
+
 /// The lines that mention each item.
 type Items<'a> = BTreeMap<&'a str, Vec<&'a Line>>;
 
@@ -336,13 +339,12 @@ fn check_processed(
     });
     let examined = done.len() + lost.len();
     lost.sort_by_key(|(_, lines)| lines[0].at);
-    let mut submitters = BTreeSet::new();
-    let mut reported = Vec::from_iter(lost.iter());
-    reported.retain(|(_, lines)| submitters.insert(lines[0].instance));
-    // A fault that explains the first loss may have preceded the last submission.
-    let last = lost.last();
-    reported.extend(last.filter(|last| reported.iter().all(|it| it.0 != last.0)));
-    let first_lost = reported.into_iter().map(|(item, lines)| {
+    // Each loss needs its own explanation. The newest may follow the fault that explains the others.
+    let reported = lost
+        .iter()
+        .take(LOST_MAX)
+        .chain(lost.iter().skip(LOST_MAX).last());
+    let first_lost = reported.map(|(item, lines)| {
         let found = diagnosis!(
             "never-processed",
             "item {} was submitted {} and never processed ({} of {examined} items)",

@@ -7,7 +7,9 @@ use super::{ensemble, probes};
 use crate::Result;
 use crate::node::Node;
 
-/// The kubelet's first restart delay.
+/// The default of a Job's `backoffLimit`.
+const JOB_RETRIES: u32 = 6;
+/// The kubelet's shortest backoff.
 const RESTART: &str = "10s";
 /// The time that a pod may take to become ready. It may have to wait for several others.
 const START_TIMEOUT: &str = "10m";
@@ -37,7 +39,7 @@ impl Translator<'_> {
         let mut program = at.new_map([("name", at.new_text(name))]);
         let environment = self.environment(pod, container)?;
         program.merge(self.container(pod, container, &environment)?);
-        program.set("hostname", at.new_text(pod.hostname()));
+        program.set("hostname", at.new_text(pod.visible_hostname()));
         let mut keys = at.new_map([("namespace", at.new_text(&pod.owner.namespace))]);
         keys.set(
             "subdomain",
@@ -48,7 +50,15 @@ impl Translator<'_> {
         if let Some(grace) = pod.spec.get("terminationGracePeriodSeconds") {
             keys.set("grace", probes::seconds(grace)?);
         }
-        probes::apply((pod, container), &environment, self.inputs, &mut keys)?;
+        probes::apply((pod, container), self.inputs, &mut keys)?;
+        let sidecar = pod.sidecar_position(container);
+        if let Some(position) = sidecar {
+            keys.set("sidecar_after", at.new_plain(position));
+        } else if pod.is_job() {
+            let retries = pod.owner.node.find("spec.backoffLimit");
+            let retries = retries.map_or(Ok(JOB_RETRIES), Node::number)?;
+            keys.set("attempts", at.new_plain(retries.saturating_add(1)));
+        }
         if is_first {
             keys.set(
                 "after",
@@ -63,6 +73,7 @@ impl Translator<'_> {
                     .map(|it| at.new_plain(it))
                     .unwrap_or_default(),
             );
+            self.check_claim_owners(pod);
             for init in pod.init_containers() {
                 let table = self.container(pod, init, &self.environment(pod, init)?)?;
                 keys.add("init", init.new_list([table]));
@@ -78,10 +89,10 @@ impl Translator<'_> {
             .text("restartPolicy")
             .filter(|_| pod.owner.kind == "Pod");
         let finishes = pod.is_job() || matches!(policy, Some("Never" | "OnFailure"));
-        if policy != Some("Never") {
+        if policy != Some("Never") || sidecar.is_some() {
             program.set("restart", at.new_text(RESTART));
         }
-        if !finishes || container.get("restartPolicy").is_some() {
+        if !finishes || sidecar.is_some() {
             program.set("restart_on", at.new_text("always"));
             program.set("kind", at.new_text("service"));
             if ["startup", "readiness", "init"]

@@ -6,6 +6,7 @@ use super::pods::Pod;
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
+use crate::zookeeper::CONTROLLER;
 use crate::zookeeper::recognize::{has_server_image, starts_server};
 
 fn describe_container(name: &str, container: &Node) -> Result<Service> {
@@ -51,6 +52,7 @@ pub fn describe(
     objects: &Objects,
     pods: &[Pod],
     translated: &[Vec<Node>],
+    inputs: &Inputs,
 ) -> Result<(Node, Vec<Service>)> {
     let (mut root, mut services) = (objects.root.new_map([]), Vec::new());
     let first = pods.iter().find(|it| server_container(it).is_some());
@@ -62,7 +64,7 @@ pub fn describe(
         let mut service = describe_container(&pod.program(), container)?;
         let mut add =
             |key, name: &str, value| service.keys.add(key, container.new_map([(name, value)]));
-        // Only the first controller's pods are members unless their configuration lists others.
+        // The pods of another StatefulSet are members only if their running configuration says so.
         let is_own = first.is_some_and(|it| {
             it.owner.is_same(pod.owner) || it.ordinal.is_none() || !it.is_stateful()
         });
@@ -100,7 +102,19 @@ pub fn describe(
         let full = domain.unwrap_or(pod.hostname().into());
         let prefixes = full.match_indices('.').map(|it| full[..it.0].to_string());
         service.names.extend(prefixes.chain([full.clone()]));
-        services.extend(is_own.then_some(service));
+        let controller = format!(
+            "{}/{}/{}",
+            pod.owner.kind, pod.owner.namespace, pod.owner.name
+        );
+        service.keys.set(CONTROLLER, container.new_text(controller));
+        service
+            .keys
+            .set("hostname", program.require("hostname")?.clone());
+        let has_run = |other: &Pod| inputs.servers.contains_key(&other.visible_hostname());
+        let is_observed = pods
+            .iter()
+            .any(|other| other.owner.is_same(pod.owner) && has_run(other));
+        services.extend((is_own || is_observed).then_some(service));
     }
     Ok((root, services))
 }

@@ -40,18 +40,23 @@ pub fn quantity(node: &Node) -> Result<f64> {
         .ok_or_else(|| node.expected("a quantity such as 500m or 2Gi"))
 }
 
-/// Replaces each `$(NAME)` of a defined variable, and `$$` with `$`. The result is escaped.
+/// Replaces each `$(NAME)` of a defined variable, and `$$` with `$`. Any other reference stays as
+/// it is, up to its first closing parenthesis. The result is escaped.
 pub fn expand(value: &Node, environment: &Environment) -> Result<Node> {
     let (mut out, mut rest) = (value.new_text(""), value.as_str().unwrap_or_default());
     let mut pending = String::new();
     while let Some((before, after)) = rest.split_once('$') {
         let reference = after.strip_prefix('(').and_then(|it| it.split_once(')'));
         pending += before;
-        rest = match reference.and_then(|(name, tail)| Some((environment.get(name)?, tail))) {
-            Some((found, tail)) => {
+        rest = match reference.map(|(name, tail)| (name, environment.get(name), tail)) {
+            Some((_, Some(found), tail)) => {
                 // Any brace could start a placeholder together with the value that follows.
                 out.push(&value.new_text(std::mem::take(&mut pending).replace('{', "{lbrace}")));
                 out.push(found);
+                tail
+            }
+            Some((name, None, tail)) => {
+                pending += &format!("$({name})");
                 tail
             }
             None => {
@@ -72,9 +77,11 @@ pub fn downward(source: &Node, pod: &Pod, container: &Node) -> Result<Option<Nod
             .containers()
             .into_iter()
             .find(|it| it.text("name") == reference.text("containerName"));
-        let own = named
-            .unwrap_or(container)
-            .find(&format!("resources.{}", resource.str()?));
+        let (owner, name) = (named.unwrap_or(container), resource.str()?);
+        // A request defaults to its limit.
+        let own = [name, &name.replace("requests.", "limits.")]
+            .into_iter()
+            .find_map(|name| owner.find(&format!("resources.{name}")));
         let default = match resource.str()? {
             "limits.cpu" => NODE_SIZE.0,
             "limits.memory" => NODE_SIZE.1,
@@ -99,7 +106,8 @@ pub fn downward(source: &Node, pod: &Pod, container: &Node) -> Result<Option<Nod
         "status.podIP" | "status.podIPs" | "status.hostIP" | "status.hostIPs" => {
             return Ok(Some(path.new_text("{host.address}")));
         }
-        "metadata.name" | "metadata.uid" => pod.name.clone(),
+        "metadata.name" => return Ok(Some(path.new_text(pod.visible_name()))),
+        "metadata.uid" => return Ok(Some(path.new_text("{pod.uid}"))),
         "metadata.namespace" => pod.owner.namespace.clone(),
         "metadata.labels" | "metadata.annotations" if key.is_empty() => lines(field),
         "metadata.labels" => pod.label(key).unwrap_or_default().into(),
@@ -125,10 +133,12 @@ impl Translator<'_> {
     /// Returns the variables that the manifest defines, after those for the Services.
     pub fn environment(&self, pod: &Pod, container: &Node) -> Result<Environment> {
         let (namespace, mut all) = (&*pod.owner.namespace, Environment::new());
-        if pod.spec.flag("enableServiceLinks")? != Some(false) {
-            let links = self.services.links(namespace).into_iter();
-            all.extend(links.map(|(name, value)| (name, pod.objects.root.new_text(value))));
-        }
+        let has_links = pod.spec.flag("enableServiceLinks")? != Some(false);
+        let links = self
+            .services
+            .links(Some(namespace).filter(|_| has_links))
+            .into_iter();
+        all.extend(links.map(|(name, value)| (name, pod.objects.root.new_text(value))));
         let data = |kind, reference| {
             pod.objects
                 .data((kind, namespace), (reference, "name"), self.inputs)
@@ -203,6 +213,8 @@ mod tests {
             ("$(A)$(A)", "11"),
             ("$$(A)", "$(A)"),
             ("$(B) $A", "$(B) $A"),
+            ("$(echo $(A) $$) $(A", "$(echo $(A) $) $(A"),
+            ("$(B $$)", "$(B $$)"),
         ] {
             let expanded = expand(&text(written), &environment).expect(written);
             assert_eq!(expanded.as_str(), Some(expected));

@@ -6,7 +6,7 @@ use crate::node::Node;
 use crate::project::Inputs;
 
 /// For each kind of mapping, the fields that are translated or cannot affect a simulation.
-const CONTROLLER: &str = "minReadySeconds ordinals parallelism \
+const CONTROLLER: &str = "backoffLimit minReadySeconds ordinals parallelism \
     persistentVolumeClaimRetentionPolicy podManagementPolicy progressDeadlineSeconds replicas \
     revisionHistoryLimit selector serviceName strategy template ttlSecondsAfterFinished \
     updateStrategy volumeClaimTemplates";

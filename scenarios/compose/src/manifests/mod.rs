@@ -7,6 +7,7 @@ mod containers;
 mod ensemble;
 mod environment;
 mod fields;
+mod hooks;
 mod objects;
 mod pods;
 mod probes;
@@ -18,11 +19,11 @@ mod volumes;
 
 pub use objects::{are_manifests, read_secrets};
 
-use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Project};
 use crate::scenario::default_workload;
 use crate::zookeeper;
+use crate::{Result, all_or_errors};
 use objects::Objects;
 use pods::Pod;
 use services::Services;
@@ -32,13 +33,13 @@ use translator::Translator;
 /// Returns the scenario, and the project that has its warnings and variables. `next` has the
 /// manifests of an upgrade, or is empty.
 pub fn translate<'a>(
-    files: &[PathBuf],
-    next: &[PathBuf],
+    [files, next]: [&[PathBuf]; 2],
+    namespace: Option<&str>,
     inputs: Inputs<'a>,
 ) -> Result<(Node, Project<'a>)> {
-    let mut sets = vec![Objects::load(files, false, &inputs)?];
+    let mut sets = vec![Objects::load(files, namespace, false, &inputs)?];
     if !next.is_empty() {
-        sets.push(Objects::load(next, true, &inputs)?);
+        sets.push(Objects::load(next, namespace, true, &inputs)?);
     }
     let services = Services::read(&sets, &inputs)?;
     let mut pods = Vec::new();
@@ -54,11 +55,12 @@ pub fn translate<'a>(
         inputs: &inputs,
     };
     let programs = pods.iter().map(|pod| translator.pod(pod));
-    let mut programs = programs.collect::<Result<Vec<_>>>()?;
+    let mut programs = all_or_errors(programs)?;
+    hooks::order(&pods, &mut programs);
     if !next.is_empty() {
         (pods, programs) = upgrade::merge(pods, programs, &services, &inputs)?;
     }
-    let (root, servers) = ensemble::describe(&sets[0], &pods, &programs)?;
+    let (root, servers) = ensemble::describe(&sets[0], &pods, &programs, &inputs)?;
     let project = Project {
         inputs,
         name: sets[0].name.clone(),

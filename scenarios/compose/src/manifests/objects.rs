@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 /// The maximum number of objects.
 const OBJECTS_MAX: usize = 2_000;
 
+const DEFAULT_NAMESPACE: &str = "default";
+
 /// The kinds that are translated.
 const TRANSLATED: &str = "ConfigMap DaemonSet Deployment Job PersistentVolumeClaim Pod \
     PodDisruptionBudget ReplicaSet Secret Service StatefulSet";
@@ -35,6 +37,8 @@ pub struct Objects {
     pub root: Node,
     /// Whether this is the second set of manifests.
     pub is_upgrade: bool,
+    /// The namespace of the objects that name none.
+    namespace: String,
     paths: Vec<String>,
     all: Vec<Object>,
 }
@@ -80,7 +84,7 @@ pub fn are_manifests(paths: &[PathBuf], context: &dyn Context) -> bool {
 /// If the manifests cannot be read.
 pub fn read_secrets(paths: &[PathBuf], context: &dyn Context) -> Result<BTreeMap<String, String>> {
     let (inputs, mut values) = (Inputs::new(context, ""), BTreeMap::new());
-    for secret in Objects::load(paths, true, &inputs)?.of_kind("Secret") {
+    for secret in Objects::load(paths, None, true, &inputs)?.of_kind("Secret") {
         for (key, value) in secret.data(&inputs)? {
             values.insert(secret.value_name(&key), value.str()?.into());
         }
@@ -95,7 +99,12 @@ pub fn helm_hook(node: &Node) -> Option<&str> {
 }
 
 impl Objects {
-    pub fn load(paths: &[PathBuf], is_upgrade: bool, inputs: &Inputs) -> Result<Objects> {
+    pub fn load(
+        paths: &[PathBuf],
+        namespace: Option<&str>,
+        is_upgrade: bool,
+        inputs: &Inputs,
+    ) -> Result<Objects> {
         let stem = paths[0]
             .file_stem()
             .map(|it| it.to_string_lossy().into_owned());
@@ -104,6 +113,7 @@ impl Objects {
             root: Node::at(&paths[0], 0),
             paths: Vec::from_iter(paths.iter().map(|it| it.display().to_string())),
             is_upgrade,
+            namespace: namespace.unwrap_or(DEFAULT_NAMESPACE).into(),
             all: Vec::new(),
         };
         let mut is_empty = true;
@@ -160,7 +170,7 @@ impl Objects {
             namespace: metadata
                 .text("namespace")
                 .filter(|it| !it.is_empty())
-                .unwrap_or("default")
+                .unwrap_or(&self.namespace)
                 .into(),
             node: node.clone(),
         };
@@ -231,8 +241,18 @@ impl Object {
         (&self.kind, &self.name, &self.namespace) == (&other.kind, &other.name, &other.namespace)
     }
 
+    /// Names a value by what its file says, because a run reads Secrets without the scenario's
+    /// `namespace`.
     fn value_name(&self, key: &str) -> String {
-        format!("{}/{}/{key}", self.namespace, self.name)
+        let namespace = self
+            .node
+            .text("metadata.namespace")
+            .filter(|name| !name.is_empty());
+        format!(
+            "{}/{}/{key}",
+            namespace.unwrap_or(DEFAULT_NAMESPACE),
+            self.name
+        )
     }
 
     /// Returns the values of a ConfigMap or Secret that are text.

@@ -2,10 +2,10 @@
 
 use super::fields;
 use super::objects::{Object, Objects, is_in};
-use crate::Result;
 use crate::node::Node;
 use crate::project::Inputs;
 use crate::scenario::hosts::valid_name;
+use crate::{Result, all_or_errors};
 
 /// The maximum number of replicas of one controller.
 const REPLICAS_MAX: u32 = 50;
@@ -13,6 +13,11 @@ const REPLICAS_MAX: u32 = 50;
 const PODS_MAX: usize = 200;
 /// The length to which a program's name is cut, before its ordinal.
 const STEM_MAX: usize = 46;
+
+/// The length to which Kubernetes cuts a name before it appends a random suffix.
+const GENERATED_PREFIX_MAX: usize = 58;
+/// Stands for the hash of a Deployment's template in the names of its pods.
+const TEMPLATE_HASH: &str = "5d8c7b9f64";
 
 pub struct Pod<'a> {
     /// The set of manifests that has the pod.
@@ -77,6 +82,31 @@ impl<'a> Pod<'a> {
         own.unwrap_or(&self.name)
     }
 
+    /// Returns the name that the pod's containers see, escaped for a scenario.
+    pub fn visible_name(&self) -> String {
+        let prefix = match &*self.owner.kind {
+            "Pod" | "StatefulSet" => return self.name.clone(),
+            "Deployment" => format!("{}-{TEMPLATE_HASH}-", self.owner.name),
+            _ => format!("{}-", self.owner.name),
+        };
+        format!("{prefix:.GENERATED_PREFIX_MAX$}{{pod.suffix}}")
+    }
+
+    /// Returns the hostname that the pod's containers see, escaped for a scenario.
+    pub fn visible_hostname(&self) -> String {
+        match self.hostname() {
+            own if own == self.name => self.visible_name(),
+            chosen => chosen.into(),
+        }
+    }
+
+    /// Returns the number of ordinary init containers before `container`, if that is a sidecar.
+    pub fn sidecar_position(&self, container: &Node) -> Option<usize> {
+        let all = self.spec.items_of("initContainers").iter();
+        let earlier = all.take_while(|other| !std::ptr::eq(*other, container));
+        is_sidecar(container).then(|| earlier.filter(|other| !is_sidecar(other)).count())
+    }
+
     /// Returns the name of the Service under which the hostname resolves.
     pub fn subdomain(&self) -> Option<&'a str> {
         let name = match self.is_stateful() {
@@ -135,7 +165,7 @@ fn is_sidecar(container: &Node) -> bool {
 }
 
 pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
-    let mut pods = Vec::new();
+    let (mut pods, mut problems) = (Vec::new(), Vec::new());
     let kinds = "DaemonSet Deployment Job Pod ReplicaSet StatefulSet";
     for owner in objects.iter().filter(|it| is_in(kinds, &it.kind)) {
         let own = owner.node.require("spec")?;
@@ -144,11 +174,7 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
             _ => own.require("template")?,
         };
         let spec = template.require("spec")?;
-        fields::check_pod(owner, spec, inputs)?;
-        let mut later = (spec.items_of("initContainers").iter()).skip_while(|it| !is_sidecar(it));
-        if let Some(init) = later.find(|it| !is_sidecar(it)) {
-            inputs.ignore(init, "that a sidecar runs before the later init containers");
-        }
+        problems.push(fields::check_pod(owner, spec, inputs));
         let count = match own.get("replicas").or(own.get("parallelism")) {
             Some(count) if count.number()? > REPLICAS_MAX => {
                 return Err(count.expected(&format!("at most {REPLICAS_MAX}")));
@@ -186,6 +212,7 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
             return Err(own.error(format!("the manifests exceed the limit of {PODS_MAX} pods")));
         }
     }
+    all_or_errors(problems)?;
     if pods.is_empty() {
         let ignored = inputs.take_warnings(&objects.root.file).concat();
         return Err(objects.root.error(format!(

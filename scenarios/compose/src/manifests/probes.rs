@@ -5,7 +5,8 @@ use super::pods::Pod;
 use crate::Result;
 use crate::node::Node;
 use crate::project::Inputs;
-use crate::scenario::values::literals;
+use crate::scenario::values::{literal, literals};
+use std::net::IpAddr;
 
 /// Formats a number of seconds as a duration.
 pub fn seconds(value: &Node) -> Result<Node> {
@@ -13,12 +14,8 @@ pub fn seconds(value: &Node) -> Result<Node> {
 }
 
 /// Adds the container's keys to `table`.
-pub fn apply(
-    (pod, container): (&Pod, &Node),
-    environment: &Environment,
-    inputs: &Inputs,
-    table: &mut Node,
-) -> Result<()> {
+pub fn apply((pod, container): (&Pod, &Node), inputs: &Inputs, table: &mut Node) -> Result<()> {
+    let environment = &static_environment(container)?;
     for key in ["startup", "readiness", "liveness"] {
         if let Some(probe) = container.get(&format!("{key}Probe")) {
             let mut keys = action(probe, pod, environment, inputs)?;
@@ -58,6 +55,16 @@ pub fn apply(
     Ok(())
 }
 
+/// Returns the variables that the kubelet expands in a probe: those in `env` as they are written,
+/// and an empty text for those with `valueFrom`.
+fn static_environment(container: &Node) -> Result<Environment> {
+    let entries = container.items_of("env").iter().map(|entry| {
+        let value = literal(entry.get("value").unwrap_or(&entry.new_text("")))?;
+        Ok((entry.require("name")?.str()?.into(), value))
+    });
+    entries.collect()
+}
+
 fn action(probe: &Node, pod: &Pod, environment: &Environment, inputs: &Inputs) -> Result<Node> {
     if let Some(command) = probe.find("exec.command") {
         let words = command.items().iter().map(|it| expand(it, environment));
@@ -68,6 +75,16 @@ fn action(probe: &Node, pod: &Pod, environment: &Environment, inputs: &Inputs) -
         .find_map(|it| probe.get(it));
     let request =
         request.ok_or_else(|| probe.expected("`exec`, `httpGet`, `tcpSocket` or `grpc`"))?;
+    if let Some(host) = request.get("host").filter(|host| host.as_str() != Some("")) {
+        let address = host.str()?.parse::<IpAddr>();
+        if host.str()? == "localhost"
+            || address.is_ok_and(|it| it.is_loopback() || it.is_unspecified())
+        {
+            return Err(host
+                .unsupported("the kubelet would probe its own node, not the pod; remove `host`"));
+        }
+        inputs.ignore(host, "the host of a probe");
+    }
     let port = request.require("port")?;
     let number = pod
         .port(port)

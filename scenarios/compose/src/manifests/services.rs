@@ -12,6 +12,9 @@ use std::net::Ipv4Addr;
 /// The address before that of the first Service. It is in kubeadm's default range.
 const BASE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
 
+/// The address of the API server's Service. Nothing responds there.
+const API_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 1);
+
 /// The predecessor of `publishNotReadyAddresses`, which Kubernetes 1.24 removed.
 const OLD_ANNOTATION: &str = "service.alpha.kubernetes.io/tolerate-unready-endpoints";
 
@@ -175,42 +178,61 @@ impl<'a> Services<'a> {
         ports
     }
 
-    /// Returns the variables that the kubelet sets for the Services of a namespace (`envvars.go`).
-    pub fn links(&self, namespace: &str) -> Vec<(String, String)> {
-        let mut links = Vec::new();
-        let constant = |name: &str| name.to_uppercase().replace('-', "_");
-        for service in self.0.iter().filter(|it| it.object.namespace == namespace) {
-            let Some(address) = service.address else {
-                continue;
-            };
-            let mut add = |suffix: &str, value| {
-                links.push((
-                    format!("{}_{suffix}", constant(&service.object.name)),
-                    value,
-                ))
-            };
-            add("SERVICE_HOST", address.to_string());
-            for (index, entry) in service.tcp_ports().enumerate() {
-                let port = entry.text("port").unwrap_or_default();
-                let url = format!("tcp://{address}:{port}");
-                if index == 0 {
-                    add("SERVICE_PORT", port.into());
-                    add("PORT", url.clone());
-                }
-                if let Some(name) = entry.text("name") {
-                    add(&format!("SERVICE_PORT_{}", constant(name)), port.into());
-                }
-                let parts = [
-                    ("", url),
-                    ("_PROTO", "tcp".into()),
-                    ("_PORT", port.into()),
-                    ("_ADDR", address.to_string()),
-                ];
-                for (suffix, value) in parts {
-                    add(&format!("PORT_{port}_TCP{suffix}"), value);
-                }
-            }
+    /// Returns the variables that the kubelet sets for the API server, and for the Services of a
+    /// namespace.
+    pub fn links(&self, namespace: Option<&str>) -> Vec<(String, String)> {
+        let mut links = links_of(
+            "kubernetes",
+            API_ADDRESS,
+            [(Some("https"), "443")].into_iter(),
+        );
+        for service in self
+            .0
+            .iter()
+            .filter(|it| Some(&*it.object.namespace) == namespace)
+        {
+            let ports = service.tcp_ports();
+            let ports =
+                ports.map(|entry| (entry.text("name"), entry.text("port").unwrap_or_default()));
+            let own = service
+                .address
+                .map(|address| links_of(&service.object.name, address, ports));
+            links.extend(own.unwrap_or_default());
         }
         links
     }
+}
+
+/// Returns the variables for one Service (`envvars.go`). `ports` has each name and number.
+fn links_of<'a>(
+    service: &str,
+    address: Ipv4Addr,
+    ports: impl Iterator<Item = (Option<&'a str>, &'a str)>,
+) -> Vec<(String, String)> {
+    let (mut links, constant) = (Vec::new(), |name: &str| {
+        name.to_uppercase().replace('-', "_")
+    });
+    let mut add =
+        |suffix: &str, value| links.push((format!("{}_{suffix}", constant(service)), value));
+    add("SERVICE_HOST", address.to_string());
+    for (index, (name, port)) in ports.enumerate() {
+        let url = format!("tcp://{address}:{port}");
+        if index == 0 {
+            add("SERVICE_PORT", port.into());
+            add("PORT", url.clone());
+        }
+        if let Some(name) = name {
+            add(&format!("SERVICE_PORT_{}", constant(name)), port.into());
+        }
+        let parts = [
+            ("", url),
+            ("_PROTO", "tcp".into()),
+            ("_PORT", port.into()),
+            ("_ADDR", address.to_string()),
+        ];
+        for (suffix, value) in parts {
+            add(&format!("PORT_{port}_TCP{suffix}"), value);
+        }
+    }
+    links
 }

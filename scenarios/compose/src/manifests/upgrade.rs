@@ -134,7 +134,10 @@ fn check_strategy(owner: &Object, inputs: &Inputs) {
     for (path, default) in [
         ("spec.updateStrategy.type", "RollingUpdate"),
         ("spec.updateStrategy.rollingUpdate.partition", "0"),
+        ("spec.updateStrategy.rollingUpdate.maxUnavailable", "1"),
         ("spec.strategy.type", "RollingUpdate"),
+        ("spec.strategy.rollingUpdate.maxUnavailable", "1"),
+        ("spec.strategy.rollingUpdate.maxSurge", "0"),
     ] {
         if let Some(value) = (owner.node.find(path)).filter(|it| it.as_str() != Some(default)) {
             inputs.ignore(value, path.trim_start_matches("spec."));

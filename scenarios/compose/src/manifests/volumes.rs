@@ -76,6 +76,52 @@ impl Translator<'_> {
         Ok(())
     }
 
+    /// Warns if a container that is not root writes to a claim that nothing gives to its user. Such
+    /// a claim belongs to root on block storage, but not with every provisioner.
+    pub fn check_claim_owners(&self, pod: &Pod) {
+        let is_root = |container: &Node| {
+            let user = container.text("securityContext.runAsUser");
+            let user = user
+                .or(pod.spec.text("securityContext.runAsUser"))
+                .map(String::from);
+            let user = user.or_else(|| self.inputs.context.image_user(container.text("image")?));
+            ["", "0", "root"].contains(
+                &user
+                    .unwrap_or_default()
+                    .split(':')
+                    .next()
+                    .unwrap_or_default(),
+            )
+        };
+        let templates = pod.owner.node.items_of("spec.volumeClaimTemplates").iter();
+        let volumes = pod.spec.items_of("volumes").iter();
+        let claims = volumes.filter(|volume| volume.get("persistentVolumeClaim").is_some());
+        let names = templates.filter_map(|template| template.text("metadata.name"));
+        for name in names.chain(claims.filter_map(|volume| volume.text("name"))) {
+            let writes = |container: &&Node| {
+                let mut mounts = container.items_of("volumeMounts").iter();
+                mounts.any(|mount| {
+                    mount.text("name") == Some(name) && mount.text("readOnly") != Some("true")
+                })
+            };
+            let mut writers = pod
+                .init_containers()
+                .chain(pod.containers())
+                .filter(writes)
+                .peekable();
+            if let Some(&first) = writers.peek()
+                && pod.spec.find("securityContext.fsGroup").is_none()
+                && !writers.any(is_root)
+            {
+                self.inputs.warn(first, format!(
+                    "a user other than root writes to the claim {name} of {}, which belongs to root on \
+                     block storage\nhint: set `fsGroup` in the pod's `securityContext`",
+                    pod.owner.name
+                ));
+            }
+        }
+    }
+
     /// Returns the scenario's name for the subdirectory `part` of a writable volume.
     fn storage(
         &self,

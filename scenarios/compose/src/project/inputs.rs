@@ -3,6 +3,7 @@
 use super::sources::Sources;
 use crate::node::{Node, Value};
 use crate::reference::Piece;
+use crate::zookeeper::observed::RunningServers;
 use crate::{Context, ImageFacts, Result};
 use indexmap::{IndexMap, IndexSet};
 use std::cell::{Cell, RefCell};
@@ -19,6 +20,7 @@ const NAMED_MAX: usize = 30;
 pub struct Inputs<'a> {
     pub context: &'a dyn Context,
     pub sources: Sources,
+    pub servers: RunningServers,
     used_bytes: Cell<usize>,
     images: RefCell<IndexMap<String, Option<ImageFacts>>>,
     warnings: RefCell<IndexSet<String>>,
@@ -33,6 +35,7 @@ impl<'a> Inputs<'a> {
         Inputs {
             context,
             sources: Sources::new(key_suffix),
+            servers: RunningServers::new(),
             used_bytes,
             images,
             warnings,

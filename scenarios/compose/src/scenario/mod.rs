@@ -16,7 +16,7 @@ pub use values::escape_braces;
 use crate::node::Node;
 use crate::project::{Project, Service};
 use crate::zookeeper::{self, Server};
-use crate::{Result, Translation};
+use crate::{Result, Translation, all_or_errors};
 use hosts::Hosts;
 use mounts::Mounts;
 use order::Order;
@@ -61,13 +61,15 @@ pub fn build(project: &Project) -> Result<Node> {
     if !is_built_in && !servers.is_empty() {
         scenario.set("server", builder.server(&servers)?);
     }
-    let mut programs = Vec::new();
-    for service in &project.services {
-        let host = builder.shared_host(service)?;
-        if let Some(name) = builder.hosts.program(&service.name) {
-            programs.push(builder.program(name, host, service)?);
-        }
-    }
+    let programs = project.services.iter().map(|service| {
+        let (host, name) = (
+            builder.shared_host(service)?,
+            builder.hosts.program(&service.name),
+        );
+        name.map(|name| builder.program(name, host, service))
+            .transpose()
+    });
+    let mut programs = Vec::from_iter(all_or_errors(programs)?.into_iter().flatten());
     programs.extend_from_slice(extension.remove("program").unwrap_or_default().items());
     match programs.is_empty() {
         true => scenario.set("workload", root.new_list([default_workload(root)])),
@@ -191,7 +193,10 @@ impl<'a> Builder<'a> {
             let is_job = self.order.is_job(service);
             match is_job {
                 true => program.set("kind", keys.new_text("job")),
-                false => supervision::health_check(service, inputs, &mut program)?,
+                false => {
+                    let condition = self.order.healthy.get(&*service.name).copied();
+                    supervision::health_check(service, condition, inputs, &mut program)?
+                }
             }
             supervision::ports(service, &mut program);
             supervision::restart(service, is_job, inputs, &mut program)?;

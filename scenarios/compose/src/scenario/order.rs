@@ -2,6 +2,7 @@
 
 use super::hosts::Hosts;
 use crate::Result;
+use crate::node::Node;
 use crate::project::{Project, Service};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +12,8 @@ pub struct Order<'a> {
     pub after: BTreeMap<&'a str, BTreeSet<&'a str>>,
     /// The services whose completion another service waits for.
     jobs: BTreeSet<&'a str>,
+    /// The services whose health another service waits for, each with such a condition.
+    pub healthy: BTreeMap<&'a str, &'a Node>,
     visited: BTreeSet<&'a str>,
 }
 
@@ -48,7 +51,12 @@ impl<'a> Order<'a> {
             };
             let waits = match entry.text("condition") {
                 None | Some("service_started") => false,
-                Some("service_healthy") => true,
+                Some("service_healthy") => {
+                    if entry.flag("required")? != Some(false) {
+                        self.healthy.insert(name, entry);
+                    }
+                    true
+                }
                 Some("service_completed_successfully") => {
                     self.jobs.insert(name);
                     true

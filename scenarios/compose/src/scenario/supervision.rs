@@ -15,12 +15,28 @@ const START_TIMEOUT_US: u64 = 120_000_000;
 /// Docker's first restart delay, which is also the shortest that a scenario allows.
 const RESTART_US_MIN: u64 = 100_000;
 
-/// Sets `ready` from the service's health check, whose defaults come from the image's.
-pub fn health_check(service: &Service, inputs: &Inputs, program: &mut Node) -> Result<()> {
+/// Sets `ready` from the service's health check, whose defaults come from the image's. `condition`
+/// is the entry with which another service waits for that health, if there is one.
+pub fn health_check(
+    service: &Service,
+    condition: Option<&Node>,
+    inputs: &Inputs,
+    program: &mut Node,
+) -> Result<()> {
+    let without_check = || match condition.filter(|_| inputs.image(&service.image).is_some()) {
+        Some(condition) if service.extension().get("ready").is_none() => {
+            Err(condition.error(format!(
+                "`{}` has no health check, so `service_healthy` cannot be met\n\
+             hint: give it a `healthcheck`, or wait for `service_started`",
+                service.name
+            )))
+        }
+        _ => Ok(()),
+    };
     let absent = service.keys.new_map([]);
     let check = service.keys.get("healthcheck").unwrap_or(&absent);
     if check.flag("disable")? == Some(true) {
-        return Ok(());
+        return without_check();
     }
     let image = inputs
         .image(&service.image)
@@ -39,7 +55,7 @@ pub fn health_check(service: &Service, inputs: &Inputs, program: &mut Node) -> R
         },
     };
     if command.is_empty() {
-        return Ok(());
+        return without_check();
     }
     // In Docker, zero selects the inherited value.
     let time_us = |key, inherited: Option<u64>| -> Result<_> {
@@ -57,6 +73,7 @@ pub fn health_check(service: &Service, inputs: &Inputs, program: &mut Node) -> R
         .chain(image.retries)
         .find(|it| *it > 0)
         .unwrap_or(3);
+    let start_us = time_us("start_period", image.start_period_us)?.unwrap_or(0);
     let mut ready = check.new_map([
         ("run", literals(&command, check)?),
         ("every", timeout(every_us, check)),
@@ -68,10 +85,12 @@ pub fn health_check(service: &Service, inputs: &Inputs, program: &mut Node) -> R
     if extension.find("ready.run").is_none() && !extension.entries().any(is_other_kind) {
         ready.set("retries", check.new_plain(retries));
         ready.set("interval", timeout(interval_us, check));
+        if condition.is_some() {
+            ready.set("start_period", timeout(start_us, check));
+        }
     }
     program.set("ready", ready);
     program.set("kind", check.new_text("service"));
-    let start_us = time_us("start_period", image.start_period_us)?.unwrap_or(0);
     let start_us = start_us.saturating_add(interval_us.saturating_mul(retries.into()));
     if start_us > START_TIMEOUT_US {
         program.set("start_timeout", timeout(start_us, check));

@@ -9,6 +9,9 @@ use crate::node::Node;
 use crate::project::{Project, Service};
 use std::path::Path;
 
+/// The settings of a server whose configuration omits them.
+pub const DEFAULTS: &str = "tickTime=3000 initLimit=10 syncLimit=5";
+
 pub fn read(service: &Service, flavor: Flavor, project: &Project) -> Result<Node> {
     let mut settings = service.keys.new_map([]);
     let (prefixes, defaults): (&[&str], _) = match flavor {
@@ -21,11 +24,7 @@ pub fn read(service: &Service, flavor: Flavor, project: &Project) -> Result<Node
         Flavor::Other => (&["ZOO_", "ZOOKEEPER_", "ZK_"], "tickTime=2000"),
     };
     let file = mounted_file(service, project)?;
-    assign(
-        &mut settings,
-        "tickTime=3000 initLimit=10 syncLimit=5".split(' '),
-        &service.keys,
-    );
+    assign(&mut settings, DEFAULTS.split(' '), &service.keys);
     match &file {
         Some(file) => assign(&mut settings, file.str()?.lines(), file),
         None => assign(&mut settings, defaults.split(' '), &service.keys),
@@ -88,7 +87,7 @@ pub fn key(name: &str) -> String {
 }
 
 /// Applies lines of the form `key=value`. A comment yields a key that starts with `#`.
-fn assign<'a>(settings: &mut Node, lines: impl Iterator<Item = &'a str>, at: &Node) {
+pub fn assign<'a>(settings: &mut Node, lines: impl Iterator<Item = &'a str>, at: &Node) {
     for (name, value) in lines.filter_map(|line| line.trim().split_once(['=', ':', ' ', '\t'])) {
         let value = at.new_text(value.trim().trim_start_matches(['=', ':']).trim());
         settings.set(

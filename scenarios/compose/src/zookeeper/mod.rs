@@ -1,15 +1,20 @@
 //! Finds the ZooKeeper ensemble among the services.
 
 mod configuration;
+pub mod observed;
 pub mod recognize;
 pub mod settings;
 
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Project, Service};
+use observed::RunningServer;
 
 pub const CLIENT_PORT: u32 = 2181;
 pub const QUORUM_PORT: u32 = 2888;
+
+/// The key with which the services that describe the replicas of one Kubernetes controller name it.
+pub const CONTROLLER: &str = "x-controller";
 
 pub struct Server<'a> {
     pub service: &'a Service,
@@ -17,25 +22,29 @@ pub struct Server<'a> {
     pub quorum_port: u32,
     id: u32,
     is_observer: bool,
+    /// Whether the settings are those of a running process.
+    is_observed: bool,
     /// The host of each member that the server's configuration lists.
     peers: Vec<String>,
     settings: Node,
 }
 
 impl<'a> Server<'a> {
-    fn new(service: &'a Service, settings: Node) -> Result<Self> {
+    fn new(service: &'a Service, settings: Node, is_observed: bool) -> Result<Self> {
         let members = Vec::from_iter(numbered(&settings, "server"));
         let host = |member: &str| member.split(':').next().unwrap_or_default().to_string();
         let is_own = |host: String| host == "0.0.0.0" || service.names.contains(&host);
         let id = match settings.get("myid") {
             Some(id) => id.number()?,
-            None => members
-                .iter()
-                .find(|it| is_own(host(it.1)))
-                .map_or(1, |it| it.0),
+            // A replica that an upgrade adds is not among the running members.
+            None => (members.iter().find(|it| is_own(host(it.1))))
+                .map_or(if is_observed { u32::MAX } else { 1 }, |it| it.0),
         };
         // The syntax is HOST:QUORUM_PORT:ELECTION_PORT[:ROLE][;[ADDRESS:]CLIENT_PORT].
-        let own = members.iter().find(|it| it.0 == id).map_or("", |it| it.1);
+        let own = members.iter().find(|it| it.0 == id);
+        let own = own
+            .or(members.first().filter(|_| is_observed))
+            .map_or("", |it| it.1);
         let (quorum, client) = own.split_once(';').unwrap_or((own, ""));
         let port = |text: Option<&str>| text?.parse().ok();
         let client_port = settings
@@ -52,6 +61,7 @@ impl<'a> Server<'a> {
             )
             .unwrap_or(QUORUM_PORT),
             id,
+            is_observed,
             is_observer: quorum.ends_with(":observer")
                 || settings.text("peertype") == Some("observer"),
             peers: members.iter().map(|it| host(it.1)).collect(),
@@ -86,14 +96,38 @@ fn numbered<'a>(settings: &'a Node, prefix: &'a str) -> impl Iterator<Item = (u3
         .filter_map(move |(key, value)| key.strip_prefix(prefix)?.parse().ok().zip(value.as_str()))
 }
 
+fn are_replicas(one: &Service, other: &Service) -> bool {
+    let controller = one.keys.text(CONTROLLER);
+    controller.is_some() && controller == other.keys.text(CONTROLLER)
+}
+
+/// Returns the settings of the running process of `service`, or else those of another replica's.
+fn observed_settings(service: &Service, declared: &Node, project: &Project) -> Option<Node> {
+    let running = |service| RunningServer::of_service(&project.inputs.servers, service);
+    if let Some(own) = running(service) {
+        return Some(own.settings(declared));
+    }
+    let mut replicas = project
+        .services
+        .iter()
+        .filter(|other| are_replicas(service, other));
+    let mut settings = replicas.find_map(running)?.settings(declared);
+    settings.remove("myid");
+    Some(settings)
+}
+
 /// Returns the servers of the first ensemble, ordered by ID with the voters first.
 pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
     let (inputs, mut others) = (&project.inputs, Vec::new());
     for service in &project.services {
         if let Some(flavor) = recognize::recognize(service, inputs)? {
+            let declared = configuration::read(service, flavor, project)?;
+            let observed = observed_settings(service, &declared, project);
+            let is_observed = observed.is_some();
             others.push(Server::new(
                 service,
-                configuration::read(service, flavor, project)?,
+                observed.unwrap_or(declared),
+                is_observed,
             )?);
         }
     }
@@ -119,8 +153,11 @@ pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
     // A user can mark servers whose member list is not visible in the Compose file.
     let is_marked =
         |it: &Server| it.peers.is_empty() && it.service.keys.find("x-zabsim.zookeeper").is_some();
-    let is_member =
-        |it: &mut Server| first.lists(it) || it.lists(&first) || is_marked(&first) && is_marked(it);
+    let is_member = |it: &mut Server| {
+        let is_unknown =
+            is_marked(&first) && is_marked(it) && !(first.is_observed && it.is_observed);
+        first.lists(it) || it.lists(&first) || are_replicas(first.service, it.service) || is_unknown
+    };
     let mut servers = Vec::from_iter(others.extract_if(.., is_member));
     let (Service { name, keys, .. }, listed, found) =
         (first.service, first.peers.len(), servers.len() + 1);

@@ -54,9 +54,13 @@ pub(super) fn apply(scenario: &mut Scenario, trial: &Trial, note: &mut dyn FnMut
             }
         } else if has_service && trial.succeeds(program) && may_be_setup(program, scenario) {
             program.host.ready = Some(Readiness::Exit);
+            let place = match program.host.layers.has_pod() {
+                true => "`kind = \"job\"` in a scenario that extends the manifests",
+                false => "`kind: job` under `x-zabsim`",
+            };
             note(&format!(
                 "faults wait for {}, because it finishes like a one-time setup\n\
-                 hint: if it is a test, give it `kind: job` under `x-zabsim`",
+                 hint: if it is a test, give it {place}",
                 program.name
             ));
         }

@@ -1,23 +1,26 @@
 //! Completes a scenario that was translated from a deployment's own files, which say neither when a
 //! service is up nor how to use it.
 //!
-//! One fault-free *trial* run shows which ports listen, which containers finish, and which
-//! workloads can start. The result is an ordinary scenario with explicit keys, so a saved run or a
-//! campaign's worker needs no trial.
+//! A fault-free *trial* run shows which processes listen and how they are configured, which
+//! containers finish, and which workloads can start. It is repeated if it contradicts what the files
+//! suggested. The result is an ordinary scenario with explicit keys, so a saved run or a campaign's
+//! worker needs no trial.
 
+mod candidate;
 mod defaults;
+mod losses;
 mod recognize;
 mod system;
 mod trial;
+mod warnings;
 mod workloads;
 
 use super::Output;
+use candidate::Candidate;
 use std::ffi::OsStr;
 use trial::Trial;
-use workloads::Candidate;
-use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::format::{RunningServers, Scenario};
 use zabsim_format::internal::library;
-use zabsim_simulator::internal::ProgramSpec;
 
 /// A completed scenario.
 pub(super) struct Survey {
@@ -30,31 +33,34 @@ pub(super) struct Survey {
 
 /// Loads a library scenario or a file, and completes it if it is a deployment.
 pub(super) fn load(name: &OsStr, output: &mut Output<'_>) -> Result<Scenario, String> {
-    let scenario = library::find_named(name).map_err(|error| error.to_string())?;
-    Ok(survey(scenario, &mut |it| output.note(it))?.scenario)
+    Ok(survey(name, &mut |it| output.note(it))?.scenario)
 }
 
-/// Completes `scenario` if it is a deployment. Passes progress to `note`, and adds warnings to the
-/// scenario.
-pub(super) fn survey(mut scenario: Scenario, note: &mut dyn FnMut(&str)) -> Result<Survey, String> {
+/// Loads a library scenario or a file, and completes it if it is a deployment. Passes progress to
+/// `note`, and adds warnings to the scenario.
+pub(super) fn survey(name: &OsStr, note: &mut dyn FnMut(&str)) -> Result<Survey, String> {
+    let (file, source) = library::text(name).map_err(|error| error.to_string())?;
+    let parse = |servers: &RunningServers| {
+        Scenario::parse_observed(&file, &source, servers).map_err(|error| error.to_string())
+    };
+    let mut scenario = parse(&RunningServers::new())?;
     let (mut text, mut idle_workloads) = (String::new(), String::new());
-    if scenario.is_translated.0 && !scenario.programs.is_empty() {
-        scenario.check_resolved(|it| ProgramSpec::check_all(&it.programs))?;
-        let mut warnings = std::mem::take(&mut scenario.warnings);
-        let has_property = workloads::declares_property(&scenario);
-        let mut candidates = match has_property {
-            true => Vec::new(),
-            false => Candidate::find(&scenario)?,
-        };
-        if !candidates.is_empty() || defaults::has_open_settings(&scenario) {
+    let has_servers = scenario.plan.ensemble.real_servers.is_some();
+    if scenario.is_translated.0 && (has_servers || !scenario.programs.is_empty()) {
+        warnings::check_runnable(&scenario)?;
+        let needs_workloads =
+            !scenario.programs.is_empty() && !workloads::declares_property(&scenario);
+        let (mut candidates, mut warnings) = (Vec::new(), Vec::new());
+        if needs_workloads || has_servers || defaults::has_open_settings(&scenario) {
             note("running once without faults, to see how the services start");
-            if let Some(trial) = Trial::run(&scenario, &mut candidates)? {
+            let trial = observe(&mut scenario, parse, needs_workloads, &mut candidates)?;
+            warnings = warnings::of_trial(&scenario, &trial);
+            if trial.is_complete {
                 defaults::apply(&mut scenario, &trial, note);
-                let output_of = |name: &str| trial.lines(name);
-                text = workloads::select(&scenario, &mut candidates, output_of, &mut warnings.0);
+                text = workloads::select(&scenario, &mut candidates, &trial, &mut warnings);
             }
         }
-        if !has_property {
+        if needs_workloads {
             text += &workloads::keep_zookeepers(&mut scenario);
         }
         for candidate in &candidates {
@@ -64,8 +70,9 @@ pub(super) fn survey(mut scenario: Scenario, note: &mut dyn FnMut(&str)) -> Resu
                 idle_workloads += &candidate.text(&scenario);
             }
         }
+        warnings.splice(..0, std::mem::take(&mut scenario.warnings.0));
         scenario = workloads::append(&scenario, &text)?;
-        scenario.warnings = warnings;
+        scenario.warnings.0 = warnings;
     }
     Ok(Survey {
         scenario,
@@ -74,10 +81,60 @@ pub(super) fn survey(mut scenario: Scenario, note: &mut dyn FnMut(&str)) -> Resu
     })
 }
 
+/// Runs trials until the scenario and the candidates agree with the last one, and returns that.
+/// `parse` translates the scenario again.
+fn observe(
+    scenario: &mut Scenario,
+    parse: impl Fn(&RunningServers) -> Result<Scenario, String>,
+    needs_workloads: bool,
+    candidates: &mut Vec<Candidate>,
+) -> Result<Trial, String> {
+    let find = |scenario: &Scenario, trial: Option<&Trial>| match needs_workloads {
+        true => Candidate::find(scenario, trial),
+        false => Ok(Vec::new()),
+    };
+    *candidates = find(scenario, None)?;
+    let mut trial = Trial::run(scenario, candidates)?;
+    let observed = parse(&trial.zookeeper_servers(scenario))?;
+    let reaches_servers = |scenario: &Scenario| {
+        let (plan, servers) = (&scenario.plan, scenario.plan.ensemble.real_servers.as_ref());
+        let quorum = servers.map(|servers| (servers.quorum_ports.clone(), servers.speaks_zab));
+        (
+            plan.ensemble.servers(),
+            plan.deployment.client_ports.clone(),
+            quorum,
+        )
+    };
+    let is_outdated = reaches_servers(&observed) != reaches_servers(scenario);
+    *scenario = observed;
+    if is_outdated && !scenario.programs.is_empty() {
+        *candidates = find(scenario, None)?;
+        trial = Trial::run(scenario, candidates)?;
+    }
+    if trial.is_complete && replace(candidates, find(scenario, Some(&trial))?) {
+        trial = Trial::run(scenario, candidates)?;
+    }
+    if trial.is_complete && replace(candidates, Candidate::by_cluster(candidates, &trial)) {
+        trial = Trial::run(scenario, candidates)?;
+    }
+    Ok(trial)
+}
+
+/// Replaces `candidates` if the `observed` ones have other servers, and returns whether they do.
+fn replace(candidates: &mut Vec<Candidate>, observed: Vec<Candidate>) -> bool {
+    let servers =
+        |all: &[Candidate]| Vec::from_iter(all.iter().map(|it| (it.writer(), it.servers.clone())));
+    let differs = servers(candidates) != servers(&observed);
+    if differs {
+        *candidates = observed;
+    }
+    differs
+}
+
 /// Returns the workloads of the recognized services without a trial, for a deployment that cannot
 /// run here.
 pub(super) fn untried_workloads(scenario: &Scenario) -> Result<String, String> {
-    let candidates = Candidate::find(scenario)?.into_iter();
+    let candidates = Candidate::find(scenario, None)?.into_iter();
     let recognized = candidates.filter(|it| !it.is_http());
     let text = String::from_iter(recognized.map(|it| it.text(scenario)));
     Ok(text + &workloads::keep_zookeepers(&mut scenario.clone()))

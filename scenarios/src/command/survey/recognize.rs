@@ -1,7 +1,10 @@
-//! Decides whether a program is a server of a system, and reads its settings.
+//! Decides whether a program is a server of a system, and reads its settings. The processes of a trial
+//! decide. Before that, or without the images, names and commands are all that is known.
 
 use super::system::System;
+use super::trial::Trial;
 use regex::Regex;
+use zabsim_simulator::internal::spec::limits::listener::Listener;
 use zabsim_simulator::internal::spec::{FileSource, ProgramKind};
 use zabsim_simulator::internal::{ProgramSpec, image_configuration};
 
@@ -76,7 +79,35 @@ pub(super) fn may_be_service(program: &ProgramSpec) -> bool {
 }
 
 impl System {
-    /// Whether `program`, whose variables are resolved, runs a server of this system.
+    /// Returns the client port of the server that `host` has run in the `trial`, if it ran one. If the
+    /// server has several ports, the `declared` one or the default is preferred.
+    pub(super) fn observed_port(
+        &self,
+        program: &ProgramSpec,
+        host: &str,
+        trial: &Trial,
+        declared: u16,
+    ) -> Option<u16> {
+        let runs = |listener: &Listener, pattern: &Option<String>| {
+            let command = listener.arguments.join(" ");
+            let settings = format!("{}\n{command}", listener.environment.join("\n"));
+            matches(pattern, &command) && !matches(&self.unless, &settings)
+        };
+        let own = trial
+            .listeners
+            .iter()
+            .filter(|listener| listener.host == host);
+        let is_server = may_be_service(program)
+            && trial.keeps_running(program)
+            && own.clone().any(|listener| runs(listener, &self.process));
+        let pattern = self.port_process.clone().or(self.process.clone());
+        let ports = own
+            .filter(|listener| is_server && runs(listener, &pattern))
+            .map(|listener| listener.port);
+        ports.min_by_key(|port| (*port != declared, *port != self.port, *port))
+    }
+
+    /// Whether `program`, whose variables are resolved, seems to run a server of this system.
     pub(super) fn is_server(&self, program: &ProgramSpec) -> bool {
         let Some(image) = &program.host.layers.common.image else {
             return false;

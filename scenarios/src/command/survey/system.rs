@@ -44,33 +44,16 @@ pub(super) struct System {
     /// The further variables of the programs, each with the pattern that captures its value from
     /// the first server's settings.
     pub(super) variables: BTreeMap<String, String>,
-    /// A shell script that runs once in the trial. For each loss that the system documents for its
-    /// configuration, it prints `loss KIND REASON`, where `KIND` is a [`Loss`].
-    pub(super) losses: Option<String>,
+    /// The pattern for the command line of a running server's process that listens.
+    pub(super) process: Option<String>,
+    /// The same for the process with the client port, if that is another one.
+    pub(super) port_process: Option<String>,
+    /// A shell script that runs once in the trial. It prints `member SERVER CLUSTER` for each server
+    /// that responds, where any word identifies the cluster, and the [losses](super::losses) that the
+    /// system documents for its configuration.
+    pub(super) survey: Option<String>,
     #[serde(skip)]
     pub(super) fragment: &'static str,
-}
-
-/// The kind of fault after which a system documents a loss.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Loss {
-    Power,
-    Restart,
-    AnyFault,
-}
-
-impl Loss {
-    /// Parses a line of [`System::losses`]. Returns the kind and the reason.
-    pub(super) fn parse(line: &str) -> Option<(Loss, &str)> {
-        let (kind, reason) = line.strip_prefix("loss ")?.split_once(' ')?;
-        let kind = match kind {
-            "power-loss" => Loss::Power,
-            "restart" => Loss::Restart,
-            "any-fault" => Loss::AnyFault,
-            _ => return None,
-        };
-        Some((kind, reason))
-    }
 }
 
 impl System {

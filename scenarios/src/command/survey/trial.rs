@@ -1,11 +1,14 @@
 //! Runs a deployment once without faults, together with its candidate workloads.
 
-use super::workloads::{Candidate, append};
+use super::candidate::Candidate;
+use super::workloads::append;
 use std::collections::BTreeMap;
-use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::format::{RunningServer, RunningServers, Scenario};
 use zabsim_runner::internal::run::{RunSettings, run_as};
 use zabsim_simulator::internal::recovery::Basis;
+use zabsim_simulator::internal::spec::ProcessSettings;
 use zabsim_simulator::internal::spec::ProgramKind;
+use zabsim_simulator::internal::spec::limits::listener::Listener;
 use zabsim_simulator::internal::{HostEvent, ProgramEnd, ProgramEvent, ProgramSpec};
 use zabsim_types::internal::run::Verdict;
 
@@ -15,6 +18,9 @@ const SEED: u64 = 1;
 /// The shortest duration of a trial with workloads, in microseconds. The recovery period follows
 /// it.
 const WORKLOAD_START_US: u64 = 60_000_000;
+
+/// The longest duration of a trial that has only ZooKeeper servers, in microseconds.
+const SERVER_START_US: u64 = 30_000_000;
 
 /// The observations of one copy of a program.
 #[derive(Default)]
@@ -27,20 +33,21 @@ struct Observed {
     end: Option<ProgramEnd>,
 }
 
-/// The observations of a complete trial run.
+/// The observations of a trial run.
 pub(super) struct Trial {
+    /// Whether the run reached its recovery period. Otherwise the deployment fails to start, which its
+    /// real runs will report.
+    pub(super) is_complete: bool,
+    /// The processes in images that have listened.
+    pub(super) listeners: Vec<Listener>,
     copies: BTreeMap<String, Observed>,
 }
 
 impl Trial {
-    /// Runs the trial. Returns `None` if the deployment fails to start, which its real runs will
-    /// report. Marks the candidates whose commands cannot start.
-    pub(super) fn run(
-        scenario: &Scenario,
-        candidates: &mut [Candidate],
-    ) -> Result<Option<Trial>, String> {
+    /// Runs the trial. Marks the candidates whose commands cannot start.
+    pub(super) fn run(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Trial, String> {
         loop {
-            let (trial, is_complete) = Trial::execute(&without_faults(scenario, candidates)?)?;
+            let trial = Trial::execute(&without_faults(scenario, candidates)?)?;
             // A command that cannot start ends the run if the faults wait for a health check.
             let mut is_to_blame = false;
             for candidate in candidates.iter_mut().filter(|it| it.problem.is_none()) {
@@ -50,18 +57,18 @@ impl Trial {
                     is_to_blame = true;
                 }
             }
-            if is_complete || !is_to_blame {
-                return Ok(is_complete.then_some(trial));
+            if trial.is_complete || !is_to_blame {
+                return Ok(trial);
             }
         }
     }
 
-    /// Returns the observations, and whether the run reached its recovery period.
-    fn execute(scenario: &Scenario) -> Result<(Trial, bool), String> {
-        let settings = RunSettings {
+    fn execute(scenario: &Scenario) -> Result<Trial, String> {
+        let mut settings = RunSettings {
             basis: Basis::Nothing,
             ..RunSettings::default()
         };
+        settings.context.capture.keeps_listeners = true;
         let finished = run_as(scenario, &scenario.plan.name, SEED, settings);
         if let Some(problem) = finished.report.machine_problem() {
             return Err(problem.into());
@@ -79,7 +86,22 @@ impl Trial {
         let is_complete = finished
             .inputs
             .is_some_and(|inputs| inputs.healed_at().is_some());
-        Ok((Trial { copies }, is_complete))
+        Ok(Trial {
+            is_complete,
+            listeners: finished.captured.listeners,
+            copies,
+        })
+    }
+
+    /// Returns the ZooKeeper servers among the listeners, each as it first ran.
+    pub(super) fn zookeeper_servers(&self, scenario: &Scenario) -> RunningServers {
+        let hosts = hosts(scenario);
+        let servers = self.listeners.iter().rev().filter_map(|listener| {
+            let (name, settings) = hosts.iter().find(|(name, _)| *name == listener.host)?;
+            let server = RunningServer::of(listener.java_options(), &listener.files)?;
+            Some((settings.hostname.as_ref().unwrap_or(name).clone(), server))
+        });
+        servers.collect()
     }
 
     fn all(&self, program: &ProgramSpec, test: impl Fn(&Observed) -> bool) -> bool {
@@ -113,8 +135,25 @@ impl Trial {
     }
 }
 
+/// Returns the name and the first settings of each host. A built-in server has no settings.
+pub(super) fn hosts(scenario: &Scenario) -> Vec<(String, ProcessSettings)> {
+    let ensemble = &scenario.plan.ensemble;
+    let servers = (1..=ensemble.servers()).map(|id| {
+        let settings = ensemble
+            .real_servers
+            .as_ref()
+            .map(|real| real.versions(id).remove(0));
+        (format!("s{id}"), settings.unwrap_or_default())
+    });
+    let copies = scenario.programs.iter().flat_map(|program| {
+        let names = (1..).zip(program.names());
+        names.map(|(index, name)| (name, program.versions(index).remove(0)))
+    });
+    servers.chain(copies).collect()
+}
+
 /// Returns the scenario of the trial. A candidate's writer delays nothing, and its reader is
-/// replaced by the script that finds its documented losses.
+/// replaced by the script that finds its clusters and documented losses.
 fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Scenario, String> {
     let mut trial = scenario.clone();
     if !std::mem::take(&mut trial.plan.faults).is_empty() {
@@ -122,7 +161,9 @@ fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<S
         trial.retain_ops(|_, _| false);
         trial.retain_holds(|_, _| false);
     }
-    if !candidates.is_empty() {
+    if scenario.programs.is_empty() {
+        trial.plan.safety_us = trial.plan.safety_us.min(SERVER_START_US);
+    } else if !candidates.is_empty() {
         trial.plan.safety_us = trial.plan.safety_us.max(WORKLOAD_START_US);
     }
     (trial.random, trial.fault_selection) = Default::default();

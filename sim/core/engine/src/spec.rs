@@ -75,9 +75,13 @@ pub const FIRST_REAL_VERSION: i64 = 1 << 32;
 /// The digest of an operator, unless the scenario has a superuser. No password has this digest.
 const OPERATOR_DIGEST: &str = "operator:-";
 
-/// The kubelet's first and longest restart delay, in microseconds. Source: Kubernetes' "Pod
+/// The kubelet's shortest and longest backoff, in microseconds. Source: Kubernetes' "Pod
 /// Lifecycle", under "Container restart policy".
 pub const KUBELET_BACKOFF_US: (u64, u64) = (10_000_000, 300_000_000);
+
+/// The time in which the kubelet notices an exit, in microseconds. The first restart has no further
+/// delay.
+pub const KUBELET_FIRST_RESTART_US: u64 = 1_000_000;
 
 /// The default time from SIGTERM to SIGKILL, in microseconds.
 pub const STOP_TIMEOUT_US: u64 = 10_000_000;

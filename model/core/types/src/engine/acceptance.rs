@@ -3,7 +3,7 @@
 use super::symptom::essential;
 use crate::cause::Cause;
 use crate::report::behavior::Behavior;
-use crate::report::circumstances::{ANY_FAULT, Acceptance, CODE, Circumstances, NO_FAULT};
+use crate::report::circumstances::{Acceptance, CODE, Circumstances, NO_FAULT};
 use std::collections::BTreeMap;
 
 /// Returns the first number of the series 1, 2, 5, 10, … milliseconds that exceeds `us`.
@@ -49,7 +49,9 @@ impl Acceptance {
             (self.violation.iter()).all(|(key, value)| found.get(key) == Some(value))
         };
         let is_own = self.property == check;
-        let has_behavior = || match (&self.behavior, self.at_most_us) {
+        // With `explained_by`, the bound applies to the age of an item at that event.
+        let bound = self.at_most_us.filter(|_| self.explained_by.is_empty());
+        let has_behavior = || match (&self.behavior, bound) {
             (None, None) => is_own,
             (text, bound) => behavior().is_some_and(|found| {
                 // One bug stops different work in different runs.
@@ -64,12 +66,9 @@ impl Acceptance {
 
     /// Whether the entry applies to an application's violation with these circumstances.
     pub fn applies_in(&self, circumstances: &Circumstances) -> bool {
-        let explains = |text: &String| match &**text {
-            ANY_FAULT => !circumstances.contains(NO_FAULT),
-            text => circumstances.contains(text),
-        };
+        let needs_fault = !self.explained_by.is_empty();
         !circumstances.is_empty()
-            && (self.explained_by.is_empty() || self.explained_by.iter().any(explains))
+            && !(needs_fault && circumstances.contains(NO_FAULT))
             && self
                 .when
                 .as_ref()

@@ -4,7 +4,7 @@ use super::reader::{Base, FormatError};
 use super::{BYTES_MAX, Scenario};
 use crate::engine::text_file::{has_extension, read_bounded};
 use std::path::{Path, PathBuf};
-use zabsim_compose::internal::translate_with_references;
+use zabsim_compose::internal::{Options, RunningServers, translate_with_references};
 use zabsim_compose::{Context, Error, ImageFacts};
 use zabsim_simulator::internal::image_configuration;
 use zabsim_simulator::internal::spec::Platform;
@@ -20,15 +20,23 @@ pub fn is_deployment(path: &Path) -> bool {
 /// Translates the files of one project to a scenario. `next` has the manifests of an upgrade, if
 /// any. `position` is the number of files that the scenario extends before the project.
 pub(super) fn translate(
-    files: &[PathBuf],
-    next: &[PathBuf],
+    [files, next]: [&[PathBuf]; 2],
+    namespace: Option<&str>,
+    servers: &RunningServers,
     position: usize,
 ) -> Result<Base, FormatError> {
     let key_suffix = match position {
         0 => String::new(),
         _ => format!("@{}", position + 1),
     };
-    let translated = translate_with_references([files, next], &Machine, &key_suffix, is_credential);
+    let options = Options {
+        next,
+        namespace,
+        servers,
+        key_suffix: &key_suffix,
+        is_credential,
+    };
+    let translated = translate_with_references(files, &Machine, options);
     let translated = translated.map_err(
         |Error {
              file,
@@ -77,6 +85,10 @@ impl Context for Machine {
 
     fn variable(&self, name: &str) -> Option<String> {
         std::env::var_os(name)?.into_string().ok()
+    }
+
+    fn image_user(&self, reference: &str) -> Option<String> {
+        Some(image_configuration(reference)?.user)
     }
 
     fn image(&self, reference: &str) -> Option<ImageFacts> {

@@ -3,12 +3,13 @@
 //! Tables merge key by key, programs merge by name, and `[[accept]]` entries add up. Any other value
 //! replaces the earlier one. `upgrade` names the manifests that follow those in `extends`.
 
-use super::reader::{Base, FormatError, Source, Table};
+use super::reader::{Base, FormatError, Source, Table, Value};
 use super::{BYTES_MAX, compose};
 use crate::engine::text_file::read_bounded;
 use std::path::{Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+use zabsim_compose::internal::RunningServers;
 
 /// The maximum number of files that a scenario extends, directly or not.
 const FILES_MAX: usize = 16;
@@ -17,9 +18,13 @@ const FILES_MAX: usize = 16;
 const WHOLE_TABLES: [&str; 3] = ["ready", "poll", "history"];
 
 /// Reads the files that `document` extends, in the order in which they apply.
-pub(super) fn load(source: &Source<'_>, document: &DeTable<'_>) -> Result<Vec<Base>, FormatError> {
+pub(super) fn load(
+    source: &Source<'_>,
+    document: &DeTable<'_>,
+    servers: &RunningServers,
+) -> Result<Vec<Base>, FormatError> {
     let mut bases = Vec::new();
-    add_bases(source, document, &mut 0, &mut bases)?;
+    add_bases(source, document, servers, &mut 0, &mut bases)?;
     let mut end = source.text.len();
     for base in &mut bases {
         base.offset = end + 1;
@@ -32,6 +37,7 @@ pub(super) fn load(source: &Source<'_>, document: &DeTable<'_>) -> Result<Vec<Ba
 fn add_bases(
     source: &Source<'_>,
     document: &DeTable<'_>,
+    servers: &RunningServers,
     count: &mut usize,
     bases: &mut Vec<Base>,
 ) -> Result<(), FormatError> {
@@ -54,6 +60,14 @@ fn add_bases(
              hint: for a program, put `upgrade` into its [[program]]",
         ));
     }
+    let namespace = top.optional("namespace", Value::string)?;
+    if let Some(value) = top.get("namespace")
+        && !paths.iter().any(|path| compose::is_deployment(path))
+    {
+        return Err(value.error(
+            "`namespace` needs Kubernetes manifests in `extends`\nhint: put it into the file that names them",
+        ));
+    }
     let Some(value) = top.get("extends") else {
         return Ok(());
     };
@@ -67,7 +81,12 @@ fn add_bases(
     for group in paths.chunk_by(|a, b| compose::is_deployment(a) && compose::is_deployment(b)) {
         if compose::is_deployment(&group[0]) {
             let next = std::mem::take(&mut next);
-            bases.push(compose::translate(group, &next, bases.len())?);
+            bases.push(compose::translate(
+                [group, &next],
+                namespace.as_deref(),
+                servers,
+                bases.len(),
+            )?);
             continue;
         }
         let file = group[0].display().to_string();
@@ -78,7 +97,7 @@ fn add_bases(
             ))
         })?;
         let source = Source::new(&file, &text);
-        add_bases(&source, &source.parse(&text)?, count, bases)?;
+        add_bases(&source, &source.parse(&text)?, servers, count, bases)?;
         bases.push(Base {
             file,
             text,

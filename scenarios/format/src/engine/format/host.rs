@@ -135,6 +135,7 @@ fn read_ready(
         };
         let (every_us, timeout_us) = (time("every", 1_000_000)?, time("timeout", 30_000_000)?);
         let (retries, interval) = (table.get("retries"), table.get("interval"));
+        host.health_start_us = table.optional("start_period", Value::duration_us)?;
         table.finish()?;
         if let Some(interval) = interval {
             if retries.is_none() {
@@ -253,6 +254,9 @@ fn write_ready(ready: &Readiness, host: &HostOptions) -> String {
             }
             if let Some(us) = host.health_every_us {
                 keys += &format!(", interval = {}", quoted(&duration_text(us)));
+            }
+            if let Some(us) = host.health_start_us {
+                keys += &format!(", start_period = {}", quoted(&duration_text(us)));
             }
             format!("{{ {keys} }}")
         }

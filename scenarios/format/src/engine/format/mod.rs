@@ -61,7 +61,7 @@ pub use schema::json_schema;
 pub use target::TARGETS;
 pub use tree::{LoadedTree, is_tree_file};
 pub use variables::Variables;
-pub use zabsim_compose::internal::zookeeper_workload;
+pub use zabsim_compose::internal::{RunningServer, RunningServers, zookeeper_workload};
 pub use zabsim_simulator::internal::RequiredHolder;
 pub use zoo_cfg::parse_zoo_cfg;
 
@@ -189,6 +189,24 @@ impl Scenario {
         text: &str,
         dialect: Dialect,
     ) -> Result<Scenario, FormatError> {
+        Scenario::parse_all(file, text, dialect, &RunningServers::new())
+    }
+
+    /// Like [`Scenario::parse`], for a deployment whose earlier run has shown these `servers`.
+    pub fn parse_observed(
+        file: &str,
+        text: &str,
+        servers: &RunningServers,
+    ) -> Result<Scenario, FormatError> {
+        Scenario::parse_all(file, text, Dialect::Current, servers)
+    }
+
+    fn parse_all(
+        file: &str,
+        text: &str,
+        dialect: Dialect,
+        servers: &RunningServers,
+    ) -> Result<Scenario, FormatError> {
         if text.trim().is_empty() {
             return Err(FormatError {
                 file: file.into(),
@@ -202,12 +220,13 @@ impl Scenario {
             source.on_request = test_support::record_key;
         }
         let own = source.parse(text)?;
-        let bases = extends::load(&source, &own)?;
+        let bases = extends::load(&source, &own, servers)?;
         source.bases = &bases;
         let document = extends::merge(&source, own)?;
         let top = Table::new(&source, &document, 0..0, "the scenario");
         top.get("extends");
         top.get("upgrade");
+        top.get("namespace");
         let mut scenario = read_scenario(&top)?;
         scenario
             .warnings

@@ -59,6 +59,8 @@ pub(super) fn read(
         pre_stop_us: time_us(&table, "pre_stop_delay", 0)?,
         grace_us: time_us(&table, "grace", 30)?,
         max_unavailable: table.optional("max_unavailable", |value| value.int(0, 1_000))?,
+        sidecar_after: table.optional("sidecar_after", |value| value.int(0, 1_000))?,
+        attempts: table.optional("attempts", |value| value.int(1, u32::MAX.into()))?,
         rollout: table.get("rollout").map(read_change).transpose()?,
     };
     table.finish().and(Ok(pod))
@@ -142,6 +144,8 @@ pub(super) fn write(pod: &PodSettings, write_settings: fn(&ProcessSettings) -> S
             "init",
             init.first().map(|_| format!("[{}]", init.join(", "))),
         ),
+        ("sidecar_after", pod.sidecar_after.map(|it| it.to_string())),
+        ("attempts", pod.attempts.map(|it| it.to_string())),
         ("rollout", rollout),
     ])
 }

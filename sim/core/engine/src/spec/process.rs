@@ -128,6 +128,13 @@ pub struct PodSettings {
     pub grace_us: u64,
     /// The number of replicas that an eviction may leave unready, or `None` without a budget.
     pub max_unavailable: Option<u32>,
+    /// For a sidecar among the init containers, the number of ordinary ones that precede it. The
+    /// later containers wait until it has started, and it stops after them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sidecar_after: Option<u32>,
+    /// For a Job's container, the number of attempts in which it must succeed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attempts: Option<u32>,
     /// The change that a rollout makes to the container, or `None` if it only replaces the pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<PodChange>,

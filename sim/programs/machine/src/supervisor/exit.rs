@@ -21,11 +21,12 @@ impl Unit {
             return (delay_us, true);
         };
         let uptime_us = now.since(self.started_at);
-        self.backoff_us = match uptime_us < backoff.reset_after_us {
-            true => (2 * self.backoff_us)
-                .min(backoff.delay_us_max)
-                .max(delay_us),
-            false => delay_us,
+        if uptime_us >= backoff.reset_after_us {
+            self.backoff_us = 0;
+        }
+        self.backoff_us = match (self.backoff_us, backoff.first_delay_us) {
+            (0, Some(first_us)) => first_us,
+            (latest_us, _) => (2 * latest_us).min(backoff.delay_us_max).max(delay_us),
         };
         let is_counted = self.backoff_us.max(uptime_us) >= COUNTED_ATTEMPT_US;
         (self.backoff_us, is_counted)
@@ -50,7 +51,7 @@ impl Supervisor {
             end = ProgramEnd::Exited(0);
         }
         let has_succeeded = end == ProgramEnd::Exited(0) && !unit.is_condemned;
-        unit.is_ready = false;
+        (unit.is_ready, unit.awaits_signal) = (false, false);
         if was_stopping && !unit.policy.shares_machine {
             self.effects.push((id, Effect::ReleaseMachine));
         }
@@ -68,7 +69,10 @@ impl Supervisor {
         unit.late_failures += u32::from(is_late && is_counted && !has_succeeded);
         let has_quit = has_succeeded && unit.phase == Phase::Running;
         unit.late_quits += u32::from(is_late && has_quit);
-        if unit.restarts_after(&end, at) {
+        unit.failed_attempts += u32::from(!has_succeeded && !was_stopping);
+        let is_exhausted =
+            (unit.policy.attempts).is_some_and(|limit| unit.failed_attempts >= limit);
+        if !is_exhausted && unit.restarts_after(&end, at) {
             if !has_succeeded && !was_stopping {
                 unit.begin_probation(at.now, delay_us);
             }
@@ -81,7 +85,12 @@ impl Supervisor {
         }
         (unit.phase, unit.ready_by, unit.has_succeeded) = (Phase::Exited, None, has_succeeded);
         self.exited += 1;
-        self.effects.push((id, Effect::Ended(end)));
+        // A job has not failed by itself if the faults have used up its attempts.
+        let met_faults = at.has_fault_fired && self.healed_at.is_none_or(|at| unit.started_at < at);
+        self.effects.push(match is_exhausted && met_faults {
+            true => (id, Effect::Stopped(end)),
+            false => (id, Effect::Ended(end)),
+        });
         self.start_pod_if_drained(at.now, id);
         let unit = &self.units[id];
         if has_succeeded && unit.policy.ready_when == ReadyWhen::Succeeded {
@@ -94,6 +103,7 @@ impl Supervisor {
     /// Returns each backoff to its initial delay, so that the recovery period does not depend on
     /// the length of the faults.
     pub(super) fn reset_backoffs(&mut self, now: Time) {
+        self.healed_at = Some(now);
         for (id, unit) in self.units.iter_mut().enumerate() {
             if let Some(restart) = unit.policy.restart.filter(|it| it.backoff.is_some()) {
                 unit.backoff_us = 0;

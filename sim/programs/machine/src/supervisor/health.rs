@@ -3,7 +3,7 @@
 //! its health.
 
 use super::Supervisor;
-use super::messages::{Effect, UnitId};
+use super::messages::{Effect, Progress, UnitId};
 use super::unit::Unit;
 
 /// The time that a unit gets to become healthy again after the recovery period, in microseconds. It
@@ -45,13 +45,25 @@ impl Supervisor {
         unit.is_overdue &= !unit.is_ready;
     }
 
-    /// The failures of a starting unit do not count, because its start timeout bounds them.
-    pub(super) fn fail_check(&mut self, id: UnitId) {
+    /// The failures of a starting unit count only if a dependent unit gives up on it.
+    pub(super) fn fail_check(&mut self, at: Progress, id: UnitId) {
         let unit = &mut self.units[id];
         if unit.is_ready {
             unit.failed_checks += 1;
             if Some(unit.failed_checks) == unit.policy.health_retries {
                 self.effects.push((id, Effect::Unhealthy));
+            }
+        } else if let Some(limit_us) = unit
+            .policy
+            .unhealthy_after_us
+            .filter(|_| !unit.has_been_ready)
+        {
+            unit.failed_checks += 1;
+            if Some(unit.failed_checks) >= unit.policy.health_retries
+                && at.now.since(unit.started_at) >= limit_us
+                && unit.ready_by.take().is_some()
+            {
+                self.fail_startup(at, id);
             }
         }
     }

@@ -46,6 +46,8 @@ pub struct Supervisor {
     rolling_restarts: BTreeMap<u32, RollingRestart>,
     /// The time before which no failure counts toward a crash loop.
     excused_until: Time,
+    /// The time at which all faults ended, or `None` before that.
+    healed_at: Option<Time>,
     /// The effects of the current step.
     effects: Vec<(UnitId, Effect)>,
 }
@@ -103,7 +105,7 @@ impl Supervisor {
                 self.pass_check(id);
                 self.observe(at, id, ReadyWhen::Observed);
             }
-            Input::CheckFailed(id) => self.fail_check(id),
+            Input::CheckFailed(id) => self.fail_check(at, id),
             Input::Unready(id) => self.units[id].is_ready = false,
             Input::Exited(id, end) => self.exit(at, id, end),
             Input::Crash(id, _) if self.units[id].is_retired && self.units[id].is_stopping() => {
@@ -239,7 +241,7 @@ impl Supervisor {
             return;
         }
         let had_process = unit.has_process();
-        unit.phase = Phase::Crashed;
+        (unit.phase, unit.awaits_signal) = (Phase::Crashed, false);
         self.effects.push((id, Effect::Kill(unsynced)));
         self.then(at, id, Next::FinishCrash);
         if loses_power {

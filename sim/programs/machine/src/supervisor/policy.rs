@@ -20,6 +20,13 @@ pub struct Policy {
     /// The number of consecutive failed health checks that make a ready unit unhealthy, or `None`
     /// if its checks end once it is ready.
     pub health_retries: Option<u32>,
+    /// The uptime from which those failures end a startup that has never succeeded, in microseconds.
+    /// With `None`, only the start timeout does.
+    pub unhealthy_after_us: Option<u64>,
+    /// For a job that the platform retries, the number of attempts. The run waits for such a job.
+    pub attempts: Option<u32>,
+    /// Whether the unit gets its stop signal only after the other units of its pod have stopped.
+    pub is_sidecar: bool,
     /// `None` if the unit never restarts after it exits by itself.
     pub restart: Option<Restart>,
     /// The time that the unit may take to become ready, or a check to finish, in microseconds.
@@ -89,6 +96,8 @@ pub struct Restart {
 /// A restart delay that doubles with each consecutive exit.
 #[derive(Clone, Copy, Debug)]
 pub struct Backoff {
+    /// The delay of a first restart that precedes the doubling, in microseconds.
+    pub first_delay_us: Option<u64>,
     /// The longest delay, in microseconds.
     pub delay_us_max: u64,
     /// The uptime after which the delay is the initial one again, in microseconds.

@@ -41,15 +41,16 @@ impl Supervisor {
 
     /// Returns the time by which the units that became overdue at `now` must be ready and healthy.
     pub fn overdue_deadline(&self, now: Time) -> Time {
-        let overdue = self.units.iter().filter(|it| it.is_overdue);
+        let overdue = (self.units.iter()).filter(|it| it.is_overdue || it.is_pending_job());
         let deadline = |it: &Unit| it.next_at().unwrap_or(now).plus(it.overdue_us_max());
         overdue.map(deadline).fold(now, Time::max)
     }
 
-    /// Whether an overdue service may still become ready and healthy.
+    /// Whether an overdue service may still become ready and healthy, or a retried job complete.
     pub fn has_restarting_services(&self) -> bool {
         let mut units = self.units.iter();
-        self.has_live_units() && units.any(|it| it.is_overdue && it.phase != Phase::Exited)
+        self.has_live_units()
+            && units.any(|it| it.is_overdue && it.phase != Phase::Exited || it.is_pending_job())
     }
 
     pub(super) fn stop_workloads(&mut self, at: Progress) {

@@ -107,6 +107,11 @@ impl Supervisor {
                     unit.phase = Phase::Drained;
                     self.effects.push((id, Effect::ReleaseMachine));
                 }
+                (_, Phase::Running) if unit.policy.is_sidecar => {
+                    unit.phase = Phase::Stopping(now.plus(unit.policy.stop_timeout_us));
+                    (unit.is_ready, unit.awaits_signal, is_stopping) = (false, true, true);
+                    self.effects.push((id, Effect::SetTimer));
+                }
                 // Any other unit that is not running is already restarting or has ended.
                 _ => is_stopping |= self.stop_gracefully(now, id),
             }
@@ -115,9 +120,15 @@ impl Supervisor {
         is_stopping
     }
 
-    /// Schedules the drained units in the pod of `id`, unless one of its units is still stopping.
+    /// Continues to stop the pod of `id` with its last sidecar, or else schedules its drained units.
     pub(super) fn start_pod_if_drained(&mut self, now: Time, id: UnitId) {
-        if pod_of(&self.units, id).any(|it| self.units[it].is_stopping()) {
+        let stopping = pod_of(&self.units, id).filter(|it| self.units[*it].is_stopping());
+        let stopping = Vec::from_iter(stopping);
+        if let Some(&last) = stopping.last() {
+            if stopping.iter().all(|it| self.units[*it].awaits_signal) {
+                self.units[last].awaits_signal = false;
+                self.effects.push((last, Effect::Terminate));
+            }
             return;
         }
         for id in Vec::from_iter(pod_of(&self.units, id)) {

@@ -58,6 +58,10 @@ pub struct Unit {
     pub(super) failed_checks: u32,
     /// The latest restart delay under a backoff, in microseconds. It is 0 before the first.
     pub(super) backoff_us: u64,
+    /// The number of times that the copy has failed by itself.
+    pub(super) failed_attempts: u32,
+    /// Whether the copy is stopping, but its stop signal waits for the other units of its pod.
+    pub(super) awaits_signal: bool,
     /// Whether the copy has been told to stop for good, so that any exit is a success.
     pub(super) is_retired: bool,
     /// Whether the platform is stopping the copy because it seems broken.
@@ -86,6 +90,8 @@ impl Unit {
             has_succeeded: false,
             failed_checks: 0,
             backoff_us: 0,
+            failed_attempts: 0,
+            awaits_signal: false,
             is_retired: false,
             is_condemned: false,
             started_at: Time::ZERO,
@@ -177,6 +183,11 @@ impl Unit {
     /// Whether the unit has exited with code 0 for good, or keeps doing so after the faults.
     pub fn has_quit(&self) -> bool {
         self.has_succeeded || self.late_quits >= CRASH_LOOP_FAILURES
+    }
+
+    /// Whether the unit is a job that the platform still runs or retries.
+    pub(super) fn is_pending_job(&self) -> bool {
+        self.policy.attempts.is_some() && self.phase != Phase::Exited && !self.is_absent()
     }
 
     pub(super) fn is_in_crash_loop(&self) -> bool {

@@ -107,13 +107,15 @@ pub struct Setup {
     pub full_name: Option<String>,
     /// The probes and the stop hook, or `None` if the host is not a pod's main container.
     pub kubelet: Option<Box<Kubelet>>,
+    /// Whether to report the command and the configuration of each process that listens.
+    pub reports_listeners: bool,
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
     health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwards namespace
-    full_name kubelet
+    full_name kubelet reports_listeners
     standbys pauses_python protects_outside_files spin_limit_ns
 });
 

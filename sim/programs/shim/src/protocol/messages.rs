@@ -664,6 +664,26 @@ pub enum Event {
         /// The output of the last attempt if the probe has failed, and otherwise `None`.
         failure: Option<String>,
     },
+    /// One attempt of a startup or liveness probe has failed within its time limit.
+    #[doc(hidden)]
+    ProbeRefused {
+        /// The number of consecutive failures, including this one.
+        failures: u32,
+        /// The output of the attempt.
+        output: String,
+    },
+    /// A process in an image listens on a TCP port. Needs `Setup::reports_listeners`.
+    #[doc(hidden)]
+    Listener {
+        /// The port.
+        port: u16,
+        /// The arguments of the process, as consecutive C strings.
+        arguments: Vec<u8>,
+        /// Its environment, in the same form.
+        environment: Vec<u8>,
+        /// The path and the text of each of its configuration files.
+        files: Vec<(String, String)>,
+    },
     /// A thread repeats a failing system call. [`Output::Busy`] follows.
     #[doc(hidden)]
     Spins {
@@ -712,4 +732,6 @@ encode_enum!(Event {
     52 UnknownName { name }
     53 Spins { call }
     54 Crashed { stack }
+    55 ProbeRefused { failures output }
+    56 Listener { port arguments environment files }
 });

@@ -229,6 +229,7 @@ impl Host {
         self.classes = LoadedClasses::default();
         (self.options.report_reads, self.options.report_file_events) = (true, true);
         self.options.report_actions = capture.keeps_host_activity;
+        self.options.reports_listeners = capture.keeps_listeners;
         if let Some((id, file)) = &self.image {
             capture.update_activity(|it| {
                 it.images.insert((launch.host.clone(), id.clone()));

@@ -4,6 +4,7 @@
 //! it behaves the same in a replay without the programs.
 
 use super::Hosts;
+use super::launch::pod::POD_SUFFIX;
 use std::net::Ipv4Addr;
 use zabsim_engine::internal::spec::{PodChange, PodSettings, ProcessSettings};
 use zabsim_machine::internal::HostId;
@@ -29,6 +30,12 @@ pub(super) struct Container {
     /// Whether the container is due to start, but waits for another.
     pub(super) is_pending: bool,
     pub(super) is_ready: bool,
+    /// Whether the container runs, and has passed its startup probe if it has one.
+    pub(super) has_started: bool,
+    /// The number of consecutive failures of a probe while the server was serving without faults.
+    pub(super) healthy_failures: u32,
+    /// The output of a failure of a probe while the server was serving, if there was one.
+    pub(super) serving_failure: Option<String>,
     /// Whether a rollout has yet to add the container, or has removed it.
     is_absent: bool,
     /// The name and the output of the probe that failed last.
@@ -55,11 +62,14 @@ impl Hosts {
                 .hostname
                 .as_ref()
                 .unwrap_or(&self.names[host])
-                .clone(),
+                .replace(POD_SUFFIX, "*"),
             owner,
             exists: false,
             is_pending: false,
             is_ready: false,
+            has_started: false,
+            healthy_failures: 0,
+            serving_failure: None,
             is_absent: pod.rollout == Some(PodChange::Adds),
             last_failure: None,
             history: Vec::new(),
@@ -122,20 +132,48 @@ impl Hosts {
         found
     }
 
+    /// Whether the container on `host` must wait for its pod, an init container or a sidecar.
+    fn awaits_earlier_container(&self, host: HostId) -> bool {
+        let Container {
+            owner, settings, ..
+        } = &self.pods[&host];
+        let (Some(pod), Some(machine)) = (self.pods.get(owner), &self.machines[*owner]) else {
+            return false;
+        };
+        let initialized = match machine.pod.is_initializing {
+            true => machine.pod.initialized as u32,
+            false => u32::MAX,
+        };
+        // Containers start in the order of the init containers that precede them, and of their IDs.
+        let position = match settings.sidecar_after {
+            _ if *owner == host => (initialized, HostId::MAX),
+            Some(count) => (count, host),
+            None => (u32::MAX, HostId::MAX),
+        };
+        let mut sidecars = self.pods.iter().filter(|(_, other)| other.owner == *owner);
+        let awaits_sidecar = sidecars.any(|(id, other)| {
+            let precedes = other
+                .settings
+                .sidecar_after
+                .is_some_and(|count| (count, *id) < position);
+            precedes && !other.has_started && !other.is_absent
+        });
+        awaits_sidecar || *owner != host && (!pod.exists || initialized < position.0)
+    }
+
     /// Decides whether the container on `host` starts now. Otherwise it becomes pending.
     pub(super) fn admit_container(&mut self, now: Time, host: HostId) -> bool {
         let Some(container) = self.pods.get(&host) else {
             return true;
         };
         let owner = container.owner;
-        let must_wait = match self.pods.get(&owner) {
-            _ if owner == host => !container.exists && self.unready_predecessor(host).is_some(),
-            Some(pod) => !pod.exists || self.machine(owner).pod.is_initializing,
-            None => false,
-        };
+        let is_blocked =
+            owner == host && !container.exists && self.unready_predecessor(host).is_some();
+        let must_wait = is_blocked || self.awaits_earlier_container(host);
         if let Some(container) = self.pods.get_mut(&host) {
             (container.is_pending, container.is_absent) = (must_wait, false);
-            container.exists |= !must_wait;
+            container.exists |= !must_wait || owner == host && !is_blocked;
+            container.has_started = !must_wait && container.settings.startup.is_none();
         }
         self.set_pod_readiness(now, host, false);
         !must_wait
@@ -164,6 +202,9 @@ impl Hosts {
             ));
         }
         let mut text = match &container.last_failure {
+            _ if container.is_pending && container.owner == host => {
+                "a sidecar has not started".into()
+            }
             _ if self.machines[host].as_ref()?.pod.is_initializing => {
                 "an init container has not succeeded".into()
             }

@@ -55,6 +55,11 @@ pub struct HostOptions {
     /// The pause between those repetitions, in microseconds. `None` means the command's `every_us`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health_every_us: Option<u64>,
+    /// The time after a start in which those failures do not count, in microseconds. With `None`,
+    /// they do not count before the first success.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health_start_us: Option<u64>,
     /// The TCP ports that the program publishes. If it has any and is not a job, it must not quit
     /// without ever listening.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

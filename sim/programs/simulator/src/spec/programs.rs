@@ -73,7 +73,7 @@ impl ProgramSpec {
 
     /// Returns the settings of the copy with this one-based number, followed by those after an
     /// upgrade if there is one.
-    pub(crate) fn versions(&self, copy: u32) -> Vec<ProcessSettings> {
+    pub fn versions(&self, copy: u32) -> Vec<ProcessSettings> {
         let base = ProcessSettings {
             run: Some(self.run.clone()),
             environment: self.environment.clone(),
@@ -92,7 +92,7 @@ impl ProgramSpec {
     }
 
     /// For each copy of each program, returns the index of the copy whose machine it runs on.
-    pub(crate) fn machines(programs: &[ProgramSpec]) -> Vec<usize> {
+    pub fn machines(programs: &[ProgramSpec]) -> Vec<usize> {
         let machines = programs.iter().flat_map(|program| {
             let owner = program.host.shared_with.as_ref().unwrap_or(&program.name);
             let earlier = programs

@@ -20,7 +20,7 @@ fn process_keys(is_server: bool) -> Keys {
         ("startup readiness liveness", table(&[], probe)),
         ("pre_stop", list(text())),
         ("pre_stop_delay grace", duration()),
-        ("max_unavailable", integer()),
+        ("max_unavailable sidecar_after attempts", integer()),
     ]);
     let mut next = container_keys();
     next.extend(keys([("pod", table(&[], pod.clone()))]));
@@ -95,7 +95,7 @@ pub(super) fn program() -> Value {
         ("line", text()),
         ("sdk exit pod", flag()),
         ("run", list(text())),
-        ("every timeout interval", duration()),
+        ("every timeout interval start_period", duration()),
     ]);
     let exit = keys([("code", integer()), ("prints", text())]);
     let history = keys([("model initial", text()), ("permits", integer())]);

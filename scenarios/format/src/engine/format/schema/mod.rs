@@ -33,6 +33,7 @@ pub fn json_schema() -> Value {
     let mut top = keys([
         ("name about tree zoo_cfg", text()),
         ("extends upgrade", one_or_more(text())),
+        ("namespace", text()),
         ("seed", seed()),
         ("strict wire varied_clients", flag()),
         ("servers observers joiners clients", integer()),

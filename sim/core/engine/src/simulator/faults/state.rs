@@ -161,7 +161,7 @@ impl Faults {
     }
 
     /// Whether any fault has an active effect.
-    pub(crate) fn any_active(&self) -> bool {
+    pub fn any_active(&self) -> bool {
         let mut injections = self.injections.iter();
         injections.any(|injection| {
             !injection.is_undone && (!injection.undo.is_empty() || injection.flap.is_some())

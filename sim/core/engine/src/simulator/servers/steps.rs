@@ -13,7 +13,7 @@ use crate::environment::server_process::{
 use crate::record::trace::{Actor, Entry, ProcessEvent};
 use crate::simulator::Simulator;
 use crate::simulator::servers::backend::Crash;
-use crate::spec::{KUBELET_BACKOFF_US, Unsynced};
+use crate::spec::{KUBELET_BACKOFF_US, KUBELET_FIRST_RESTART_US, Unsynced};
 use std::collections::VecDeque;
 use zab::PeerId;
 use zabsim_invariants::Observed;
@@ -312,7 +312,10 @@ impl Simulator {
         let doublings = process.failed_starts.min(8);
         if is_pod {
             let (first_us, max_us) = KUBELET_BACKOFF_US;
-            return max_us.min(first_us << (doublings - 1));
+            return match doublings {
+                1 => KUBELET_FIRST_RESTART_US,
+                _ => max_us.min(first_us << (doublings - 2)),
+            };
         }
         let first_us = (process.restart_stream).range(self.plan.environment.restart_us);
         first_us.max(1_000) << doublings

@@ -7,6 +7,7 @@
 use super::activity::HostActivity;
 use super::host_directories::HostDirectories;
 use super::landmarks::Landmark;
+use super::listener::Listener;
 use super::opportunity::Opportunity;
 use crate::spec::hints::SuspectedLeak;
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,9 @@ pub struct Capture {
     #[doc(hidden)]
     pub keeps_host_activity: bool,
     pub(crate) keeps_host_reads: bool,
+    /// Whether [`Captured::listeners`] is collected.
+    #[doc(hidden)]
+    pub keeps_listeners: bool,
     /// Whether the hosts' directories outlive the run.
     #[doc(hidden)]
     pub keeps_host_directories: bool,
@@ -77,6 +81,9 @@ pub struct Captured {
     /// The names that hosts without a shared DNS server have failed to resolve.
     #[doc(hidden)]
     pub unknown_names: BTreeSet<String>,
+    /// The processes in images that have listened, once for each port.
+    #[doc(hidden)]
+    pub listeners: Vec<Listener>,
     /// The names of the servers' disk steps among the landmarks, by site.
     pub(crate) disk_steps: std::collections::BTreeMap<u64, String>,
     /// A sample of `code_coverage` as (time, host, site), from which the run derives landmarks.
@@ -103,6 +110,7 @@ impl Default for Capture {
             trace_lines_max: usize::MAX,
             trace_end: u64::MAX,
             keeps_host_activity: false,
+            keeps_listeners: false,
             keeps_host_reads: false,
             keeps_host_directories: false,
             landmarks_from_us: None,

@@ -7,6 +7,7 @@ mod activity;
 mod capture;
 pub mod host_directories;
 mod landmarks;
+pub mod listener;
 pub mod opportunity;
 
 pub use activity::{HOST_ACTIONS_MAX, HostAction, HostActivity};

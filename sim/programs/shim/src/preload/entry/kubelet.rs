@@ -2,6 +2,7 @@
 //! does. The simulator decides what follows from their results.
 
 use super::calls::call;
+use super::probe_requests::request;
 use super::probes::{detach, execute, exit, sleep};
 use super::standbys::Repetition;
 use crate::preload::kernel::signal::StopHook;
@@ -79,10 +80,11 @@ fn watch(task: &mut Task, kind: u32, probe: &PodProbe, started_at: u64) -> bool 
     let mut repetition = Repetition::default();
     loop {
         sleep(task, due.saturating_sub(task.now));
-        due = task.now + probe.every_ns;
+        let began = task.now;
+        due = began + probe.every_ns;
         let run = |task: &mut Task| run_command(task, &probe.command, Some(probe.timeout_ns));
         let result = match probe.command.is_empty() {
-            true => connect(task, probe),
+            true => request(task, probe),
             false if kind == STARTUP => run(task),
             false => repetition.run(task, run),
         };
@@ -90,8 +92,18 @@ fn watch(task: &mut Task, kind: u32, probe: &PodProbe, started_at: u64) -> bool 
             Ok(()) => (0, successes + 1),
             Err(_) => (failures + 1, 0),
         };
+        if let Err(output) = &result
+            && kind != READINESS
+            && task.now < began + probe.timeout_ns - MILLISECOND
+        {
+            let output = output.clone();
+            task.queue_event(Event::ProbeRefused { failures, output });
+        }
         match result {
-            Ok(()) if kind == STARTUP => return true,
+            Ok(()) if kind == STARTUP => {
+                report(task, kind, None);
+                return true;
+            }
             Ok(()) if kind == READINESS && successes == probe.successes => report(task, kind, None),
             Err(output) if failures == probe.failures => {
                 report(task, kind, Some(output));
@@ -120,58 +132,5 @@ fn run_command(
     match execute(task, &probe, &mut output) {
         Ok(0) => Ok(()),
         _ => Err(String::from_utf8_lossy(&output).into()),
-    }
-}
-
-/// Connects to the pod's own address, as the kubelet does, and checks the response to a request.
-fn connect(task: &mut Task, probe: &PodProbe) -> Result<(), String> {
-    let refused = |_| format!("connection refused on port {}", probe.port);
-    let fd = call(task, nr::socket, [AF_INET, SOCK_STREAM | O_NONBLOCK, 0]).map_err(refused)?;
-    let family = (AF_INET as u16).to_ne_bytes();
-    let (port, ip) = (probe.port.to_be_bytes(), task.setup.address.octets());
-    let address = [&family[..], &port, &ip, &[0; 8]].concat();
-    let arguments = [fd, address.as_ptr() as usize, address.len()];
-    let deadline = task.now + probe.timeout_ns;
-    _ = call(task, nr::connect, arguments);
-    let result = await_event(task, fd, WRITABLE, deadline)
-        .and_then(|()| call(task, nr::connect, arguments).map_err(refused))
-        .and_then(|_| check_response(task, fd, &probe.request, deadline));
-    _ = call(task, nr::close, [fd, 0, 0]);
-    result
-}
-
-fn await_event(task: &mut Task, fd: usize, event: u32, deadline: u64) -> Result<(), String> {
-    let mut entry = [fd as u32, event];
-    let timeout_ms = (deadline.saturating_sub(task.now) / MILLISECOND) as usize;
-    match call(task, nr::poll, [&raw mut entry as usize, 1, timeout_ms]) {
-        Ok(1) => Ok(()),
-        _ => Err("timed out".into()),
-    }
-}
-
-/// Sends an HTTP `request` unless it is empty, and requires a status from 200 to 399.
-fn check_response(task: &mut Task, fd: usize, request: &[u8], deadline: u64) -> Result<(), String> {
-    if request.is_empty() {
-        return Ok(());
-    }
-    let (mut response, mut buffer) = (Vec::new(), [0u8; 4096]);
-    _ = call(
-        task,
-        nr::write,
-        [fd, request.as_ptr() as usize, request.len()],
-    );
-    // Reading to the end spares the server a reset.
-    while await_event(task, fd, READABLE, deadline).is_ok() && response.len() < 10 * buffer.len() {
-        match call(task, nr::read, [fd, &raw mut buffer as usize, buffer.len()]) {
-            Ok(length @ 1..) => response.extend(&buffer[..length]),
-            _ => break,
-        }
-    }
-    let line = response.split(|it| *it == b'\r').next().unwrap_or_default();
-    let line = String::from_utf8_lossy(line);
-    match line.split(' ').nth(1).map(str::parse::<u16>) {
-        Some(Ok(200..400)) if line.starts_with("HTTP/") => Ok(()),
-        _ if line.is_empty() => Err("no HTTP response".into()),
-        _ => Err(line.into()),
     }
 }

@@ -7,6 +7,7 @@ mod calls;
 mod kubelet;
 mod launcher;
 mod loader;
+mod probe_requests;
 mod probes;
 mod random_device;
 mod stall;

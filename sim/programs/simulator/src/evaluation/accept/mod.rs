@@ -8,6 +8,7 @@ use super::final_state::Examiner;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use zabsim_engine::internal::run::RunOutcome;
+use zabsim_types::Time;
 use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::circumstances::Accepted;
 use zabsim_types::internal::run::{CheckKind, Class, Finding, ONLY_ACCEPTED};
@@ -36,7 +37,7 @@ fn entry_for(
     let behavior = LazyCell::new(behavior);
     entries.iter().position(|Accepted { entry, .. }| {
         entry.covers((check, cause), || &circumstances, || behavior.as_ref())
-            && run.explains_loss(&entry.explained_by, cause)
+            && run.explains_loss(entry, cause)
     })
 }
 
@@ -57,6 +58,36 @@ fn add_use(
     accepted.add(finding.violation().into());
 }
 
+/// Describes how a lost item exceeds the entries for documented losses, if its property has any.
+fn describe_excess(
+    entries: &[Accepted],
+    evaluation: &Evaluation,
+    finding: &Finding,
+) -> Option<String> {
+    let cause = &finding.diagnosis.cause;
+    let own = entries.iter().map(|accepted| &accepted.entry);
+    let mut own =
+        own.filter(|entry| entry.property == *finding.check && !entry.explained_by.is_empty());
+    let late = own.clone().filter_map(|entry| {
+        let (age_us, event) = evaluation.circumstances.age_of_loss(entry, cause)?;
+        Some((age_us, event, entry.at_most_us?))
+    });
+    let age_us = finding.at.since(cause.submission()?);
+    match late.min() {
+        Some((age_us, event, bound_us)) => Some(format!(
+            "; it was {} old when {event}, but only losses of {} are accepted",
+            Time(age_us),
+            Time(bound_us)
+        )),
+        None => own.next().map(|_| {
+            format!(
+                "; it was {} old at the end, and no accepted cause followed it",
+                Time(age_us)
+            )
+        }),
+    }
+}
+
 /// Returns the findings that the run's scenario does not accept. Counts the others in its report, and
 /// updates the lines of their checks.
 pub fn remove_accepted(
@@ -72,7 +103,7 @@ pub fn remove_accepted(
         std::mem::take(&mut outcome.report.accepted),
     );
     let mut accepted_checks = BTreeSet::new();
-    let kept = {
+    let mut kept = {
         let examination = LazyCell::new(|| Examination::new(&evaluation, outcome));
         Finding::filter(findings, |finding| {
             let behavior = || examination.behavior(finding);
@@ -87,6 +118,10 @@ pub fn remove_accepted(
             true
         })
     };
+    for finding in &mut kept {
+        let excess = describe_excess(&entries, &evaluation, finding);
+        finding.diagnosis.message.extend(excess);
+    }
     let report = &mut outcome.report;
     report.accepted = entries;
     for check in &mut report.checks {

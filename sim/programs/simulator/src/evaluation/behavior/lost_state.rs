@@ -1,13 +1,14 @@
-//! Identifies the bug that lost a session, an ephemeral node or a watch, or that blocks a lock, by
-//! the last request that touched it.
+//! Identifies the bug that lost a session, a node or a watch, or that left a node behind, by the last
+//! request that touched it.
 
 use super::Examination;
-use super::examination::Reply;
+use super::examination::{Reply, time_of};
 use super::overlaps::Lock;
 use super::stable_text::stable_path;
 use crate::evaluation::index::activity::{Call, Node, path_shape};
 use crate::evaluation::index::watches::WatchChange;
 use zabsim_types::internal::behavior::Behavior;
+use zabsim_types::internal::run::Finding;
 use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time};
 
 /// The time after a notification in which a disconnection can fail the next read, in microseconds.
@@ -244,6 +245,49 @@ impl<'a> Examination<'a> {
                 .any(is_retry)
                 .then(|| self.forgotten_node(node, &[]))?
         })
+    }
+
+    /// Recognizes the host that has created several of the children that `finding` counts. It has
+    /// forgotten the oldest.
+    pub(super) fn surplus_node(&self, finding: &Finding) -> Option<Behavior> {
+        let parent = finding
+            .diagnosis
+            .cause
+            .presentation()
+            .paths
+            .into_iter()
+            .next()?;
+        let seen = self.zxid_at(time_of(finding));
+        let children = self.activity.nodes().filter(|node| {
+            node.path
+                .rsplit_once('/')
+                .is_some_and(|(own, _)| own == parent)
+                && node.created <= seen
+                && node.outlives(seen)
+        });
+        let created = children.filter_map(|node| {
+            let call = self.creation(node)?;
+            Some((self.owner(call.session)?, node, call))
+        });
+        let mut created = Vec::from_iter(created);
+        created.sort_by_key(|(_, node, _)| node.created);
+        let has_several =
+            |host: usize| created.iter().filter(|(other, ..)| *other == host).count() > 1;
+        let (host, node, call) = *created.iter().find(|(host, ..)| has_several(*host))?;
+        if Reply::of(call) == Reply::Missing {
+            return self.forgotten_node(node, &[]);
+        }
+        let is_sibling = |op: &Op| matches!(op, Op::Create { path, .. } if path.rsplit_once('/').is_some_and(|(own, _)| own == parent));
+        let next = self.activity.calls.iter().find(|next| {
+            next.txn.is_some_and(|txn| txn.zxid > node.created)
+                && self.owner(next.session) == Some(host)
+                && next.ops().iter().any(is_sibling)
+        });
+        let text = format!(
+            "created another node while its node {} still existed",
+            stable_path(node.path, &[])
+        );
+        Some(self.omission(host, text, next))
     }
 
     /// Whether a node exists until the programs are stopped.

@@ -35,6 +35,7 @@ enum Kind {
     RepeatedItem,
     Vacancy,
     LostNode,
+    SurplusNode,
     LostWatch,
     /// Other work stopped, or never finished.
     Stall,
@@ -58,7 +59,10 @@ impl Kind {
             ("never-processed", _) => Kind::LostItem,
             ("processed-twice", _) => Kind::RepeatedItem,
             ("vacant", _) | (_, Some(Signal::Holder)) => Kind::Vacancy,
-            ("missing-znode", _) | (_, Some(Signal::Ephemeral)) => Kind::LostNode,
+            ("too-many-children", _) => Kind::SurplusNode,
+            ("missing-znode" | "too-few-children", _) | (_, Some(Signal::Ephemeral)) => {
+                Kind::LostNode
+            }
             ("no-view" | "stale-view", _) | (_, Some(Signal::Watch)) => Kind::LostWatch,
             (
                 "no-progress" | "missing-line" | "not-finished" | "never-ready" | "deadlock"
@@ -100,6 +104,7 @@ impl Examination<'_> {
         let found = match kind {
             _ if is_stall => self.stall(finding, kind),
             Kind::Overlap => self.overlap(finding),
+            Kind::SurplusNode => self.surplus_node(finding),
             Kind::Exit => self.exit(finding),
             Kind::Line => self.forbidden_line(finding),
             Kind::LostItem => self.lost_item(finding),

@@ -67,13 +67,15 @@ pub(super) struct Events {
     pub(super) hosts: Vec<Host>,
     /// The events, by their host and their text.
     all: BTreeMap<(Option<usize>, String), Event>,
+    /// The periods in which a disk was slow or full, each after the index of its host.
+    disk_stalls: Vec<(usize, (Time, Time))>,
 }
 
 impl Events {
     pub(super) fn of(outcome: &RunOutcome, index: &Index, orders: &[Order]) -> Events {
         let mut events = Events {
             hosts: index.hosts.clone(),
-            all: BTreeMap::new(),
+            ..Events::default()
         };
         (outcome.inputs.iter()).for_each(|inputs| events.add_inputs(inputs));
         events.add_orders(orders, index.end);
@@ -160,8 +162,33 @@ impl Events {
         }
     }
 
+    /// Returns the periods in which `host` was down or paused, or its disk was slow or full.
+    pub(super) fn stalls(&self, host: usize) -> Vec<(Time, Time)> {
+        let Host { starts, stops, .. } = &self.hosts[host];
+        let down = stops
+            .iter()
+            .filter_map(|stop| Some((*stop, *starts.iter().find(|at| *at >= stop)?)));
+        let paused = self
+            .of_host(host)
+            .filter(|event| event.happening == Happening::Paused);
+        let disk = self.disk_stalls.iter().filter(|(other, _)| *other == host);
+        let periods = paused
+            .flat_map(|event| &event.periods)
+            .chain(disk.map(|(_, period)| period));
+        periods.copied().chain(down).collect()
+    }
+
     fn add_orders(&mut self, orders: &[Order], end: Time) {
         for (position, (at, id, order)) in orders.iter().enumerate() {
+            if let HostOrder::SlowDisk { injection, .. } | HostOrder::FillDisk { injection } =
+                *order
+            {
+                let restore = HostOrder::Restore { injection };
+                let mut later = orders[position..].iter();
+                let until = later.find(|(_, host, order)| host == id && *order == restore);
+                let period = (*at, until.map_or(end, |(at, ..)| *at));
+                self.disk_stalls.push((id.0 as usize - 1, period));
+            }
             let happening = match order {
                 HostOrder::Wipe => Happening::DiskLost,
                 HostOrder::FillDisk { .. } => Happening::DiskFull,

@@ -6,6 +6,7 @@ mod decisive;
 mod events;
 
 mod happening;
+mod losses;
 
 use super::index::Index;
 use super::index::activity::path_shape;
@@ -15,9 +16,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::circumstances::{
-    ANY_FAULT, Circumstances, NO_FAULT, circumstance_hash,
-};
+use zabsim_types::internal::circumstances::{Circumstances, NO_FAULT, circumstance_hash};
 use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{CheckId, CheckKind, RunReport};
 use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, OpKind, Time};
@@ -119,16 +118,6 @@ impl RunCircumstances {
             .of_host(host)
             .filter(|event| event.happening == Happening::Paused);
         events.flat_map(move |event| event.until(at))
-    }
-
-    /// Whether one of `texts` occurred after the submission of the item that `cause` reports as
-    /// lost. Without `texts`, any violation is explained.
-    pub(crate) fn explains_loss(&self, texts: &[String], cause: &Cause) -> bool {
-        let follows = |(_, end): &(Time, Time)| follows_submission(*end, cause) == Some(true);
-        let mut events = self.events.iter();
-        texts.is_empty()
-            || texts.iter().any(|text| text == ANY_FAULT)
-            || events.any(|event| texts.contains(&event.text) && event.periods.iter().any(follows))
     }
 
     /// Returns the circumstances of a violation of `check` at the time `at`.

@@ -12,13 +12,14 @@ use std::fs;
 use std::path::Path;
 use zabsim_engine::internal::environment::external::ProgramEnd;
 use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::environment::server_process::NO_ROLE;
 use zabsim_engine::internal::spec::Unsynced;
 use zabsim_machine::internal::HostId;
 use zabsim_machine::internal::supervisor::Input;
-use zabsim_programs::internal::{LIVENESS, READINESS};
+use zabsim_programs::internal::{LIVENESS, READINESS, STARTUP};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
-use zabsim_types::text::short;
+use zabsim_types::text::{quoted, short};
 
 /// The maximum length of a probe's quoted output, in characters.
 const OUTPUT_CHARS_MAX: usize = 200;
@@ -33,6 +34,12 @@ impl Driver<'_> {
         };
         if is_stopping {
             return;
+        }
+        if let (STARTUP, None, Some(container)) =
+            (probe, &failure, self.hosts().pods.get_mut(&host))
+        {
+            container.has_started = true;
+            return self.start_pending_containers(host);
         }
         self.hosts().set_pod_readiness(now, host, failure.is_none());
         let copy = host.checked_sub(self.simulator.servers.len());
@@ -51,15 +58,13 @@ impl Driver<'_> {
             LIVENESS => "liveness",
             _ => "startup",
         };
-        let output = self.simulator.recorder.redaction.mask().apply(&output);
-        let last = output.lines().rfind(|it| !it.trim().is_empty());
-        let output = short(last.unwrap_or_default().trim().into(), OUTPUT_CHARS_MAX);
+        let output = self.excerpt(&output);
         if let Some(container) = self.hosts().pods.get_mut(&host) {
             container.last_failure = Some((name, output.clone()));
         }
         let event = HostEvent::ProbeFailed {
             probe: name.into(),
-            output,
+            output: output.clone(),
         };
         match copy {
             None => log_host_event(self.simulator, host, event),
@@ -69,7 +74,7 @@ impl Driver<'_> {
             (READINESS, _) => follows_pod
                 .into_iter()
                 .for_each(|it| self.supervise(Input::Unready(it))),
-            (_, None) => self.restart_probed_server(host, name),
+            (_, None) => self.restart_probed_server(host, name, &output),
             (_, Some(copy)) => {
                 self.report(
                     host,
@@ -80,14 +85,63 @@ impl Driver<'_> {
         }
     }
 
-    fn restart_probed_server(&mut self, server: usize, probe: &str) {
-        if self.simulator.plan.ensemble.voters > 1 && !self.simulator.servers[server].serves() {
-            let pod = self.simulator.pod_name(server);
-            let found = diagnosis!(
+    /// Returns the last line of a probe's output, without secrets.
+    fn excerpt(&self, output: &str) -> String {
+        let output = self.simulator.recorder.redaction.mask().apply(output);
+        let last = output.lines().rfind(|it| !it.trim().is_empty());
+        short(last.unwrap_or_default().trim().into(), OUTPUT_CHARS_MAX)
+    }
+
+    /// Handles `Event::ProbeRefused`.
+    pub(super) fn probe_refused(&mut self, host: HostId, failures: u32, output: &str) {
+        let serves = self.hosts().is_server(host) && self.simulator.servers[host].serves();
+        let (is_calm, output) = (!self.simulator.faults.any_active(), self.excerpt(output));
+        if let Some(container) = self.hosts().pods.get_mut(&host) {
+            let earlier = container.healthy_failures.min(failures - 1);
+            container.healthy_failures = if serves && is_calm { earlier + 1 } else { 0 };
+            if serves {
+                container.serving_failure = Some(output);
+            }
+        }
+    }
+
+    fn restart_probed_server(&mut self, server: usize, probe: &str, output: &str) {
+        let (pod, serves) = (
+            self.simulator.pod_name(server),
+            self.simulator.servers[server].serves(),
+        );
+        let is_ensemble = self.simulator.plan.ensemble.voters > 1;
+        let pods = &mut self.hosts().pods;
+        let fails_when_serving = !output.is_empty()
+            && pods
+                .values()
+                .any(|pod| pod.serving_failure.as_deref() == Some(output));
+        let is_healthy = pods.get_mut(&server).is_some_and(|container| {
+            let failures = std::mem::take(&mut container.healthy_failures);
+            let probes = [&container.settings.liveness, &container.settings.startup];
+            let own = probes[usize::from(!container.has_started)].as_ref();
+            own.is_some_and(|probe| failures >= probe.failures)
+        });
+        let output = quoted(output);
+        let found = match (is_healthy, is_ensemble && !serves) {
+            (true, _) => Some(diagnosis!(
+                "probe-fails-healthy-server",
+                "the {probe} probe of {pod} restarts it while it serves clients, and prints {output}\n\
+                 hint: let that probe succeed on every running server"
+            )),
+            (false, true) if fails_when_serving => Some(diagnosis!(
+                "probe-fails-healthy-server",
+                "the {probe} probe of {pod} restarts it, and also fails on a serving server with \
+                 {output}\nhint: let that probe succeed on every running server"
+            )),
+            (false, true) => Some(diagnosis!(
                 "probe-restart",
                 "the {probe} probe of {pod} restarts it while it waits for a quorum, which prolongs \
                  the outage\nhint: let that probe test only the process, as `ruok` does"
-            );
+            )),
+            (false, false) => None,
+        };
+        if let Some(found) = found {
             self.simulator
                 .report_pod_violation(found.with("probe", probe));
         }
@@ -96,6 +150,23 @@ impl Driver<'_> {
             .servers
             .backend()
             .restart(self.simulator, server, delay_us);
+    }
+
+    /// Fails the run if the pod of `server` has opened a session although no server has a role.
+    pub(super) fn check_not_standalone(&mut self, server: usize) {
+        let servers = &self.simulator.servers;
+        if servers.len() > 1
+            && self.simulator.server_pod(server).is_some()
+            && servers.iter().all(|other| other.role == NO_ROLE)
+        {
+            let names = (0..servers.len()).map(|other| self.simulator.pod_name(other));
+            let names = Vec::from_iter(names).join(", ");
+            self.simulator.report_pod_violation(diagnosis!(
+                "standalone-replicas",
+                "the replicas {names} are standalone servers without a member list, so each has its \
+                 own data\nhint: give them `server.N` lines, or run one replica"
+            ));
+        }
     }
 
     /// Fails the run if another pod leads the `epoch` that `server` has just established.

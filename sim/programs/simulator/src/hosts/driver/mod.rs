@@ -38,6 +38,7 @@ use zabsim_engine::internal::environment::host_event::{HostEvent, NetworkOrder};
 use zabsim_engine::internal::simulator::Simulator;
 use zabsim_engine::internal::simulator::host_interface::HostSet;
 use zabsim_engine::internal::spec::Unsynced;
+use zabsim_engine::internal::spec::limits::listener::Listener;
 use zabsim_machine::internal::{Delivery, HostId, Loss};
 use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{Control, Error, Event as GuestEvent};
@@ -151,6 +152,34 @@ impl Driver<'_> {
             }
             Effect::Event(GuestEvent::Probed { probe, failure }) => {
                 self.probe_changed(host, probe, failure)
+            }
+            Effect::Event(GuestEvent::ProbeRefused { failures, output }) => {
+                self.probe_refused(host, failures, &output)
+            }
+            Effect::Event(GuestEvent::Listener {
+                port,
+                arguments,
+                environment,
+                files,
+            }) => {
+                let words = |bytes: &[u8]| {
+                    Vec::from_iter(
+                        String::from_utf8_lossy(bytes)
+                            .split_terminator('\0')
+                            .map(String::from),
+                    )
+                };
+                let listener = Listener {
+                    host: hosts.names[host].clone(),
+                    port,
+                    arguments: words(&arguments),
+                    environment: words(&environment),
+                    files,
+                };
+                let capture = &self.simulator.recorder.trace().capture;
+                if capture.keeps_listeners {
+                    capture.update(|captured| captured.listeners.push(listener));
+                }
             }
             Effect::Event(event) => {
                 self.observe_threads(host, &event);

@@ -299,6 +299,9 @@ impl Driver<'_> {
                 if self.hosts().ensemble.is_established_by(server, role, reply) {
                     self.observe_established(server, role.epoch);
                 }
+                if reply.timeout_ms > 0 && !reply.read_only {
+                    self.check_not_standalone(server);
+                }
                 // A fault that waits for an established leader may have crashed the server.
                 if !self.simulator.servers[server].is_up() {
                     return;

@@ -62,6 +62,9 @@ impl Driver<'_> {
                 }
                 Effect::Kill(unsynced) => {
                     let loss = self.stop_host(host, unsynced);
+                    if let Some(container) = self.hosts().pods.get_mut(&host) {
+                        container.has_started = false;
+                    }
                     // The network has closed the program's connections to the ensemble.
                     self.handle_gateway_inputs(host);
                     let reports = self.hosts().end_program(now, host);
@@ -109,7 +112,18 @@ impl Driver<'_> {
             self.report(host, event);
         }
         let delay_us = self.instance(host).stagger_us;
-        self.start_host(host, delay_us).map_err(|it| it.to_string())
+        self.start_host(host, delay_us)
+            .map_err(|it| it.to_string())?;
+        // The start of a pod, an init container or a sidecar can unblock others.
+        if self
+            .hosts()
+            .pods
+            .values()
+            .any(|pod| pod.settings.sidecar_after.is_some())
+        {
+            self.start_pending_containers(host);
+        }
+        Ok(())
     }
 
     /// Executes an order that starts or ends a fault on the host.

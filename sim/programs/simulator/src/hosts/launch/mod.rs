@@ -7,7 +7,7 @@ pub(crate) mod files;
 pub(crate) mod image;
 pub(crate) mod image_cache;
 mod placeholders;
-mod pod;
+pub(crate) mod pod;
 mod resolve;
 
 pub(crate) use placeholders::{escape_unknown, expand, relocate};

@@ -4,9 +4,34 @@
 use super::image::{discard_layer, discard_pod_volumes};
 use crate::hosts::host::Host;
 use std::io;
+use std::net::IpAddr;
 use zabsim_engine::internal::spec::service::service_name;
 use zabsim_engine::internal::spec::{PodProbe, ProcessSettings};
 use zabsim_programs::internal::{self as shim, Kubelet};
+use zabsim_types::cause::digest;
+
+/// The placeholder for the random end of the name of a pod that is not a StatefulSet's.
+pub(crate) const POD_SUFFIX: &str = "{pod.suffix}";
+
+/// The characters of such a suffix.
+const SUFFIX_LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
+
+/// Returns the placeholders for the identity of the pod at `address`, which a replacement changes.
+pub(crate) fn identity(address: IpAddr) -> [(&'static str, String); 2] {
+    let [high, low] = ["high", "low"].map(|half| digest([half, &*address.to_string()]));
+    let letter = |pair: &[u8]| {
+        let number = 256 * usize::from(pair[0]) + usize::from(pair[1]);
+        char::from(SUFFIX_LETTERS[number % SUFFIX_LETTERS.len()])
+    };
+    let groups = [&high[..8], &high[8..12], &high[12..], &low[..4], &low[4..]];
+    [
+        (
+            POD_SUFFIX,
+            low.as_bytes().chunks(2).take(5).map(letter).collect(),
+        ),
+        ("{pod.uid}", groups.join("-")),
+    ]
+}
 
 /// Discards the files that the previous container leaves behind, and returns the settings of the
 /// container that starts next.
@@ -47,10 +72,9 @@ pub(super) fn configure(host: &mut Host, main: &ProcessSettings, expand: &dyn Fn
     let probe = |probe: &PodProbe| shim::PodProbe {
         command: words(&probe.run),
         port: probe.port,
-        request: probe
-            .path
-            .as_ref()
-            .map_or(Vec::new(), |it| request(it, &probe.headers)),
+        request: probe.path.as_ref().map_or(Vec::new(), |path| {
+            request(path, probe, &expand("{host.address}"))
+        }),
         delay_ns: probe.delay_us * 1_000,
         every_ns: probe.every_us * 1_000,
         timeout_ns: probe.timeout_us * 1_000,
@@ -66,13 +90,24 @@ pub(super) fn configure(host: &mut Host, main: &ProcessSettings, expand: &dyn Fn
     });
 }
 
-fn request(path: &str, headers: &[String]) -> Vec<u8> {
-    let has_host = headers
-        .iter()
-        .any(|it| it.to_lowercase().starts_with("host:"));
-    let own = ["Connection: close"]
-        .into_iter()
-        .chain((!has_host).then_some("Host: localhost"));
-    let lines = Vec::from_iter(headers.iter().map(|it| &**it).chain(own));
+/// Returns the kubelet's request to the pod at `address`. The probe's own headers replace the defaults.
+fn request(path: &str, probe: &PodProbe, address: &str) -> Vec<u8> {
+    let host = match address.contains(':') {
+        true => format!("[{address}]:{}", probe.port),
+        false => format!("{address}:{}", probe.port),
+    };
+    let defaults = [
+        ("Host", &*host),
+        ("User-Agent", "kube-probe/1.34"),
+        ("Accept", "*/*"),
+        ("Connection", "close"),
+    ];
+    let is_replaced = |name: &str| {
+        let mut own = probe.headers.iter().filter_map(|line| line.split_once(':'));
+        own.any(|(other, _)| other.eq_ignore_ascii_case(name))
+    };
+    let defaults = defaults.iter().filter(|(name, _)| !is_replaced(name));
+    let defaults = defaults.map(|(name, value)| format!("{name}: {value}"));
+    let lines = Vec::from_iter(defaults.chain(probe.headers.iter().cloned()));
     format!("GET {path} HTTP/1.1\r\n{}\r\n\r\n", lines.join("\r\n")).into_bytes()
 }

@@ -1,5 +1,6 @@
 //! The placeholders in a program's commands, environment and files.
 
+use crate::hosts::launch::pod;
 use crate::hosts::launch::{HOST_DIRECTORY, check_placeholders, expand, relocate};
 use crate::spec::programs::ProgramSpec;
 use regex::{Captures, Regex};
@@ -22,7 +23,7 @@ static HOST_LIST: LazyLock<Regex> = LazyLock::new(|| {
 /// The values of the placeholders for one copy of a program.
 pub(crate) struct Placeholders<'a> {
     /// The fixed placeholders, each with its value.
-    pub(crate) values: [(&'static str, String); 6],
+    pub(crate) values: Vec<(&'static str, String)>,
     /// All programs of the scenario, for `{hosts:…}`.
     programs: &'a [ProgramSpec],
 }
@@ -41,7 +42,7 @@ impl<'a> Placeholders<'a> {
             .map(|(id, port)| format!("s{id}:{port}"))
             .collect();
         let here = env::current_dir().unwrap_or_default();
-        let values = [
+        let mut values = vec![
             ("{servers}", servers.join(",")),
             ("{name}", name.to_string()),
             ("{here}", here.display().to_string()),
@@ -49,6 +50,9 @@ impl<'a> Placeholders<'a> {
             (HOST_ADDRESS, address.to_string()),
             ("{host.directory}", HOST_DIRECTORY.to_string()),
         ];
+        if programs.iter().any(|program| program.host.layers.has_pod()) {
+            values.extend(pod::identity(address));
+        }
         Placeholders { values, programs }
     }
 

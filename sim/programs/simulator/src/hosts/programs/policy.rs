@@ -3,7 +3,9 @@
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{ProgramKind, Readiness, RestartPolicy};
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::{KUBELET_BACKOFF_US, Platform, PodChange, STOP_TIMEOUT_US};
+use zabsim_engine::internal::spec::{
+    KUBELET_BACKOFF_US, KUBELET_FIRST_RESTART_US, Platform, PodChange, STOP_TIMEOUT_US,
+};
 use zabsim_machine::internal::supervisor::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
 
 /// The default of `start_timeout`, in microseconds.
@@ -11,14 +13,22 @@ const START_TIMEOUT_US: u64 = 120_000_000;
 
 /// The constants of moby's `restartmanager.go`.
 const DOCKER_BACKOFF: Backoff = Backoff {
+    first_delay_us: None,
     delay_us_max: 60_000_000,
     reset_after_us: 10_000_000,
 };
 
 /// The kubelet forgets a failure after ten minutes.
 const KUBERNETES_BACKOFF: Backoff = Backoff {
+    first_delay_us: Some(KUBELET_FIRST_RESTART_US),
     delay_us_max: KUBELET_BACKOFF_US.1,
     reset_after_us: 600_000_000,
+};
+
+/// The Job controller waits before its first retry too.
+const JOB_BACKOFF: Backoff = Backoff {
+    first_delay_us: None,
+    ..KUBERNETES_BACKOFF
 };
 
 /// Returns the policy of each copy of each program.
@@ -48,26 +58,38 @@ fn policy(
     use RestartPolicy::{Always, Failure, Fault, Success};
     let (options, pod) = (&spec.host, spec.host.layers.common.pod.as_ref());
     let must_serve = !options.ports.is_empty() || options.kind == Some(ProgramKind::Service);
+    let attempts = pod.and_then(|pod| pod.attempts);
+    let kind = options.kind.or(attempts.map(|_| ProgramKind::Job));
+    let checks_us = options
+        .health_interval_us()
+        .map(|us| us * u64::from(options.health_retries));
     Policy {
         program: spec.name.clone(),
         after: options.after.clone(),
-        goal: options.kind.map(|kind| match kind {
+        goal: kind.map(|kind| match kind {
             ProgramKind::Service => Goal::Service,
             ProgramKind::Job => Goal::Job,
             ProgramKind::Check => Goal::Check,
             ProgramKind::Workload => Goal::Workload,
         }),
         has_setup: !options.setup.is_empty(),
-        ready_when: match (&options.ready, options.kind) {
+        ready_when: match (&options.ready, kind) {
             (Some(Readiness::Exit), _) => ReadyWhen::Succeeded,
             (Some(_), _) => ReadyWhen::Observed,
             (None, Some(ProgramKind::Job)) if is_awaited => ReadyWhen::Succeeded,
             (None, _) => ReadyWhen::Started,
         },
         health_retries: options.health_interval_us().map(|_| options.health_retries),
+        unhealthy_after_us: options
+            .health_start_us
+            .zip(checks_us)
+            .map(|(start, checks)| start + checks),
+        attempts: attempts.filter(|_| kind == Some(ProgramKind::Job)),
+        is_sidecar: pod.is_some_and(|pod| pod.sidecar_after.is_some()),
         restart: spec.restart_us.map(|delay_us| Restart {
             delay_us,
             backoff: match pod {
+                Some(_) if attempts.is_some() => Some(JOB_BACKOFF),
                 Some(_) => Some(KUBERNETES_BACKOFF),
                 None => (platform == Platform::Docker).then_some(DOCKER_BACKOFF),
             },

@@ -100,6 +100,7 @@ pub(crate) fn configure_server(
     if versions[0].pod.is_some() {
         let address = host.options.ip_family.first_address(address);
         values.push(("{host.address}", address.to_string()));
+        values.extend(crate::hosts::launch::pod::identity(address));
     }
     relocate(&mut values, relocation);
     let expand = &|text: &str| expand(text, &values);

@@ -1,9 +1,10 @@
-//! The file rules of a container: read-only mounts, permissions, and the files in `/etc` that its
+//! The file rules of a container: mounts, permissions, and the files in `/etc` that its
 //! runtime generates. Other hosts have none of them.
 //!
 //! Permissions apply to a file and to the directory of a changed entry, but not to the directories
 //! above. Bind mounts are exempt, because their owners depend on the machine.
 
+use super::inodes::DEVICE;
 use super::path::{Node, Path, parent, strip_directory};
 use crate::preload::kernel::fs::inodes::Area;
 use crate::preload::prelude::*;
@@ -12,6 +13,12 @@ use crate::protocol::Mount;
 
 /// The generated files that a container can edit, or hide with a mount.
 const EDITABLE: [&[u8]; 3] = [b"/etc/hostname", b"/etc/hosts", b"/etc/resolv.conf"];
+
+/// The device number of a container's first mount: major 254, minor 0.
+const FIRST_VOLUME_DEVICE: u64 = 254 << 8;
+
+/// The number of minor numbers of one major number.
+const MINOR_NUMBERS: u64 = 256;
 
 /// The way in which a call uses an existing file.
 #[derive(Clone, Copy, PartialEq)]
@@ -23,12 +30,84 @@ pub enum Use {
 }
 
 impl Task {
+    /// Returns the position among the container's mounts of the one that contains a visible path.
+    fn mount_of(&self, visible: &[u8]) -> Option<usize> {
+        let mounts = self
+            .setup
+            .container
+            .iter()
+            .flat_map(|it| &it.mounts)
+            .enumerate();
+        let around = mounts.filter(|(_, (path, _))| strip_directory(visible, path).is_some());
+        Some(around.max_by_key(|(_, (path, _))| path.len())?.0)
+    }
+
     fn is_read_only(&self, visible: &[u8]) -> bool {
-        let mounts = self.setup.container.iter().flat_map(|it| &it.mounts);
-        let around = mounts.filter(|(path, _)| strip_directory(visible, path).is_some());
-        around
-            .max_by_key(|(path, _)| path.len())
-            .is_some_and(|(_, is_read_only)| *is_read_only)
+        let mount = self.setup.container.as_ref().zip(self.mount_of(visible));
+        mount.is_some_and(|(container, index)| container.mounts[index].1)
+    }
+
+    /// Returns the device number of the file at a visible path.
+    pub(super) fn device_of(&self, visible: &[u8]) -> u64 {
+        match self.setup.container.as_ref().zip(self.mount_of(visible)) {
+            Some((container, index)) if !container.mounts[index].0.is_empty() => {
+                FIRST_VOLUME_DEVICE + index as u64 % MINOR_NUMBERS
+            }
+            _ => DEVICE,
+        }
+    }
+
+    /// Whether a rename or a link between these paths crosses a mount of the container.
+    pub(super) fn crosses_mounts(&self, paths: [&Path; 2]) -> bool {
+        let [from, to] = paths.map(|path| self.device_of(parent(&path.visible)));
+        from != to && paths.iter().all(|path| self.is_subject_to_rules(path))
+    }
+
+    /// Returns the text of `/proc/self/mountinfo` if `is_detailed`, and otherwise of `/proc/mounts`.
+    pub(super) fn mount_table(&mut self, is_detailed: bool) -> String {
+        let mut rows = vec![
+            (
+                "/dev/sda1".into(),
+                "/".into(),
+                "ext4",
+                DEVICE,
+                self.is_read_only(b"/"),
+            ),
+            ("proc".into(), "/proc".into(), "proc", 2, false),
+        ];
+        if self.has_cgroup() {
+            rows.push(("cgroup".into(), "/sys/fs/cgroup".into(), "cgroup2", 3, true));
+        }
+        let mounts = self
+            .setup
+            .container
+            .as_ref()
+            .map_or(Vec::new(), |it| it.mounts.clone());
+        for (index, (path, is_read_only)) in mounts.iter().enumerate() {
+            if path.is_empty() || self.mount_of(path) != Some(index) {
+                continue;
+            }
+            let (source, kind) = match self.area_of(path) {
+                Area::Temporary => ("tmpfs".into(), "tmpfs"),
+                _ => (format!("/dev/dm-{index}"), "ext4"),
+            };
+            let point = String::from_utf8_lossy(path).replace(' ', "\\040");
+            rows.push((source, point, kind, self.device_of(path), *is_read_only));
+        }
+        let lines = (1..)
+            .zip(rows)
+            .map(|(id, (source, point, kind, device, is_read_only))| {
+                let (mode, major, minor) = (
+                    if is_read_only { "ro" } else { "rw" },
+                    device >> 8,
+                    device & 0xff,
+                );
+                match is_detailed {
+                    true => format!("{id} 1 {major}:{minor} / {point} {mode} - {kind} {source} rw"),
+                    false => format!("{source} {point} {kind} {mode} 0 0"),
+                }
+            });
+        Vec::from_iter(lines).join("\n")
     }
 
     fn is_subject_to_rules(&self, path: &Path) -> bool {

@@ -22,6 +22,9 @@ impl Task {
         to: &Path,
         flags: usize,
     ) -> SysResult<[Storage; 2]> {
+        if self.crosses_mounts([from, to]) {
+            return Err(EXDEV);
+        }
         if self.setup.disk.is_none() {
             return Ok([Storage::Machine; 2]);
         }

@@ -18,7 +18,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey, Stat};
 use crate::protocol::EPOCH_NS;
 
-/// The device number that every file reports: major 8, minor 1, which is `/dev/sda1`.
+/// The device number of every file outside a container's mounts: major 8, minor 1, which is `/dev/sda1`.
 pub const DEVICE: u64 = 0x801;
 /// The block size that every file reports, in bytes.
 pub const BLOCK_SIZE: u64 = 4096;
@@ -170,7 +170,7 @@ impl Task {
             (native.size, native.links)
         };
         Stat {
-            device: DEVICE,
+            device: self.device_of(path),
             inode: inode.number,
             owner: inode
                 .owner

@@ -19,10 +19,6 @@ const CONSTANT_FILES: &[(&str, &str)] = &[
     ("/etc/timezone", "Etc/UTC"),
     ("/proc/filesystems", "\text4\nnodev\tproc\nnodev\ttmpfs"),
     ("/proc/loadavg", "0.00 0.00 0.00 1/1 1"),
-    (
-        "/proc/mounts",
-        "/dev/sda1 / ext4 rw 0 0\nproc /proc proc rw 0 0",
-    ),
     ("/proc/sys/fs/file-max", "1048576"),
     ("/proc/sys/fs/pipe-max-size", "1048576"),
     ("/proc/sys/kernel/cap_last_cap", "40"),
@@ -42,9 +38,10 @@ const CONSTANT_FILES: &[(&str, &str)] = &[
 
 /// The files in `/proc` and `/sys` that [`Task::machine_file`] computes. Directory listings need
 /// their names.
-const COMPUTED_FILES: [&str; 16] = [
+const COMPUTED_FILES: [&str; 17] = [
     "/proc/cpuinfo",
     "/proc/meminfo",
+    "/proc/mounts",
     "/proc/net/if_inet6",
     "/proc/net/tcp",
     "/proc/net/tcp6",
@@ -209,6 +206,7 @@ impl Task {
         let (setup, uptime) = (&self.setup, self.read_clock(Clock::Monotonic));
         let cpus = setup.processors;
         Some(match name {
+            "/proc/mounts" => self.mount_table(false),
             "/etc/hosts" => {
                 let mut text = String::from("127.0.0.1 localhost");
                 if setup.ip_family.has_ipv6() {

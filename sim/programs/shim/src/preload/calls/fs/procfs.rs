@@ -80,15 +80,7 @@ impl Task {
             ["cmdline"] => Node::Contents(process.image.arguments.clone()),
             ["environ"] => Node::Contents(process.image.environment.clone()),
             ["cgroup"] => text("0::/".into()),
-            ["mountinfo"] => {
-                let mut mounts =
-                    "1 1 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:2 / /proc rw - proc proc rw"
-                        .to_string();
-                if self.has_cgroup() {
-                    mounts += "\n3 1 0:3 / /sys/fs/cgroup ro - cgroup2 cgroup rw";
-                }
-                text(mounts)
-            }
+            ["mountinfo"] => text(self.mount_table(true)),
             ["mounts"] | ["net", _] => text(
                 self.machine_file(&format!("/proc/{}", components.join("/")))
                     .ok_or(ENOENT)?,

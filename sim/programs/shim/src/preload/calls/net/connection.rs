@@ -34,6 +34,7 @@ impl Task {
             _ => return Err(EINVAL),
         }
         if let Some(port) = self.exclusive_public_port(self.socket_ref(id)?) {
+            self.report_listener(port);
             self.queue_output(Output::Listen { port });
         } else if let Some(local) = self.socket_ref(id)?.local.inet()
             && local.ip().to_canonical().is_loopback()

@@ -11,6 +11,7 @@ mod connection;
 mod datagram;
 mod dns;
 mod interfaces;
+mod listeners;
 mod messages;
 mod options;
 mod ping;

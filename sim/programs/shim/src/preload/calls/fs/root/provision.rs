@@ -119,9 +119,12 @@ impl Task {
                 create_stub(&source, &mount.native)
             };
         }
-        // Without a stamp, the directory belongs to the first user who changes it.
+        // Outside a container, the directory belongs to the first user who changes it.
         let path = nul_terminated(&mount.native);
-        let _ = native!(mkdir, path.as_ptr(), 0o755);
+        let _ = match self.setup.container {
+            Some(_) => create_directory(&mount.native, self.initial_time()),
+            None => native!(mkdir, path.as_ptr(), 0o755),
+        };
         let names = || visible_names(fs::open(&mount.native, O_RDONLY)?.0, Area::Private);
         if is_new && self.image().is_some() && names().is_ok_and(|it| it.is_empty()) {
             let covered = self.locate(&mount.visible, true)?;
