@@ -60,6 +60,17 @@ def marked_line(explanation):
     return re.search(r"^ +> +\d+ \| *(.*)", explanation, re.M)[1]
 
 
+def test_a_surplus_node_is_named_by_the_request_that_added_to_it(project):
+    offers = """
+def offer(zk, second):
+    create(zk, '/pool', 0), create(zk, f'/pool/offer-{second}')
+run(lambda zk, second: second in (0, 5) and offer(zk, second))
+"""
+    program = from_file(project, offers, copies=1, expect=[{"znode": "/pool", "children": 1}])
+    text, _ = bug(project, program)
+    assert text == "app created another node while its node /pool/* still existed"
+
+
 @pytest.mark.parametrize("keys", [MEMBER, {}])
 def test_a_lost_node_is_named_by_its_last_request_whichever_property_notices(project, keys):
     text, _ = bug(project, app(REGISTERS_ONCE, **keys), fault=[EXPIRE])

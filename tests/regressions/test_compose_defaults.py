@@ -116,16 +116,18 @@ def redis(project):
     """Give the default image the machine's Redis."""
     programs = {f"bin/{it}": Path(f"/usr/bin/{it}") for it in ["redis-server", "redis-cli"]}
     tools = {
-        f"bin/{it}": Path("/bin/busybox") for it in ["md5sum", "sed", "seq", "sort", "timeout"]
+        f"bin/{it}": Path("/bin/busybox") for it in "cut head md5sum sed seq sort tail timeout tr".split()
     }
     project.image(
         programs | tools | libraries("/usr/bin/redis-server") | libraries("/usr/bin/redis-cli")
     )
 
-    def write_file(options, restart=(), **extension):
+    def write_file(options, restart=(), others=(), **extension):
         command = f"redis-server --protected-mode no --dir /data {options}"
         keys = {"image": "./app.tar", "restart": "always", "ports": ["6379:6379"]}
         services = {"cache": keys | {"command": command} | dict(restart)}
+        for name, other in dict(others).items():
+            services[name] = keys | {"command": other, "ports": []}
         write(project, services, **{"duration": "20s"} | extension)
 
     return write_file
@@ -166,6 +168,60 @@ def test_a_loss_that_no_fault_explains_fails(project, redis):
     faults = crash("lost", at=2) + crash("kept", at=15)
     redis("--appendonly yes", {"tmpfs": "/data"}, fault=faults)
     assert "never processed" in run(project, code=1)
+
+
+@pytest.mark.parametrize(("at", "code"), [(1.5, 0), (3.5, 1)])
+def test_a_documented_loss_has_a_window(project, redis, at, code):
+    # The file is on a tmpfs, so the power loss takes every write. Redis documents two seconds.
+    redis("--appendonly yes", {"tmpfs": "/data"}, fault=crash("lost", at=at), duration="5s")
+    output = run(project, code=code)
+    assert ("Accepted" if code == 0 else "s old when cache lost power, but only losses of 2") in output
+
+
+def test_each_cluster_is_found_by_its_processes_and_has_its_own_excuses(project, redis):
+    # No name or command shows that the script starts a server, or on which port.
+    hidden = ["sh", "-c", "name=redis; exec $${name}-server --protected-mode no --port 7000"]
+    faults = crash("kept", at=5)
+    redis(DURABLE, {"tmpfs": "/data"}, {"other": hidden}, fault=faults, duration="8s")
+    assert "never processed" in run(project, code=1)
+    programs = saved_programs(project)
+    servers = [programs[f"{name}-writer"]["environment"]["SERVERS"] for name in ["redis", "redis-2"]]
+    assert servers == ["cache:6379", "other:7000"]
+
+
+@pytest.mark.slow
+def test_a_replication_group_must_end_with_one_primary(project, redis):
+    others = {
+        "replica": f"redis-server --protected-mode no {DURABLE} --replicaof cache 6379",
+        "watchdog": ["sh", "-c", "until timeout 2 redis-cli -h cache ping | grep -q PONG; do :; done; "
+                     "while timeout 2 redis-cli -h cache ping; do sleep 1; done; "
+                     "redis-cli -h replica replicaof no one; sleep 9999"],
+    }
+    redis(DURABLE, others=others, fault=[fault({"pause": "cache"}, at=10, lasts=5)])
+    assert "one replication group has 2 primaries" in run(project, code=5)
+
+
+@pytest.mark.parametrize(
+    ("check", "code", "text"),
+    [
+        ({"start_period": "30s"}, 0, "store"),
+        ({}, 3, "its health check never succeeded"),
+        ({"disable": True}, 2, "`store` has no health check"),
+    ],
+)
+def test_a_dependent_service_gives_up_on_an_unhealthy_one(project, check, code, text):
+    check = {"test": "test -e /www", "interval": "1s", "retries": 3} | check
+    depends = {"store": {"condition": "service_healthy"}}
+    store, api = container(f"sleep 20; {STORE}", healthcheck=check), container(STORE, depends_on=depends)
+    write(project, {"store": store, "api": api}, fault=[], duration="1s")
+    assert text in run(project, code=code)
+
+
+def test_all_missing_images_are_reported_with_the_warnings(project):
+    write(project, {"a": {"image": "./a.tar"}, "b": {"image": "./b.tar", "cap_add": ["NET_ADMIN"]}})
+    output = run(project, code=2)
+    assert "unavailable: ./a.tar, ./b.tar" in output
+    assert "ignores cap_add" in output
 
 
 def test_a_workload_without_credentials_names_the_idle_services(project, redis):

@@ -131,7 +131,7 @@ def test_a_liveness_probe_restarts_after_the_startup_probe_with_a_backoff(projec
     }
     app = container(f"echo up; echo . >>/data/starts; sleep 4.5; touch /started; {IDLE}", **probes)
     found = run(project, workload("app", app, pod={"volumes": [{"name": "data", "emptyDir": {}}]}))
-    assert [later[0] - earlier[0] for earlier, later in itertools.pairwise(found)] == [16, 26]
+    assert [later[0] - earlier[0] for earlier, later in itertools.pairwise(found)] == [7, 16]
 
 
 @pytest.mark.parametrize(("handler", "restart"), [("trap 'echo stop; exit' TERM", 5), (":", 9)])

@@ -58,6 +58,33 @@ def test_a_campaign_names_the_mistake(name, tmp_path):
     assert MISTAKES[name][2] in result.stdout
 
 
+WEIGHTS = "ZOO_CFG_EXTRA='group.1=1:2:3 weight.1=10 weight.2=1 weight.3=1'"
+EVICTION = 'fault = [{ at = "15s", do = { evict = "s1" } }]'
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("variables", "change", "keys", "finding"),
+    [
+        ("ZOO_SERVERS=${ZOO_SERVERS//2181/2182}", ("localhost 2181", "localhost 2182"), "", None),
+        ("ZOO_CFG_EXTRA=localSessionsEnabled=true", ("", ""), "", None),
+        (WEIGHTS, ("", ""), EVICTION, "an eviction took the quorum away"),
+        ("ZOO_SERVERS=", ("", ""), "", "standalone servers without a member list"),
+        ("", ("grep imok", "sed s/im/not-/; false"), "", 'serves clients, and prints "not-ok"'),
+    ],
+    ids=["port", "local-sessions", "weights", "standalone", "probe"],
+)
+def test_the_settings_come_from_the_running_servers(variables, change, keys, finding, tmp_path):
+    build("zookeeper-3.9")
+    text = with_replicas(3).replace("ZOO_MY_ID=", f"{variables} ZOO_MY_ID=").replace(*change)
+    (tmp_path / "app.yaml").write_text(text)
+    text = f'extends = "app.yaml"\nduration = "40s"\nrandom.profile = "none"\n{keys}'
+    (tmp_path / "app.toml").write_text(text)
+    result = campaign(tmp_path / "app.toml", 1, tmp_path / "out")
+    assert result.returncode == bool(finding), result.stdout
+    assert (finding or "no failure") in result.stdout
+
+
 def with_replicas(count):
     text = (ROOT / "examples/kubernetes/zookeeper.yaml").read_text()
     [last] = re.findall(r" *server.3=.*\n", text)

@@ -104,6 +104,42 @@ fn a_lock_from_an_article() {
     });
 }
 
+/// A lock that treats any existing node as its own, and one that is released before its claim ends.
+#[test]
+fn two_bugs_behind_one_claim_have_their_own_lines() {
+    let failure = |releases_early: bool| {
+        let test = move || {
+            zabsim::check(1..=1, move |sim| async move {
+                let (one, two) = (sim.connect().await, sim.connect().await);
+                let _ = one.create("/office", "", CreateMode::Ephemeral).await;
+                let _first = one.claim("office");
+                if releases_early {
+                    let _ = one.delete("/office", -1).await;
+                }
+                let _ = two.create("/office", "", CreateMode::Ephemeral).await;
+                let _second = two.claim("office");
+                sim.sleep(Duration::from_secs(1)).await;
+            })
+        };
+        let thread = std::thread::Builder::new().name(format!("two_bugs_{releases_early}"));
+        let panic = thread.spawn(test).expect("a thread").join().expect_err("an overlap");
+        let message = panic.downcast_ref::<String>().expect("a message");
+        let line = message.lines().find_map(|line| line.strip_prefix("bug: "));
+        let (text, line) = line.and_then(|line| line.split_once(", in outputs.rs:")).expect(message);
+        let source = include_str!("outputs.rs").lines().nth(line.parse::<usize>().expect(line) - 1);
+        format!("{text}: {}", source.expect(line).trim())
+    };
+    assert_eq!(
+        [failure(false), failure(true)],
+        [
+            "a client took the claim 'office' while another held it, after create got NodeExists: \
+             let _second = two.claim(\"office\");",
+            "a client kept the claim 'office' after it had deleted its node: \
+             let _first = one.claim(\"office\");",
+        ]
+    );
+}
+
 /// The panic message of a failing Rust test, followed by the explanation of its saved run.
 #[test]
 fn a_failed_cargo_test() {

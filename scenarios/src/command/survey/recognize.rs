@@ -30,8 +30,8 @@ fn matches(pattern: &Option<String>, text: &str) -> bool {
 /// Returns the program's own entrypoint and command as one line, and then the text of any inline
 /// script that it names.
 fn command_line(program: &ProgramSpec) -> String {
-    let common = &program.host.layers.common;
-    let run = common.run.as_ref().unwrap_or(&program.run);
+    let common = program.versions(1).remove(0);
+    let run = common.command();
     let words = Vec::from_iter(
         common
             .entrypoint
@@ -264,7 +264,7 @@ mod tests {
         let is_server = |script: &str| {
             let mut broker = program("broker", "./i:kafka", "/setup.sh", "");
             let file = FileSource::Text(format!("#!/bin/sh\nexport A=1\nexec {script}\n"));
-            (broker.host.layers.common.files).push(("/setup.sh".into(), file));
+            broker.host.files.push(("/setup.sh".into(), file));
             System::recognized().any(|it| it.is_server(&broker))
         };
         assert!(is_server("/entrypoint.sh /run.sh"));

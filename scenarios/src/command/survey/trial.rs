@@ -83,9 +83,8 @@ impl Trial {
                 _ => copy.lines.extend(recorded.line().map(String::from)),
             }
         }
-        let is_complete = finished
-            .inputs
-            .is_some_and(|inputs| inputs.healed_at().is_some());
+        let is_complete = scenario.programs.is_empty()
+            || finished.inputs.is_some_and(|inputs| inputs.healed_at().is_some());
         Ok(Trial {
             is_complete,
             listeners: finished.captured.listeners,

@@ -91,6 +91,7 @@ impl Supervisor {
             true => (id, Effect::Stopped(end)),
             false => (id, Effect::Ended(end)),
         });
+        self.retire_sidecars(at.now, id);
         self.start_pod_if_drained(at.now, id);
         let unit = &self.units[id];
         if has_succeeded && unit.policy.ready_when == ReadyWhen::Succeeded {

@@ -151,6 +151,15 @@ impl Supervisor {
         is_running
     }
 
+    /// Stops the sidecars in the pod of `id` for good, if its other units have all exited.
+    pub(super) fn retire_sidecars(&mut self, now: Time, id: UnitId) {
+        let is_sidecar = |id: &UnitId| self.units[*id].policy.is_sidecar;
+        let (sidecars, others): (Vec<_>, Vec<_>) = pod_of(&self.units, id).partition(is_sidecar);
+        if others.iter().all(|id| self.units[*id].phase == Phase::Exited) {
+            sidecars.into_iter().for_each(|id| self.retire(now, id));
+        }
+    }
+
     /// Stops a unit for good, unless it has exited.
     pub(super) fn retire(&mut self, now: Time, id: UnitId) {
         let unit = &mut self.units[id];

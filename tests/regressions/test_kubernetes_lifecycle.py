@@ -1,0 +1,120 @@
+"""Jobs, hooks, sidecars and the names of pods follow Kubernetes and Helm."""
+
+import re
+
+import pytest
+from images import fault
+from test_compose_defaults import run as run_with_warnings
+from test_kubernetes import (
+    IDLE,
+    SERVE,
+    container,
+    exec_probe,
+    lines,
+    resource,
+    run,
+    service,
+    workload,
+    write,
+)
+
+COUNT = "echo . >>/data/starts; echo attempt; test $(grep -c . /data/starts) -ge 3"
+DATA = {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+VOLUMES = {"volumes": [{"name": "data", "emptyDir": {}}]}
+
+
+def job(name, script, annotations=None, **spec):
+    pod = VOLUMES | {"restartPolicy": "OnFailure"}
+    found = workload(name, container(script, **DATA), kind="Job", pod=pod, **spec)
+    found["metadata"]["annotations"] = annotations or {}
+    return found
+
+
+def sidecar(script, name="proxy", **keys):
+    return container(script, name=name, restartPolicy="Always", **keys)
+
+
+@pytest.mark.parametrize(
+    ("script", "spec", "code", "text"),
+    [
+        (COUNT, {"backoffLimit": 2}, 0, "migrate-0"),
+        (COUNT, {"backoffLimit": 1}, 5, "migrate-0 failed with exit code 1"),
+        ("sleep 200", {}, 0, "has finished"),
+        (IDLE, {}, 3, "migrate-0"),
+    ],
+)
+def test_a_job_must_complete_within_its_attempts(project, script, spec, code, text):
+    write(project, job("migrate", script, **spec), workload("app", container(IDLE)))
+    assert text in project.zabsim("run", "app.toml", code=code)
+
+
+def test_pre_install_hooks_run_by_weight_before_the_other_pods(project):
+    def hook(name, weight):
+        annotations = {"helm.sh/hook": "pre-install,pre-upgrade", "helm.sh/hook-weight": weight}
+        return job(name, f"echo {name}; sleep 2", annotations)
+
+    objects = workload("app", container(f"echo app; {IDLE}")), hook("a", "10"), hook("b", "-1")
+    assert run(project, *objects, host="") == [(0, "b"), (2, "a"), (4, "app")]
+
+
+def test_containers_start_after_the_sidecars_before_them_and_stop_first(project):
+    stops = "trap 'echo {} stops; sleep 1; exit' TERM; sleep 9999 & wait"
+    proxy = sidecar(
+        f"echo proxy; sleep 2.5; touch /up; {stops.format('proxy')}",
+        startupProbe=exec_probe("test -e /up", failureThreshold=9),
+    )
+    setups = [container(f"echo {name}; sleep 1", name=name) for name in ["first", "second"]]
+    pod = {"initContainers": [setups[0], proxy, setups[1]]}
+    app = workload("app", container(f"echo app; {stops.format('app')}"), pod=pod)
+    found = run(project, app, host="", faults=[fault({"rollout": "app-0"}, at=10)])
+    start = [(0, "first"), (1, "proxy"), (4, "second"), (5, "app")]
+    assert found[:6] == [*start, (15, "app stops"), (16, "proxy stops")]
+    assert found[6:] == [(at + 17, line) for at, line in start]
+
+
+def test_a_pod_that_runs_once_ends_with_its_sidecar(project):
+    proxy = sidecar(f"{SERVE}; {IDLE}", startupProbe={"tcpSocket": {"port": 80}})
+    spec = {"restartPolicy": "Never", "initContainers": [proxy]}
+    app = container("busybox wget -qO- http://127.0.0.1/")
+    assert lines(run(project, resource("Pod", "once", spec=spec | {"containers": [app]}), host=""))
+
+
+@pytest.mark.parametrize(("kind", "name"), [("Deployment", r"app-\w{10}-\w{5}"), ("StatefulSet", "app-0")])
+def test_a_replaced_pod_gets_a_new_uid_and_only_a_stateful_set_keeps_its_name(project, kind, name):
+    fields = [
+        {"name": key.upper(), "valueFrom": {"fieldRef": {"fieldPath": f"metadata.{key}"}}}
+        for key in ["name", "uid"]
+    ]
+    app = container(f"echo $(hostname) $NAME $UID; {IDLE}", env=fields)
+    rollout = fault({"rollout": "app-0"}, at=5)
+    found = lines(run(project, workload("app", app, kind=kind), faults=[rollout]))
+    pods = [re.fullmatch(rf"({name}) \1 ([-0-9a-f]{{36}})", line).groups() for line in found]
+    assert [len(set(values)) for values in zip(*pods, strict=True)] == [1 + (kind != "StatefulSet"), 2]
+
+
+def test_the_namespace_applies_to_the_objects_that_name_none(project):
+    secret = resource("Secret", "login", stringData={"password": "example-password"})
+    script = f"grep search /etc/resolv.conf; echo ${{#password}} $KUBERNETES_SERVICE_PORT; {IDLE}"
+    write(project, secret, workload("app", container(script, envFrom=[{"secretRef": {"name": "login"}}])))
+    project.write("app.toml", 'namespace = "prod"\n' + (project.directory / "app.toml").read_text())
+    search, variables = project.run_file("app.toml")
+    assert (search.split()[1], variables) == ("prod.svc.cluster.local", "16 443")
+
+
+@pytest.mark.parametrize("is_wrong", [False, True])
+def test_a_trial_warns_of_a_closed_target_port_and_of_a_heap_above_the_limit(project, is_wrong):
+    variables = [{"name": "JAVA_TOOL_OPTIONS", "value": f"-Xmx{2 if is_wrong else 1}g"}]
+    app = container(f"{SERVE}; {IDLE}", env=variables, resources={"limits": {"memory": "1Gi"}})
+    ports = [{"port": 80, "targetPort": 81 if is_wrong else 80}]
+    write(project, workload("app", app), service("web", "app", ports=ports))
+    output = run_with_warnings(project, "run", "app.yaml")
+    assert ("the Service web leads to port 81" in output) == is_wrong
+    assert ("a heap of 2048 MiB, but its container has 1024 MiB" in output) == is_wrong
+
+
+@pytest.mark.parametrize("group", [{}, {"fsGroup": 1000}])
+def test_a_claim_of_an_unprivileged_user_needs_a_group(project, group):
+    pod = {"securityContext": {"runAsUser": 1000} | group}
+    claims = [{"metadata": {"name": "data"}}]
+    write(project, workload("app", container(IDLE, **DATA), pod=pod, volumeClaimTemplates=claims))
+    assert ("set `fsGroup`" in run_with_warnings(project, "run", "app.toml")) == (not group)
