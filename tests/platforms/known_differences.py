@@ -1,0 +1,179 @@
+"""The observations in which zabsim differs from the real implementations, grouped by reason.
+
+Remove an entry when zabsim is fixed. The real results are in ./recorded.
+"""
+
+EXPANSION = {
+    "The kubelet corrupts a multi-byte character after a `$`, and zabsim keeps it.": [
+        "env: dollar before non-ASCII",
+        "command: dollar before non-ASCII",
+        "args: dollar before non-ASCII",
+        "probe: dollar before non-ASCII",
+    ],
+}
+
+PROBES = {
+    "zabsim sends a path as it is written. The kubelet parses and escapes it as a URL.": [
+        "path with two slashes: requests",
+        "path with a space: requests",
+        "path with a bad escape: requests",
+        "path with a fragment: requests",
+        "path with non-ASCII: requests",
+        "path with braces: requests",
+    ],
+    "zabsim keeps the case of a header's name, and trims the space before an empty value.": [
+        "replaced defaults: last headers",
+        "lowercase header: last headers",
+        "empty header: last headers",
+    ],
+    "An empty value does not remove Accept or User-Agent, or select the default Host.": [
+        "empty Accept: last headers",
+        "empty User-Agent: last headers",
+        "empty Host: last headers",
+    ],
+    "A probe's own Connection header replaces `close`. The kubelet sends both.": [
+        "Connection header: last headers",
+    ],
+    "zabsim takes an informational response for the final one.": [
+        "status 100, then 200: result",
+        "status 103, then 200: result",
+    ],
+    "zabsim accepts a good status line, even if the rest of the response is incomplete.": [
+        "unfinished headers: result",
+        "body without a blank line: result",
+        "truncated body: result",
+        "stalled body: result",
+        "open connection without a length: result",
+    ],
+    "zabsim reads until the server closes, which leaves no time to follow the redirect.": [
+        "redirect on an open connection: result",
+    ],
+    "zabsim repeats the first request's headers after a redirect.": [
+        "redirect 302: Referer",
+        "redirect to another port: last headers",
+        "redirect to a URL with custom headers: last headers",
+    ],
+    "zabsim does not validate, normalize or escape a Location as a URL.": [
+        "redirect with an empty location: result",
+        "redirect with an empty location: requests",
+        "redirect to a parent: requests",
+        "redirect with a space: requests",
+        "redirect with a bad escape: requests",
+        "redirect to a URL without a path: result",
+        "redirect to a URL without a path: requests",
+    ],
+    "zabsim does not follow a redirect to HTTPS.": [
+        "redirect to HTTPS on a closed port: result",
+    ],
+}
+
+CONTAINER = {
+    "A new file does not inherit the group of a setgid directory.": [
+        "root: file in a setgid directory",
+        "root: directory in a setgid directory",
+        "root: file in a new setgid directory",
+        "user: file in a setgid directory",
+        "user: directory in a setgid directory",
+        "user: file in a new setgid directory",
+    ],
+    "Every tmpfs is 0:0 1777. runc takes the mode from the options or the covered directory.": [
+        "root: owner of /cache",
+        "root: owner of /run",
+        "root: owner of /small",
+        "user: create a file in /cache",
+        "user: create a file in /run",
+    ],
+    "A tmpfs has no size limit, and reports the size of the disk.": [
+        "root: size of /dev/shm",
+        "root: size of /small",
+        "root: overfill a tmpfs",
+        "workdir: size of /dev/shm",
+    ],
+    "A tmpfs is not mounted with noexec.": [
+        "root: flags of a tmpfs",
+        "root: run a script in /scratch",
+        "root: run a script in /dev/shm",
+    ],
+    "chown succeeds on a read-only mount.": [
+        "root: chown in a read-only bind",
+        "read-only: chown",
+    ],
+    "A change of the mode or the times does not need the file's owner.": [
+        "user: chmod another user's file",
+        "user: touch another user's file",
+    ],
+    "Execute and search permissions are not checked against the container's user.": [
+        "user: read below a private directory",
+        "user: enter a private directory",
+        "user: run another user's script",
+        "user: another user's script is executable",
+    ],
+    "The sticky bit is not enforced.": [
+        "user: remove another user's file in a sticky directory",
+    ],
+    "A nocopy volume is exempt from permissions, as a bind is.": [
+        "user: create a file in /uncopied",
+    ],
+    "Setuid bits are dropped from an image, and chown does not clear them.": [
+        "root: owner of /srv/setuid",
+        "root: chown clears setuid",
+    ],
+    "group_add is ignored, with a warning.": [
+        "grouped: id",
+        "grouped: groups",
+    ],
+    "Root may raise its priority, although Docker does not grant CAP_SYS_NICE.": [
+        "root: raise the priority",
+    ],
+    "The mount table has only /, /proc and the container's own mounts, and / is ext4.": [
+        "root: /sys is in /proc/mounts",
+        "root: /dev is in /proc/mounts",
+        "root: /etc/hosts is in /proc/mounts",
+        "root: type of /",
+    ],
+    "Each volume has its own device. Docker's local volumes share a file system.": [
+        "root: volumes share a device",
+    ],
+    "/proc has the device number of /.": [
+        "root: find skips /proc",
+    ],
+    "A thread's directory in /proc repeats the process's, so it nests without end.": [
+        "root: a thread has a task directory",
+    ],
+    "/proc/PID/status has no Groups or CapEff line.": [
+        "root: Groups in status",
+        "root: effective capabilities",
+        "user: Groups in status",
+        "user: effective capabilities",
+        "numeric: Groups in status",
+        "numeric: effective capabilities",
+        "grouped: Groups in status",
+        "grouped: effective capabilities",
+    ],
+    "zabsim generates only some files of /proc and /sys.": [
+        "root: /proc/self/oom_score_adj is readable",
+        "root: /proc/self/uid_map is readable",
+        "root: /proc/net/route is readable",
+        "root: /proc/net/dev is readable",
+        "root: /sys/class/net/lo/mtu is readable",
+    ],
+    "/dev is a fixed list without tty, and its links resolve directly to the descriptors.": [
+        "root: /dev/tty is a device",
+        "root: target of /dev/stdout",
+        "root: target of /dev/fd",
+        "root: entries of /dev",
+        "root: create a file in /dev",
+    ],
+    "The generated files in /etc are not listed, and a refused change has another errno.": [
+        "root: entries of /etc",
+        "root: remove /etc/resolv.conf",
+        "read-only: append to /etc/hosts",
+    ],
+    "zabsim does not add the files of Docker's init layer.": [
+        "root: /etc/mtab",
+        "root: /.dockerenv",
+    ],
+    "zabsim adds variables that configure runtimes and SDKs for the simulation.": [
+        "root: environment of process 1",
+    ],
+}
