@@ -159,6 +159,26 @@ impl Node {
         number.ok_or_else(|| self.expected("a whole number"))
     }
 
+    /// Whether this is a number without quotes.
+    pub fn is_number(&self) -> bool {
+        matches!(&self.value, Value::Plain(text) if text.parse().is_ok_and(f64::is_finite))
+    }
+
+    /// Parses a size such as `512m` or `1.5GB`, whose units are powers of 1,024.
+    pub fn size_bytes(&self) -> Result<u64> {
+        let text = self.str()?.trim().to_lowercase();
+        let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+        let prefix = unit.trim_end_matches('b').trim_end_matches('i');
+        let power = ["", "k", "m", "g", "t"]
+            .iter()
+            .position(|known| *known == prefix);
+        match (number.trim().parse::<f64>(), power) {
+            // Docker also accepts -1 for no limit, which saturates to 0.
+            (Ok(number), Some(power)) => Ok((number * (1_u64 << (10 * power)) as f64) as u64),
+            _ => Err(self.expected("a size such as 512m or 2g")),
+        }
+    }
+
     /// Returns the value of `key`, unless it is null.
     pub fn get(&self, key: &str) -> Option<&Node> {
         let Value::Map(map) = &self.value else {
@@ -183,12 +203,17 @@ impl Node {
         self.find(path)?.as_str()
     }
 
+    /// Returns the Boolean that this scalar spells in YAML 1.1.
+    pub fn as_flag(&self) -> Option<bool> {
+        match &*self.as_str()?.to_lowercase() {
+            "true" | "yes" | "y" | "on" => Some(true),
+            "false" | "no" | "n" | "off" => Some(false),
+            _ => None,
+        }
+    }
+
     pub fn flag(&self, path: &str) -> Result<Option<bool>> {
-        let read = |node: &Node| match &*node.as_str().unwrap_or_default().to_lowercase() {
-            "true" | "yes" | "y" | "on" => Ok(true),
-            "false" | "no" | "n" | "off" => Ok(false),
-            _ => Err(node.expected("true or false")),
-        };
+        let read = |node: &Node| node.as_flag().ok_or_else(|| node.expected("true or false"));
         self.find(path).map(read).transpose()
     }
 

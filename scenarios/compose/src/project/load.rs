@@ -1,10 +1,11 @@
 //! Loads and merges Compose files, and follows `include` and `extends`.
 
+use super::keys::COMPOSE;
 use super::scope::{Scope, clean, directory_of};
 use super::variables::interpolate;
 use super::{env_file, normalize, yaml};
 use crate::Result;
-use crate::node::Node;
+use crate::node::{Node, Value};
 use crate::reference::Source;
 use std::path::{Path, PathBuf};
 
@@ -141,8 +142,23 @@ fn parse(file: &Path, at: &Node, scope: Scope) -> Result<Vec<Node>> {
 }
 
 fn prepare(document: &mut Node, scope: Scope) -> Result<()> {
+    quote_references(document);
     interpolate(document, scope.lookup, scope.inputs)?;
     normalize::document(document, scope)
+}
+
+/// Keeps `user: ${UID}` a string, as Compose does. Under `x-zabsim`, a variable can give a number.
+fn quote_references(node: &mut Node) {
+    if let Value::Plain(text) = &node.value
+        && text.contains('$')
+    {
+        node.value = Value::Text(text.clone());
+    }
+    for (key, child) in node.children_mut() {
+        if key != "x-zabsim" {
+            quote_references(child);
+        }
+    }
 }
 
 fn project_name(documents: &[Node], scope: Scope) -> Result<String> {
@@ -206,7 +222,8 @@ fn extend(service: &Node, document: &Node, scope: Scope, depth: usize) -> Result
 fn apply_env_files(service: &mut Node, scope: Scope) -> Result<()> {
     let explicit = service.remove("environment").unwrap_or_default();
     let lookup = |name: &str| (scope.lookup)(name).or_else(|| explicit.get(name).cloned());
-    let entries = service.remove("env_file").unwrap_or_default();
+    let mut entries = service.remove("env_file").unwrap_or_default();
+    COMPOSE.check("[EnvFile]", &mut entries, scope.inputs)?;
     let defaults = env_file::read(entries.items(), Source::EnvFile, &lookup, scope.inputs)?;
     let mut variables = service.with(defaults.value);
     for (name, value) in explicit.entries() {

@@ -146,6 +146,9 @@ fn assignment(item: &Node, scope: Scope) -> Result<(String, Node)> {
 
 fn volume(item: &Node, scope: Scope) -> Result<(String, Node)> {
     let mut long = long_syntax(item, "target");
+    if !item.is_map() {
+        long.set("type", item.new_text("volume"));
+    }
     if let Some((source, rest)) = item.as_str().and_then(|it| it.split_once(':')) {
         let (target, options) = rest.split_once(':').unwrap_or((rest, ""));
         if source.is_empty() || target.is_empty() || options.contains([':', '/']) {

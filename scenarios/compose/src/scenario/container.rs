@@ -1,7 +1,7 @@
 //! Translates the keys that programs and servers have in common.
 
 use super::mounts::Mounts;
-use super::values::{literal, literals, size_bytes};
+use super::values::{literal, literals};
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
@@ -92,7 +92,7 @@ fn runtime_options(keys: &Node) -> Result<Vec<(&'static str, Node)>> {
     };
     // In Docker, zero means no limit.
     if let Some(memory) = limit("memory", "mem_limit")
-        && let mib @ 1.. = size_bytes(memory)?.div_ceil(1 << 20)
+        && let mib @ 1.. = memory.size_bytes()?.div_ceil(1 << 20)
     {
         options.push(("memory_mib", memory.new_plain(mib)));
     }

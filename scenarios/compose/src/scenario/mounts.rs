@@ -137,7 +137,10 @@ impl<'a> Mounts<'a> {
             self.mount(target, mount, is_server, table)?;
         }
         for mount in service.keys.items_of("tmpfs") {
-            let target = mount.str()?.split(':').next().unwrap_or_default();
+            let (target, options) = mount.str()?.split_once(':').unwrap_or((mount.str()?, ""));
+            if !options.is_empty() {
+                self.project.inputs.ignore(mount, "the options of a tmpfs");
+            }
             self.tmpfs(target.trim_end_matches('/'), mount, is_server, table);
         }
         for section in ["configs", "secrets"] {

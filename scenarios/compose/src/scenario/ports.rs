@@ -26,9 +26,10 @@ fn range(text: &str) -> Option<RangeInclusive<u16>> {
     Some(first?.get()..=last?.get())
 }
 
-/// Returns the container's port, or the first of its range.
-pub fn inner(entry: &Node) -> Option<u16> {
-    range(sides(entry)?.1)?.next()
+/// Returns the container's ports.
+pub fn inner(entry: &Node) -> impl Iterator<Item = u16> {
+    let ports = sides(entry).and_then(|(_, inner)| range(inner));
+    ports.into_iter().flatten().take(RANGE_PORTS_MAX)
 }
 
 /// Returns each port outside the container with the port inside. Docker chooses the outer port at

@@ -101,7 +101,7 @@ pub fn health_check(
 /// Sets `ports` to the container's published TCP ports.
 pub fn ports(service: &Service, program: &mut Node) {
     for entry in service.keys.items_of("ports") {
-        if let Some(port) = super::ports::inner(entry) {
+        for port in super::ports::inner(entry) {
             program.add("ports", entry.new_list([entry.new_plain(port)]));
         }
     }

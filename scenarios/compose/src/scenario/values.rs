@@ -1,4 +1,4 @@
-//! Converts text, durations and sizes from Compose's syntax to a scenario's.
+//! Converts text and durations from Compose's syntax to a scenario's.
 
 use crate::Result;
 use crate::node::Node;
@@ -65,19 +65,6 @@ pub fn duration_us(node: &Node) -> Result<u64> {
         rest = tail;
     }
     Ok(total_us.round() as u64)
-}
-
-/// Parses a size such as `512m` or `1.5GB`, whose units are powers of 1,024.
-pub fn size_bytes(node: &Node) -> Result<u64> {
-    let text = node.str()?.trim().to_lowercase();
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-    let prefix = unit.trim_end_matches('b').trim_end_matches('i');
-    let power = ["", "k", "m", "g", "t"].iter().position(|it| *it == prefix);
-    match (number.trim().parse::<f64>(), power) {
-        // Docker also accepts -1 for no limit, which saturates to 0.
-        (Ok(number), Some(power)) => Ok((number * (1_u64 << (10 * power)) as f64) as u64),
-        _ => Err(node.expected("a size such as 512m or 2g")),
-    }
 }
 
 /// Formats a duration, clamped to the range of a scenario's timeouts: 1 ms to 1 h.

@@ -127,7 +127,8 @@ services:
 
 #[test]
 fn nocopy_volumes_start_empty() {
-    let keys = "volumes: ['v:/a:ro,nocopy', {target: /b, volume: {nocopy: true}}, /c]";
+    let keys =
+        "volumes: ['v:/a:ro,nocopy', {type: volume, target: /b, volume: {nocopy: true}}, /c]";
     let expected = "[[program]]
         volumes = ['/a', '/b', '/c']
         files = { '/a/' = '', '/b/' = '', '/c/' = 'absent' }";
