@@ -1,9 +1,9 @@
 //! Resolves Compose files as `docker compose config` does, and translates them into the text of a
 //! zabsim scenario.
 //!
-//! Each key of a Compose file is translated, has no meaning in a simulation, is named in a warning,
-//! or is an error. The keys under `x-zabsim` are not validated. The caller parses the scenario, and
-//! uses [`Translation::origins`] to locate its errors in the Compose files.
+//! Each key of a Compose file or a manifest is translated, has no meaning in a simulation, is named
+//! in a warning, or is an error. The keys under `x-zabsim` are not validated. The caller parses the
+//! scenario, and uses [`Translation::origins`] to locate its errors in the Compose files.
 //!
 //! | Layer | Responsibility |
 //! | --- | --- |
@@ -11,7 +11,7 @@
 //! | `manifests` | Translates Kubernetes manifests, with the layers below |
 //! | `scenario` | Builds the scenario and writes it as TOML |
 //! | `zookeeper` | Recognizes ZooKeeper services and reads their configuration |
-//! | `project` | Parses, interpolates and merges the files |
+//! | `project` | Parses, interpolates and merges the files, and checks their fields |
 //! | `node` | The tree of values, each with its file and line |
 //! | `reference` | References to values from the shell and env files |
 
@@ -32,7 +32,9 @@ pub use zabsim_images::HealthCheck;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::deferred::{Options, read_env_files, split_command, translate_with_references};
-    pub use crate::manifests::read_secrets;
+    pub use crate::manifests::{list_fields as kubernetes_fields, read_secrets};
+    pub use crate::project::fields::{Class, Field};
+    pub use crate::project::keys::list_fields as compose_fields;
     pub use crate::reference::{EnvFiles, Source, Variable, WORDS, placeholder};
     pub use crate::scenario::{escape_braces, zookeeper_workload};
     pub use crate::zookeeper::observed::{RunningServer, RunningServers};

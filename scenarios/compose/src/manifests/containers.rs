@@ -121,38 +121,38 @@ impl Translator<'_> {
         for (name, value) in environment {
             table.add("environment", value.new_map([(name, value.clone())]));
         }
-        if let Some(directory) = container
-            .get("workingDir")
-            .filter(|it| it.as_str() != Some(""))
-        {
+        if let Some(directory) = container.get("workingDir") {
             table.set("working_directory", directory.new_text(directory.str()?));
         }
-        let security = |field: &str| {
-            let path = format!("securityContext.{field}");
-            container.find(&path).or(pod.spec.find(&path))
-        };
-        if let Some(user) = security("runAsUser") {
-            let group = security("runAsGroup").map(|it| it.number().map(|it| format!(":{it}")));
-            let text = format!(
-                "{}{}",
-                user.number()?,
-                group.transpose()?.unwrap_or_default()
-            );
-            table.set("user", user.new_text(text));
+        table.set("user", self.user(pod, container)?);
+        if let Some(policy) = container.get("restartPolicy")
+            && (policy.as_str() != Some("Always") || pod.sidecar_position(container).is_none())
+        {
+            self.inputs.ignore(policy, "a container's restartPolicy");
         }
         let mut option =
             |key, value: Node| table.add("container", container.new_map([(key, value)]));
         if container.flag("securityContext.readOnlyRootFilesystem")? == Some(true) {
             option("read_only", container.new_list([container.new_text("/")]));
         }
-        for (resource, key, unit) in [
-            ("memory", "memory_mib", f64::from(1 << 20)),
-            ("cpu", "millicpus", 1e-3),
-        ] {
-            if let Some(limit) = container.find(&format!("resources.limits.{resource}"))
-                && let amount @ 1.. = (quantity(limit)? / unit).round() as u64
-            {
-                option(key, limit.new_plain(amount));
+        for (resource, limit) in container.entries_of("resources.limits") {
+            let (key, unit) = match resource {
+                _ if limit.is_null() => continue,
+                "memory" => ("memory_mib", f64::from(1 << 20)),
+                "cpu" => ("millicpus", 1e-3),
+                _ => {
+                    self.inputs.ignore(limit, &format!("limits.{resource}"));
+                    continue;
+                }
+            };
+            match (quantity(limit)? / unit).round() as u64 {
+                0 if resource == "memory" && quantity(limit)? > 0.0 => self.inputs.warn(
+                    limit,
+                    "no container can start with a memory limit below 1 MiB\n\
+                     hint: add a unit such as Mi; `m` means a thousandth of a byte",
+                ),
+                0 => {}
+                amount => option(key, limit.new_plain(amount)),
             }
         }
         for mount in container.items_of("volumeMounts") {

@@ -6,6 +6,7 @@ use crate::Result;
 use crate::node::Node;
 use crate::scenario::values::literal;
 use indexmap::IndexMap;
+use std::collections::BTreeMap;
 
 /// The variables of a container. Their texts are escaped for a scenario, and can have placeholders.
 pub type Environment = IndexMap<String, Node>;
@@ -26,6 +27,8 @@ pub fn quantity(node: &Node) -> Result<f64> {
         &text[number.len()..],
         text[number.len()..].strip_suffix('i'),
     ) {
+        ("n", _) => Some(1e-9),
+        ("u", _) => Some(1e-6),
         ("m", _) => Some(1e-3),
         (_, Some(prefix)) => power(&prefix.replace('K', "k")).map(|it| 1_024_f64.powi(it as i32)),
         (suffix, None) => power(suffix).map(|it| 1e3_f64.powi(it as i32)),
@@ -34,7 +37,8 @@ pub fn quantity(node: &Node) -> Result<f64> {
         .parse::<f64>()
         .ok()
         .zip(scale)
-        .map(|(number, scale)| number * scale);
+        // Rounding to Kubernetes' precision makes `700m` equal to `0.7`.
+        .map(|(number, scale)| (number * scale * 1e9).round() / 1e9);
     value
         .filter(|it| *it >= 0.0)
         .ok_or_else(|| node.expected("a quantity such as 500m or 2Gi"))
@@ -73,10 +77,8 @@ pub fn expand(value: &Node, environment: &Environment) -> Result<Node> {
 pub fn downward(source: &Node, pod: &Pod, container: &Node) -> Result<Option<Node>> {
     if let Some(reference) = source.get("resourceFieldRef") {
         let resource = reference.require("resource")?;
-        let named = pod
-            .containers()
-            .into_iter()
-            .find(|it| it.text("name") == reference.text("containerName"));
+        let mut containers = pod.containers().into_iter().chain(pod.init_containers());
+        let named = containers.find(|other| other.text("name") == reference.text("containerName"));
         let (owner, name) = (named.unwrap_or(container), resource.str()?);
         // A request defaults to its limit.
         let own = [name, &name.replace("requests.", "limits.")]
@@ -88,17 +90,23 @@ pub fn downward(source: &Node, pod: &Pod, container: &Node) -> Result<Option<Nod
             _ => 0.0,
         };
         let divisor = reference.get("divisor").map_or(Ok(0.0), quantity)?;
-        let amount = own.map_or(Ok(default), quantity)? / if divisor > 0.0 { divisor } else { 1.0 };
-        return Ok(Some(source.new_text((amount.ceil() as u64).to_string())));
+        // Dividing whole numbers of thousandths avoids a rounding error before `ceil`.
+        let [amount, divisor] = [
+            own.map_or(Ok(default), quantity)?,
+            if divisor > 0.0 { divisor } else { 1.0 },
+        ]
+        .map(|number| (number * 1e3).round());
+        let quotient = (amount / divisor).ceil() as u64;
+        return Ok(Some(source.new_text(quotient.to_string())));
     }
     let Some(path) = source.find("fieldRef.fieldPath") else {
         return Ok(None);
     };
     let lines = |section: &str| {
-        let entries = pod.template.entries_of(section);
-        String::from_iter(
-            entries.map(|(key, it)| format!("{key}={:?}\n", it.as_str().unwrap_or_default())),
-        )
+        let entries = BTreeMap::from_iter(pod.template.entries_of(section)).into_iter();
+        let lines =
+            entries.map(|(key, value)| format!("{key}={:?}", value.as_str().unwrap_or_default()));
+        Vec::from_iter(lines).join("\n")
     };
     let (field, key) = path.str()?.split_once('[').unwrap_or((path.str()?, ""));
     let key = key.trim_matches(['\'', '"', ']']);
@@ -122,6 +130,7 @@ pub fn downward(source: &Node, pod: &Pod, container: &Node) -> Result<Option<Nod
         "spec.serviceAccountName" => pod
             .spec
             .text("serviceAccountName")
+            .or(pod.spec.text("serviceAccount"))
             .unwrap_or("default")
             .into(),
         _ => return Err(path.unsupported("use a field of the downward API")),

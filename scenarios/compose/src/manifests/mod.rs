@@ -8,16 +8,19 @@ mod ensemble;
 mod environment;
 mod fields;
 mod hooks;
+mod live;
 mod objects;
 mod pods;
 mod probes;
+mod security;
 mod selectors;
 mod services;
 mod translator;
 mod upgrade;
+mod validation;
 mod volumes;
 
-pub use objects::{are_manifests, read_secrets};
+pub use objects::{are_manifests, list_fields, read_secrets};
 
 use crate::node::Node;
 use crate::project::{Inputs, Project};
@@ -41,6 +44,7 @@ pub fn translate<'a>(
     if !next.is_empty() {
         sets.push(Objects::load(next, namespace, true, &inputs)?);
     }
+    all_or_errors(sets.iter_mut().map(|objects| objects.check(&inputs)))?;
     let services = Services::read(&sets, &inputs)?;
     let mut pods = Vec::new();
     for objects in &sets {

@@ -1,9 +1,12 @@
 //! Reads the objects in files and directories of manifests, and the data of ConfigMaps and Secrets.
 
+use super::fields::KUBERNETES;
+use super::live;
 use crate::node::Node;
+use crate::project::fields::Field;
 use crate::project::{Inputs, yaml};
 use crate::reference::{EnvFiles, Source, Variable};
-use crate::{Context, Result};
+use crate::{Context, Result, all_or_errors};
 use base64::Engine;
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -13,6 +16,9 @@ use std::path::{Path, PathBuf};
 const OBJECTS_MAX: usize = 2_000;
 
 const DEFAULT_NAMESPACE: &str = "default";
+
+/// The ConfigMap that Kubernetes creates in each namespace.
+const CLUSTER_CERTIFICATE: &str = "kube-root-ca.crt";
 
 /// The kinds that are translated.
 const TRANSLATED: &str = "ConfigMap DaemonSet Deployment Job PersistentVolumeClaim Pod \
@@ -45,6 +51,12 @@ pub struct Objects {
 
 pub fn is_in(words: &str, word: &str) -> bool {
     words.split_whitespace().any(|it| it == word)
+}
+
+/// Returns each field of the table with its path, such as `Pod.spec.containers.name`.
+pub fn list_fields() -> Vec<(String, Field)> {
+    let kinds = TRANSLATED.split_whitespace();
+    Vec::from_iter(kinds.flat_map(|kind| KUBERNETES.list(kind, kind)))
 }
 
 /// Returns the YAML and JSON files of a directory in order, as `kubectl apply -f` reads them, or
@@ -185,6 +197,14 @@ impl Objects {
         }
     }
 
+    /// Checks the fields of all objects, and removes what a cluster would have added to them.
+    pub fn check(&mut self, inputs: &Inputs) -> Result<()> {
+        live::remove_generated(&mut self.all);
+        let objects = self.all.iter_mut();
+        all_or_errors(objects.map(|own| KUBERNETES.check(&own.kind, &mut own.node, inputs)))?;
+        Ok(())
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = &Object> {
         self.all.iter()
     }
@@ -208,6 +228,10 @@ impl Objects {
         let Some(object) = found else {
             return match reference.flag("optional")? {
                 Some(true) => Ok(IndexMap::new()),
+                _ if (kind, name.as_str()) == ("ConfigMap", Some(CLUSTER_CERTIFICATE)) => {
+                    inputs.ignore(name, "the API server's certificate");
+                    Ok(IndexMap::new())
+                }
                 _ => Err(name.error(format!(
                     "the {kind} `{}` is not in the manifests\nhint: add it to the namespace {namespace}",
                     name.str()?

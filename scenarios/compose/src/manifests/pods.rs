@@ -1,14 +1,15 @@
 //! Lists the pods that the controllers in the manifests would create.
 
-use super::fields;
 use super::objects::{Object, Objects, is_in};
+use crate::Result;
 use crate::node::Node;
 use crate::project::Inputs;
 use crate::scenario::hosts::valid_name;
-use crate::{Result, all_or_errors};
 
 /// The maximum number of replicas of one controller.
 const REPLICAS_MAX: u32 = 50;
+/// The maximum ordinal of a StatefulSet's first pod.
+const FIRST_ORDINAL_MAX: u32 = 999;
 /// The maximum number of pods.
 const PODS_MAX: usize = 200;
 /// The length to which a program's name is cut, before its ordinal.
@@ -104,7 +105,8 @@ impl<'a> Pod<'a> {
     pub fn sidecar_position(&self, container: &Node) -> Option<usize> {
         let all = self.spec.items_of("initContainers").iter();
         let earlier = all.take_while(|other| !std::ptr::eq(*other, container));
-        is_sidecar(container).then(|| earlier.filter(|other| !is_sidecar(other)).count())
+        let is_listed = earlier.clone().count() < self.spec.items_of("initContainers").len();
+        is_listed.then(|| earlier.filter(|other| !is_sidecar(other)).count())
     }
 
     /// Returns the name of the Service under which the hostname resolves.
@@ -116,11 +118,12 @@ impl<'a> Pod<'a> {
         name.filter(|it| !it.is_empty())
     }
 
-    /// Returns the value of a label, including the two that a StatefulSet adds.
+    /// Returns the value of a label, including those that a StatefulSet or a Job adds.
     pub fn label(&self, key: &str) -> Option<&str> {
         match key {
             "statefulset.kubernetes.io/pod-name" if self.is_stateful() => Some(&self.name),
             "apps.kubernetes.io/pod-index" if self.is_stateful() => self.name.rsplit('-').next(),
+            "job-name" | "batch.kubernetes.io/job-name" if self.is_job() => Some(&self.owner.name),
             _ => self.template.find("metadata.labels")?.get(key)?.as_str(),
         }
     }
@@ -160,12 +163,28 @@ impl<'a> Pod<'a> {
     }
 }
 
-fn is_sidecar(container: &Node) -> bool {
+pub fn is_sidecar(container: &Node) -> bool {
     container.text("restartPolicy") == Some("Always")
 }
 
+/// Returns the number of pods for the `spec` of a controller or a pod.
+fn count(spec: &Node, inputs: &Inputs) -> Result<u32> {
+    let written = spec.get("replicas").or(spec.get("parallelism"));
+    let mut count = written.map_or(Ok(1), Node::number)?;
+    if let Some(completions) = spec.get("completions") {
+        if completions.number()? > count {
+            inputs.ignore(completions, "the completions that exceed parallelism");
+        }
+        count = count.min(completions.number()?);
+    }
+    match written.filter(|_| count > REPLICAS_MAX) {
+        Some(excess) => Err(excess.expected(&format!("at most {REPLICAS_MAX}"))),
+        None => Ok(count),
+    }
+}
+
 pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
-    let (mut pods, mut problems) = (Vec::new(), Vec::new());
+    let mut pods = Vec::new();
     let kinds = "DaemonSet Deployment Job Pod ReplicaSet StatefulSet";
     for owner in objects.iter().filter(|it| is_in(kinds, &it.kind)) {
         let own = owner.node.require("spec")?;
@@ -174,17 +193,17 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
             _ => own.require("template")?,
         };
         let spec = template.require("spec")?;
-        problems.push(fields::check_pod(owner, spec, inputs));
-        let count = match own.get("replicas").or(own.get("parallelism")) {
-            Some(count) if count.number()? > REPLICAS_MAX => {
-                return Err(count.expected(&format!("at most {REPLICAS_MAX}")));
+        if spec.items_of("containers").is_empty() {
+            return Err(spec.expected("`containers`"));
+        }
+        let count = count(own, inputs)?;
+        let first = match own.find("ordinals.start") {
+            Some(start) if start.number()? > FIRST_ORDINAL_MAX => {
+                inputs.ignore(start, &format!("an ordinal above {FIRST_ORDINAL_MAX}"));
+                FIRST_ORDINAL_MAX
             }
-            count => count.map_or(Ok(1), Node::number)?,
+            start => start.map_or(Ok(0), Node::number)?,
         };
-        let first = own
-            .find("ordinals.start")
-            .map_or(Ok(0), Node::number)?
-            .min(999);
         let is_ordered =
             owner.kind == "StatefulSet" && own.text("podManagementPolicy") != Some("Parallel");
         let name = |ordinal: u32| format!("{}-{ordinal}", owner.name);
@@ -212,7 +231,6 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
             return Err(own.error(format!("the manifests exceed the limit of {PODS_MAX} pods")));
         }
     }
-    all_or_errors(problems)?;
     if pods.is_empty() {
         let ignored = inputs.take_warnings(&objects.root.file).concat();
         return Err(objects.root.error(format!(

@@ -24,11 +24,9 @@ pub fn apply((pod, container): (&Pod, &Node), inputs: &Inputs, table: &mut Node)
                 ("periodSeconds", "every"),
                 ("timeoutSeconds", "timeout"),
             ];
-            // In Kubernetes, zero selects the default.
-            let field = |name| probe.get(name).filter(|it| it.as_str() != Some("0"));
             for (value, key) in times
                 .iter()
-                .filter_map(|(name, key)| Some((field(name)?, key)))
+                .filter_map(|(name, key)| Some((probe.get(name)?, key)))
             {
                 keys.set(key, seconds(value)?);
             }
@@ -38,7 +36,7 @@ pub fn apply((pod, container): (&Pod, &Node), inputs: &Inputs, table: &mut Node)
             ];
             for (value, key) in counts
                 .iter()
-                .filter_map(|(name, key)| Some((field(name)?, key)))
+                .filter_map(|(name, key)| Some((probe.get(name)?, key)))
             {
                 keys.set(key, value.new_plain(value.number()?));
             }
@@ -49,7 +47,7 @@ pub fn apply((pod, container): (&Pod, &Node), inputs: &Inputs, table: &mut Node)
         match (hook.find("exec.command"), hook.find("sleep.seconds")) {
             (Some(command), _) => table.set("pre_stop", literals(command.items(), command)?),
             (_, Some(pause)) => table.set("pre_stop_delay", seconds(pause)?),
-            _ => inputs.ignore(hook, "a preStop hook that sends a request"),
+            _ => {}
         }
     }
     Ok(())
@@ -75,7 +73,7 @@ fn action(probe: &Node, pod: &Pod, environment: &Environment, inputs: &Inputs) -
         .find_map(|it| probe.get(it));
     let request =
         request.ok_or_else(|| probe.expected("`exec`, `httpGet`, `tcpSocket` or `grpc`"))?;
-    if let Some(host) = request.get("host").filter(|host| host.as_str() != Some("")) {
+    if let Some(host) = request.get("host") {
         let address = host.str()?.parse::<IpAddr>();
         if host.str()? == "localhost"
             || address.is_ok_and(|it| it.is_loopback() || it.is_unspecified())

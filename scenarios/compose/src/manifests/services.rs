@@ -140,11 +140,13 @@ impl<'a> Services<'a> {
             {
                 inputs.ignore(spec, "the UDP and SCTP ports of a virtual address");
             }
-            if let Some(affinity) = spec
-                .get("sessionAffinity")
-                .filter(|it| it.as_str() == Some("ClientIP"))
+            // The API server gives both families to a headless Service without a selector.
+            let mut families = spec.items_of("ipFamilies").iter();
+            if spec.get("selector").is_some()
+                && (spec.text("ipFamilyPolicy") == Some("RequireDualStack")
+                    || families.any(|family| family.as_str() == Some("IPv6")))
             {
-                inputs.ignore(affinity, "sessionAffinity");
+                inputs.ignore(spec, "the IPv6 addresses of a Service");
             }
             services.push(service);
         }

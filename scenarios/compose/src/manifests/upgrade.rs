@@ -135,6 +135,7 @@ fn check_strategy(owner: &Object, inputs: &Inputs) {
         ("spec.updateStrategy.type", "RollingUpdate"),
         ("spec.updateStrategy.rollingUpdate.partition", "0"),
         ("spec.updateStrategy.rollingUpdate.maxUnavailable", "1"),
+        ("spec.updateStrategy.rollingUpdate.maxSurge", "0"),
         ("spec.strategy.type", "RollingUpdate"),
         ("spec.strategy.rollingUpdate.maxUnavailable", "1"),
         ("spec.strategy.rollingUpdate.maxSurge", "0"),

@@ -39,7 +39,9 @@ impl Translator<'_> {
         let mut add = |key, value| table.add(key, value);
         let directory = mount.new_map([(&format!("{target}/"), mount.new_text(""))]);
         let files = self.files(volume, pod, container)?;
-        if files.is_some() || mount.flag("readOnly")? == Some(true) {
+        let is_read_only = mount.flag("readOnly")? == Some(true)
+            || volume.flag("persistentVolumeClaim.readOnly")? == Some(true);
+        if files.is_some() || is_read_only {
             add(
                 "container",
                 mount.new_map([("read_only", mount.new_list([mount.new_text(&target)]))]),
@@ -80,18 +82,8 @@ impl Translator<'_> {
     /// a claim belongs to root on block storage, but not with every provisioner.
     pub fn check_claim_owners(&self, pod: &Pod) {
         let is_root = |container: &Node| {
-            let user = container.text("securityContext.runAsUser");
-            let user = user
-                .or(pod.spec.text("securityContext.runAsUser"))
-                .map(String::from);
-            let user = user.or_else(|| self.inputs.context.image_user(container.text("image")?));
-            ["", "0", "root"].contains(
-                &user
-                    .unwrap_or_default()
-                    .split(':')
-                    .next()
-                    .unwrap_or_default(),
-            )
+            let user = self.user_of(pod, container);
+            matches!(user.as_deref(), None | Some("0" | "root"))
         };
         let templates = pod.owner.node.items_of("spec.volumeClaimTemplates").iter();
         let volumes = pod.spec.items_of("volumes").iter();
@@ -131,16 +123,7 @@ impl Translator<'_> {
         part: &str,
     ) -> Result<String> {
         let claim = volume.text("persistentVolumeClaim.claimName");
-        let source = volume
-            .entries()
-            .find(|it| it.0 != "name" && !it.1.is_null());
         let is_persistent = is_template || claim.is_some();
-        if let Some((key, value)) =
-            source.filter(|it| !is_persistent && !["emptyDir", "ephemeral"].contains(&it.0))
-        {
-            self.inputs
-                .ignore(value, &format!("the contents of a {key} volume"));
-        }
         let is_defined = |it: &str| {
             let mut claims = self
                 .pods
@@ -214,12 +197,7 @@ impl Translator<'_> {
         if let Some(projected) = volume.get("projected") {
             let mut all = Vec::new();
             for source in projected.items_of("sources") {
-                match self.files(source, pod, container)? {
-                    Some(files) => all.extend(files),
-                    None => self
-                        .inputs
-                        .ignore(source, "a projected token or certificate"),
-                }
+                all.extend(self.files(source, pod, container)?.unwrap_or_default());
             }
             return Ok(Some(all));
         }
