@@ -13,12 +13,9 @@ EXPANSION = {
 }
 
 PROBES = {
-    "zabsim sends a path as it is written. The kubelet parses and escapes it as a URL.": [
+    "The kubelet parses a path as a URL, and escapes more characters.": [
         "path with two slashes: requests",
-        "path with a space: requests",
         "path with a bad escape: requests",
-        "path with a fragment: requests",
-        "path with non-ASCII: requests",
         "path with braces: requests",
     ],
     "zabsim keeps the case of a header's name, and trims the space before an empty value.": [
@@ -26,41 +23,16 @@ PROBES = {
         "lowercase header: last headers",
         "empty header: last headers",
     ],
-    "An empty value does not remove Accept or User-Agent, or select the default Host.": [
-        "empty Accept: last headers",
-        "empty User-Agent: last headers",
-        "empty Host: last headers",
-    ],
     "A probe's own Connection header replaces `close`. The kubelet sends both.": [
         "Connection header: last headers",
-    ],
-    "zabsim takes an informational response for the final one.": [
-        "status 100, then 200: result",
-        "status 103, then 200: result",
-    ],
-    "zabsim accepts a good status line, even if the rest of the response is incomplete.": [
-        "unfinished headers: result",
-        "body without a blank line: result",
-        "truncated body: result",
-        "stalled body: result",
-        "open connection without a length: result",
-    ],
-    "zabsim reads until the server closes, which leaves no time to follow the redirect.": [
-        "redirect on an open connection: result",
     ],
     "zabsim repeats the first request's headers after a redirect.": [
         "redirect 302: Referer",
         "redirect to another port: last headers",
         "redirect to a URL with custom headers: last headers",
     ],
-    "zabsim does not validate, normalize or escape a Location as a URL.": [
-        "redirect with an empty location: result",
-        "redirect with an empty location: requests",
-        "redirect to a parent: requests",
-        "redirect with a space: requests",
+    "zabsim does not validate the escapes in a Location.": [
         "redirect with a bad escape: requests",
-        "redirect to a URL without a path: result",
-        "redirect to a URL without a path: requests",
     ],
     "zabsim does not follow a redirect to HTTPS.": [
         "redirect to HTTPS on a closed port: result",
@@ -68,14 +40,6 @@ PROBES = {
 }
 
 CONTAINER = {
-    "A new file does not inherit the group of a setgid directory.": [
-        "root: file in a setgid directory",
-        "root: directory in a setgid directory",
-        "root: file in a new setgid directory",
-        "user: file in a setgid directory",
-        "user: directory in a setgid directory",
-        "user: file in a new setgid directory",
-    ],
     "Every tmpfs is 0:0 1777. runc takes the mode from the options or the covered directory.": [
         "root: owner of /cache",
         "root: owner of /run",
@@ -94,12 +58,7 @@ CONTAINER = {
         "root: run a script in /scratch",
         "root: run a script in /dev/shm",
     ],
-    "chown succeeds on a read-only mount.": [
-        "root: chown in a read-only bind",
-        "read-only: chown",
-    ],
-    "A change of the mode or the times does not need the file's owner.": [
-        "user: chmod another user's file",
+    "A change of the times does not need the file's owner.": [
         "user: touch another user's file",
     ],
     "Execute and search permissions are not checked against the container's user.": [
@@ -136,9 +95,6 @@ CONTAINER = {
     ],
     "/proc has the device number of /.": [
         "root: find skips /proc",
-    ],
-    "A thread's directory in /proc repeats the process's, so it nests without end.": [
-        "root: a thread has a task directory",
     ],
     "/proc/PID/status has no Groups or CapEff line.": [
         "root: Groups in status",

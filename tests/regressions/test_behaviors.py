@@ -71,6 +71,12 @@ run(lambda zk, second: second in (0, 5) and offer(zk, second))
     assert text == "app created another node while its node /pool/* still existed"
 
 
+def test_numbered_programs_share_their_behaviors(project):
+    replicas = [app(REGISTERS_ONCE, copies=1, **MEMBER) | {"name": f"app-{n}"} for n in (1, 2)]
+    text, _ = bug(project, *replicas, fault=[EXPIRE])
+    assert text == "app-* did not create /members/* again in its new session"
+
+
 @pytest.mark.parametrize("keys", [MEMBER, {}])
 def test_a_lost_node_is_named_by_its_last_request_whichever_property_notices(project, keys):
     text, _ = bug(project, app(REGISTERS_ONCE, **keys), fault=[EXPIRE])

@@ -170,9 +170,9 @@ def test_a_loss_that_no_fault_explains_fails(project, redis):
     assert "never processed" in run(project, code=1)
 
 
-@pytest.mark.parametrize(("at", "code"), [(1.5, 0), (3.5, 1)])
+@pytest.mark.parametrize(("at", "code"), [(3, 0), (4, 1)])
 def test_a_documented_loss_has_a_window(project, redis, at, code):
-    # The file is on a tmpfs, so the power loss takes every write. Redis documents two seconds.
+    # The file is on a tmpfs, so the power loss takes every write, from 1 s on. The window is 2 s.
     redis("--appendonly yes", {"tmpfs": "/data"}, fault=crash("lost", at=at), duration="5s")
     output = run(project, code=code)
     assert ("Accepted" if code == 0 else "s old when cache lost power, but only losses of 2") in output

@@ -72,6 +72,8 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     ));
     if let Some((violation, cause)) = report.violation.as_ref().zip(report.cause())
         && let Some(behavior) = &report.behavior
+        // Only a run with programs has circumstances, and can accept a violation.
+        && !report.circumstances.is_empty()
     {
         let mut hosts = cause.presentation().hosts;
         hosts.extend(cause.context.get("process").cloned());

@@ -122,11 +122,19 @@ fn two_bugs_behind_one_claim_have_their_own_lines() {
             })
         };
         let thread = std::thread::Builder::new().name(format!("two_bugs_{releases_early}"));
-        let panic = thread.spawn(test).expect("a thread").join().expect_err("an overlap");
+        let panic = thread
+            .spawn(test)
+            .expect("a thread")
+            .join()
+            .expect_err("an overlap");
         let message = panic.downcast_ref::<String>().expect("a message");
         let line = message.lines().find_map(|line| line.strip_prefix("bug: "));
-        let (text, line) = line.and_then(|line| line.split_once(", in outputs.rs:")).expect(message);
-        let source = include_str!("outputs.rs").lines().nth(line.parse::<usize>().expect(line) - 1);
+        let (text, line) = line
+            .and_then(|line| line.split_once(", in outputs.rs:"))
+            .expect(message);
+        let source = include_str!("outputs.rs")
+            .lines()
+            .nth(line.parse::<usize>().expect(line) - 1);
         format!("{text}: {}", source.expect(line).trim())
     };
     assert_eq!(

@@ -1,8 +1,8 @@
 //! Finds the clusters of known systems in a deployment, and writes the workload of each.
 
+use super::declarations::may_delay_faults;
 use super::system::System;
 use super::trial::{Trial, hosts};
-use super::workloads::may_delay_faults;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::ProgramSpec;
@@ -203,44 +203,6 @@ impl Candidate {
             match &mut host.layers.common.entrypoint {
                 Some(entrypoint) => *entrypoint = command,
                 None => program.run = command,
-            }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::losses::Loss;
-    use super::super::workloads::append;
-    use super::*;
-    use regex::Regex;
-
-    #[test]
-    fn every_fragment_is_a_valid_part_of_a_scenario() {
-        let images = ["clickhouse", "kafka", "patroni", "redis", "solr", "other"];
-        let programs = images.map(|name| {
-            format!("[[program]]\nname = '{name}'\nimage = './images:{name}'\nports = [80]\n")
-        });
-        let scenario = Scenario::parse("test", &format!("name = 'test'\n{}", programs.concat()));
-        let scenario = scenario.unwrap();
-        let candidates = Candidate::find(&scenario, None).unwrap();
-        assert_eq!(candidates.len(), images.len());
-        for (candidate, image) in candidates.iter().zip(images) {
-            let extended = append(&scenario, &candidate.text(&scenario)).unwrap();
-            let [writer, reader] = &extended.programs[images.len()..] else {
-                panic!("{image} needs two programs");
-            };
-            assert_eq!(
-                [&writer.name, &reader.name],
-                [&candidate.writer(), &candidate.reader()]
-            );
-            assert_eq!(writer.host.after, [image]);
-            let acknowledgment = Regex::new(&candidate.system.acknowledgment).unwrap();
-            assert!(!acknowledgment.is_match("error"));
-            let script = candidate.system.survey.as_deref().unwrap_or_default();
-            let script = script.replace("$event", "crash");
-            for (at, _) in script.match_indices("loss ") {
-                assert!(script[..at].ends_with('-') || Loss::parse(&script[at..]).is_some());
             }
         }
     }

@@ -1,8 +1,8 @@
 //! Fills in the settings that a deployment leaves open, from what its trial run did.
 
+use super::declarations::{has_property, may_delay_faults};
 use super::recognize::may_be_service;
 use super::trial::Trial;
-use super::workloads::may_delay_faults;
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::spec::{Readiness, RestartPolicy};
@@ -27,7 +27,7 @@ fn may_be_setup(program: &ProgramSpec, scenario: &Scenario) -> bool {
         && scenario.has_random_faults()
         && program.host.kind.is_none()
         && program.host.ports.is_empty()
-        && !super::workloads::has_property(program)
+        && !has_property(program)
 }
 
 /// Whether a trial run could change the scenario.

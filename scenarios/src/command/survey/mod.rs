@@ -7,11 +7,13 @@
 //! worker needs no trial.
 
 mod candidate;
+mod declarations;
 mod defaults;
 mod losses;
 mod recognize;
 mod system;
 mod trial;
+mod trial_run;
 mod warnings;
 mod workloads;
 
@@ -49,7 +51,7 @@ pub(super) fn survey(name: &OsStr, note: &mut dyn FnMut(&str)) -> Result<Survey,
     if scenario.is_translated.0 && (has_servers || !scenario.programs.is_empty()) {
         warnings::check_runnable(&scenario)?;
         let needs_workloads =
-            !scenario.programs.is_empty() && !workloads::declares_property(&scenario);
+            !scenario.programs.is_empty() && !declarations::declares_property(&scenario);
         let (mut candidates, mut warnings) = (Vec::new(), Vec::new());
         if needs_workloads || has_servers || defaults::has_open_settings(&scenario) {
             note("running once without faults, to see how the services start");
@@ -71,7 +73,7 @@ pub(super) fn survey(name: &OsStr, note: &mut dyn FnMut(&str)) -> Result<Survey,
             }
         }
         warnings.splice(..0, std::mem::take(&mut scenario.warnings.0));
-        scenario = workloads::append(&scenario, &text)?;
+        scenario = declarations::append(&scenario, &text)?;
         scenario.warnings.0 = warnings;
     }
     Ok(Survey {
@@ -94,7 +96,7 @@ fn observe(
         false => Ok(Vec::new()),
     };
     *candidates = find(scenario, None)?;
-    let mut trial = Trial::run(scenario, candidates)?;
+    let mut trial = trial_run::run(scenario, candidates)?;
     let observed = parse(&trial.zookeeper_servers(scenario))?;
     let reaches_servers = |scenario: &Scenario| {
         let (plan, servers) = (&scenario.plan, scenario.plan.ensemble.real_servers.as_ref());
@@ -109,13 +111,13 @@ fn observe(
     *scenario = observed;
     if is_outdated && !scenario.programs.is_empty() {
         *candidates = find(scenario, None)?;
-        trial = Trial::run(scenario, candidates)?;
+        trial = trial_run::run(scenario, candidates)?;
     }
     if trial.is_complete && replace(candidates, find(scenario, Some(&trial))?) {
-        trial = Trial::run(scenario, candidates)?;
+        trial = trial_run::run(scenario, candidates)?;
     }
     if trial.is_complete && replace(candidates, Candidate::by_cluster(candidates, &trial)) {
-        trial = Trial::run(scenario, candidates)?;
+        trial = trial_run::run(scenario, candidates)?;
     }
     Ok(trial)
 }

@@ -1,26 +1,15 @@
-//! Runs a deployment once without faults, together with its candidate workloads.
+//! The observations of one run of a deployment without faults.
 
-use super::candidate::Candidate;
-use super::workloads::append;
 use std::collections::BTreeMap;
 use zabsim_format::internal::format::{RunningServer, RunningServers, Scenario};
 use zabsim_runner::internal::run::{RunSettings, run_as};
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::ProcessSettings;
-use zabsim_simulator::internal::spec::ProgramKind;
 use zabsim_simulator::internal::spec::limits::listener::Listener;
 use zabsim_simulator::internal::{HostEvent, ProgramEnd, ProgramEvent, ProgramSpec};
-use zabsim_types::internal::run::Verdict;
 
 /// The seed of the trial. It is fixed, so that every command completes a scenario in the same way.
 const SEED: u64 = 1;
-
-/// The shortest duration of a trial with workloads, in microseconds. The recovery period follows
-/// it.
-const WORKLOAD_START_US: u64 = 60_000_000;
-
-/// The longest duration of a trial that has only ZooKeeper servers, in microseconds.
-const SERVER_START_US: u64 = 30_000_000;
 
 /// The observations of one copy of a program.
 #[derive(Default)]
@@ -44,26 +33,8 @@ pub(super) struct Trial {
 }
 
 impl Trial {
-    /// Runs the trial. Marks the candidates whose commands cannot start.
-    pub(super) fn run(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Trial, String> {
-        loop {
-            let trial = Trial::execute(&without_faults(scenario, candidates)?)?;
-            // A command that cannot start ends the run if the faults wait for a health check.
-            let mut is_to_blame = false;
-            for candidate in candidates.iter_mut().filter(|it| it.problem.is_none()) {
-                let writer = trial.copies.get(&candidate.writer());
-                if let Some(ProgramEnd::Failed(reason)) = writer.and_then(|it| it.end.as_ref()) {
-                    candidate.problem = Some(format!("it {reason}"));
-                    is_to_blame = true;
-                }
-            }
-            if trial.is_complete || !is_to_blame {
-                return Ok(trial);
-            }
-        }
-    }
-
-    fn execute(scenario: &Scenario) -> Result<Trial, String> {
+    /// Runs a scenario that has no faults.
+    pub(super) fn execute(scenario: &Scenario) -> Result<Trial, String> {
         let mut settings = RunSettings {
             basis: Basis::Nothing,
             ..RunSettings::default()
@@ -84,7 +55,9 @@ impl Trial {
             }
         }
         let is_complete = scenario.programs.is_empty()
-            || finished.inputs.is_some_and(|inputs| inputs.healed_at().is_some());
+            || finished
+                .inputs
+                .is_some_and(|inputs| inputs.healed_at().is_some());
         Ok(Trial {
             is_complete,
             listeners: finished.captured.listeners,
@@ -128,6 +101,14 @@ impl Trial {
         })
     }
 
+    /// Returns the reason why the command of the copy `name` could not start, if it could not.
+    pub(super) fn start_failure(&self, name: &str) -> Option<&str> {
+        match self.copies.get(name)?.end.as_ref()? {
+            ProgramEnd::Failed(reason) => Some(reason),
+            _ => None,
+        }
+    }
+
     /// Returns the output of the copy `name`.
     pub(super) fn lines(&self, name: &str) -> &[String] {
         self.copies.get(name).map_or(&[], |it| &it.lines)
@@ -149,43 +130,4 @@ pub(super) fn hosts(scenario: &Scenario) -> Vec<(String, ProcessSettings)> {
         names.map(|(index, name)| (name, program.versions(index).remove(0)))
     });
     servers.chain(copies).collect()
-}
-
-/// Returns the scenario of the trial. A candidate's writer delays nothing, and its reader is
-/// replaced by the script that finds its clusters and documented losses.
-fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Scenario, String> {
-    let mut trial = scenario.clone();
-    if !std::mem::take(&mut trial.plan.faults).is_empty() {
-        // These can refer to the faults.
-        trial.retain_ops(|_, _| false);
-        trial.retain_holds(|_, _| false);
-    }
-    if scenario.programs.is_empty() {
-        trial.plan.safety_us = trial.plan.safety_us.min(SERVER_START_US);
-    } else if !candidates.is_empty() {
-        trial.plan.safety_us = trial.plan.safety_us.max(WORKLOAD_START_US);
-    }
-    (trial.random, trial.fault_selection) = Default::default();
-    (trial.plan.branching, trial.expect) = Default::default();
-    for candidate in candidates.iter_mut().filter(|it| it.problem.is_none()) {
-        let extended = append(&trial, &candidate.text(scenario)).and_then(|mut extended| {
-            let added = &mut extended.programs[trial.programs.len()..];
-            added.iter_mut().for_each(|it| candidate.adapt_to_trial(it));
-            extended.check_resolved(|it| ProgramSpec::check_all(&it.programs))?;
-            Ok(extended)
-        });
-        match extended {
-            Ok(extended) => trial = extended,
-            Err(error) => candidate.problem = error.lines().next().map(String::from),
-        }
-    }
-    // The deployment's own check commands would only cost time.
-    let is_needed = |it: &ProgramSpec| it.host.kind != Some(ProgramKind::Check);
-    if candidates.is_empty() && scenario.programs.iter().any(is_needed) {
-        let checks = trial.programs.iter_mut().filter(|it| !is_needed(it));
-        checks.for_each(|it| it.host.start_timeout_us = Some(1_000));
-    }
-    // A run that expects a failure does not end at the first one.
-    trial.expect.verdict = Verdict::Fail;
-    Ok(trial)
 }

@@ -5,44 +5,12 @@ use super::candidate::{Candidate, Server};
 use super::losses;
 use super::trial::Trial;
 use regex::Regex;
-use std::collections::BTreeSet;
-use zabsim_format::internal::format::{Expect, Scenario, zookeeper_workload};
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{Action, Plan, ProgramKind, Readiness};
+use zabsim_format::internal::format::{Scenario, zookeeper_workload};
+use zabsim_simulator::internal::spec::Plan;
 use zabsim_types::text::{quoted, short};
 
 /// The maximum length of a quoted error, in characters.
 const ERROR_CHARS_MAX: usize = 200;
-
-/// Whether the program's output or history is checked.
-pub(super) fn has_property(program: &ProgramSpec) -> bool {
-    let host = &program.host;
-    !program.claims.is_empty()
-        || !host.expectations.is_empty()
-        || host.history.is_some()
-        || host.ready == Some(Readiness::Sdk)
-}
-
-/// Whether the scenario has its own property or workload. A job that others wait for is a setup.
-pub(super) fn declares_property(scenario: &Scenario) -> bool {
-    let awaited = BTreeSet::from_iter(scenario.programs.iter().flat_map(|it| &it.host.after));
-    let is_test = |program: &ProgramSpec| match program.host.kind {
-        None | Some(ProgramKind::Service) => has_property(program),
-        Some(ProgramKind::Job) => has_property(program) || !awaited.contains(&program.name),
-        Some(_) => true,
-    };
-    let is_lasting = |it: &&ProgramSpec| !it.host.layers.common.is_scaled();
-    scenario.programs.iter().filter(is_lasting).any(is_test)
-        || scenario.plan.clients > 0
-        || scenario.expect != Expect::default()
-}
-
-/// Whether the faults may wait for more programs. Scripted faults keep their times, except for the
-/// rollouts of an upgrade.
-pub(super) fn may_delay_faults(scenario: &Scenario) -> bool {
-    let mut faults = scenario.plan.faults.iter();
-    faults.all(|it| matches!(it.action, Action::Rollout { .. }))
-}
 
 /// Returns the text of the candidates that got a response in the trial, and warns about the
 /// services that remain idle.
@@ -104,8 +72,39 @@ pub(super) fn keep_zookeepers(scenario: &mut Scenario) -> String {
     String::from_iter(has_servers.then(zookeeper_workload))
 }
 
-/// Returns the scenario with the further tables in `text`.
-pub(super) fn append(scenario: &Scenario, text: &str) -> Result<Scenario, String> {
-    let whole = scenario.to_toml() + text;
-    Scenario::parse(&scenario.plan.name, &whole).map_err(|error| error.message)
+#[cfg(test)]
+mod tests {
+    use super::super::declarations::append;
+    use super::losses::Loss;
+    use super::*;
+
+    #[test]
+    fn every_fragment_is_a_valid_part_of_a_scenario() {
+        let images = ["clickhouse", "kafka", "patroni", "redis", "solr", "other"];
+        let programs = images.map(|name| {
+            format!("[[program]]\nname = '{name}'\nimage = './images:{name}'\nports = [80]\n")
+        });
+        let scenario = Scenario::parse("test", &format!("name = 'test'\n{}", programs.concat()));
+        let scenario = scenario.unwrap();
+        let candidates = Candidate::find(&scenario, None).unwrap();
+        assert_eq!(candidates.len(), images.len());
+        for (candidate, image) in candidates.iter().zip(images) {
+            let extended = append(&scenario, &candidate.text(&scenario)).unwrap();
+            let [writer, reader] = &extended.programs[images.len()..] else {
+                panic!("{image} needs two programs");
+            };
+            assert_eq!(
+                [&writer.name, &reader.name],
+                [&candidate.writer(), &candidate.reader()]
+            );
+            assert_eq!(writer.host.after, [image]);
+            let acknowledgment = Regex::new(&candidate.system.acknowledgment).unwrap();
+            assert!(!acknowledgment.is_match("error"));
+            let script = candidate.system.survey.as_deref().unwrap_or_default();
+            let script = script.replace("$event", "crash");
+            for (at, _) in script.match_indices("loss ") {
+                assert!(script[..at].ends_with('-') || Loss::parse(&script[at..]).is_some());
+            }
+        }
+    }
 }

@@ -57,6 +57,9 @@ const GO_WAITS: [&str; 4] = ["chan ", "sync.", "semacquire", "select (no cases)"
 /// The lines that precede a Python exception that no code of the application has caught.
 const UNCAUGHT_HEADINGS: [&str; 3] = ["Exception ignored ", "Exception in callback ", "future: <"];
 
+/// The source line with which a result raises the exception that it has stored.
+const SHARED_RAISE: &str = "raise self._exception";
+
 /// A stack in a program's output or in a dump.
 #[derive(Debug, Default)]
 pub struct Printed {
@@ -72,6 +75,8 @@ pub struct Printed {
     pub is_uncaught: bool,
     /// Whether the frames were printed outermost first.
     is_python: bool,
+    /// Whether any further frames belong to another thread.
+    is_complete: bool,
 }
 
 /// Returns the stacks in `lines`, in order.
@@ -180,7 +185,9 @@ impl<'a> Reader<'a> {
         {
             let (line, function) = rest.split_once(", in ").unwrap_or((rest, ""));
             self.current.is_python = true;
-            self.push(function, &format!("{file}:{line}"));
+            if !self.current.is_complete {
+                self.push(function, &format!("{file}:{line}"));
+            }
         } else if let Some(state) = text.strip_prefix("java.lang.Thread.State: ") {
             self.current.is_waiting = state.starts_with("BLOCKED") || state.starts_with("WAITING");
         } else if text == WAITING_THREAD {
@@ -188,7 +195,10 @@ impl<'a> Reader<'a> {
         } else if text == HELD_THREAD {
             self.current.is_writing = true;
         } else if self.current.is_python {
-            // This is a source line.
+            // kazoo raises one exception in all waiting threads, and Python joins their frames.
+            let last = self.current.stack.frames.last();
+            self.current.is_complete |=
+                text == SHARED_RAISE && last.is_some_and(|frame| frame.origin == Origin::Library);
         } else if let Some(call) = frame_text(text) {
             self.read_call(call.trim_end_matches(" {"));
         } else if let Some((_, function)) = text
@@ -274,11 +284,6 @@ impl<'a> Reader<'a> {
             printed.is_uncaught |= printed.stack.error.is_some()
                 && origins().next() != Some(Origin::Application)
                 && origins().any(|origin| origin == Origin::Application);
-            // kazoo raises one exception in all waiting threads, and Python joins their frames.
-            if let Some(raiser) = frames.last().filter(|last| last.origin == Origin::Library) {
-                let first = frames.iter().position(|frame| frame == raiser);
-                frames.truncate(first.unwrap_or(frames.len()) + 1);
-            }
             frames.reverse();
         }
         // The native frames of CPython say nothing about its script.
@@ -340,6 +345,8 @@ fn go_origin(frame: &Frame) -> Origin {
     let directory = file.rsplit_once('/').map_or("", |(directory, _)| directory);
     let root = package.split('/').next().unwrap_or_default();
     match () {
+        // The compiler wraps the call of a `go` statement in such a function.
+        () if function.contains(".gowrap") => Origin::Runtime,
         () if GO_RUNTIME.split_whitespace().any(|name| name == root) => Origin::Runtime,
         () if LIBRARY_FILES.iter().any(|part| directory.contains(part)) => Origin::Library,
         () => Origin::Application,

@@ -7,6 +7,7 @@ mod sources;
 
 use super::host_files::dump_stacks;
 use super::run::{Finished, RunSettings, run_as};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::sync::mpsc;
@@ -19,6 +20,7 @@ use zabsim_support::atomic_file::replace;
 use zabsim_types::internal::behavior::{Location, Site, Step};
 use zabsim_types::internal::stack::{Origin, Stack};
 use zabsim_types::visible::visible_json;
+use zabsim_types::{HistoryEvent, HistoryKind};
 
 /// The maximum size of the file.
 const BYTES_MAX: u64 = 4 << 20;
@@ -54,7 +56,7 @@ fn locate(finished: &Finished) -> Option<Location> {
     let site = finished.report.behavior.as_ref()?.site.as_ref()?;
     let (_, secrets) = finished.generated.resolve().ok()?;
     let mut stacks = site.stacks().to_vec();
-    if stacks.is_empty() {
+    if stacks.is_empty() && !is_ambiguous(&finished.history, site) {
         let dump = dump_at(finished, site).unwrap_or_default();
         stacks.extend(thread_of(
             &site.step,
@@ -66,6 +68,33 @@ fn locate(finished: &Finished) -> Option<Location> {
     Some(Location {
         step: site.describe(),
         stacks,
+    })
+}
+
+/// Whether the request at `site` overlaps one of the same kind for another path. A stack shows no
+/// path, so it could be that of the other request.
+fn is_ambiguous(history: &[HistoryEvent], site: &Site) -> bool {
+    let Step::Request { operation, .. } = &site.step else {
+        return false;
+    };
+    let mut pending = BTreeMap::new();
+    for event in history.iter().take_while(|event| event.time <= site.at) {
+        match &event.kind {
+            HistoryKind::Invoke { id, request } if request.kind().name() == operation => {
+                pending.insert(*id, (event, request.path()));
+            }
+            HistoryKind::Ok { id, .. }
+            | HistoryKind::Fail { id, .. }
+            | HistoryKind::Info { id, .. } => {
+                pending.remove(id);
+            }
+            _ => {}
+        }
+    }
+    let mut own = pending.values().filter(|(event, _)| event.time == site.at);
+    own.any(|(event, path)| {
+        let mut others = pending.values();
+        others.any(|(other, other_path)| other.process == event.process && other_path != path)
     })
 }
 
@@ -130,8 +159,11 @@ fn thread_of(step: &Step, threads: Vec<Printed>) -> Option<Stack> {
                 .to_lowercase();
             // kazoo waits for the result of any request in a function named `get`.
             let is_future = frame.file.ends_with("utils.py");
+            // Curator's builders are named like operations, but only ZooKeeper's client sends one.
+            let is_wrapper = frame.function.starts_with("org.apache.curator.");
             frame.origin == Origin::Library
                 && !is_future
+                && !is_wrapper
                 && parts.iter().any(|part| name.contains(part))
         });
         Some((location.origin, depth?))

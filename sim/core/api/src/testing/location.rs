@@ -1,8 +1,8 @@
 //! Finds the line of a test's own code at which it failed, for `zabsim explain` and the report.
 
 use std::path::Path;
-use zabsim_engine::internal::record::overlaps::holder_at_fault;
 use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::run::overlaps::holder_at_fault;
 use zabsim_guarantees::holders::terms;
 use zabsim_types::HistoryKind;
 use zabsim_types::internal::behavior::Location;

@@ -7,7 +7,6 @@ pub(crate) mod coverage;
 pub mod downtime;
 pub(crate) mod holders;
 pub(crate) mod operation_text;
-pub mod overlaps;
 pub mod recording;
 pub mod redaction;
 pub mod stored_waits;

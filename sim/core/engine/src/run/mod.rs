@@ -21,6 +21,7 @@ pub mod history_checks;
 mod lost_ensembles;
 mod options;
 mod outcome;
+pub mod overlaps;
 mod phases;
 mod report;
 

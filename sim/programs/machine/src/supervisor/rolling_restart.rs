@@ -155,7 +155,10 @@ impl Supervisor {
     pub(super) fn retire_sidecars(&mut self, now: Time, id: UnitId) {
         let is_sidecar = |id: &UnitId| self.units[*id].policy.is_sidecar;
         let (sidecars, others): (Vec<_>, Vec<_>) = pod_of(&self.units, id).partition(is_sidecar);
-        if others.iter().all(|id| self.units[*id].phase == Phase::Exited) {
+        if others
+            .iter()
+            .all(|id| self.units[*id].phase == Phase::Exited)
+        {
             sidecars.into_iter().for_each(|id| self.retire(now, id));
         }
     }

@@ -265,20 +265,31 @@ fn a_check_starts_last_and_must_finish() {
 #[test]
 fn a_job_fails_after_its_attempts_unless_the_last_one_met_a_fault() {
     for (has_fault_fired, last) in [(false, "0:Ended"), (true, "0:Stopped")] {
-        let job = Policy { goal: Some(Goal::Job), attempts: Some(2), ..service("migrate") };
+        let job = Policy {
+            goal: Some(Goal::Job),
+            attempts: Some(2),
+            ..service("migrate")
+        };
         let mut caller = Caller::ready(vec![job, service("db")]);
         caller.at.has_fault_fired = has_fault_fired;
         caller.send(Input::Exited(0, Exited(1)));
         assert_eq!(caller.wait(SECOND), "0:Starting");
         assert!(caller.supervisor.has_restarting_services());
-        assert_eq!(caller.send(Input::Exited(0, Exited(1))), format!("0:Kill(Kept) {last}(Exited(1))"));
+        assert_eq!(
+            caller.send(Input::Exited(0, Exited(1))),
+            format!("0:Kill(Kept) {last}(Exited(1))")
+        );
         assert_eq!(caller.wait(SECOND), "");
         assert!(!caller.supervisor.has_restarting_services());
     }
 }
 
 fn pod_with_sidecars() -> Caller {
-    let container = |is_sidecar| Policy { pod: Some(0), is_sidecar, ..service("app") };
+    let container = |is_sidecar| Policy {
+        pod: Some(0),
+        is_sidecar,
+        ..service("app")
+    };
     Caller::ready(vec![container(false), container(true), container(true)])
 }
 
@@ -295,14 +306,22 @@ fn sidecars_stop_after_the_other_containers_in_reverse_order() {
 #[test]
 fn sidecars_end_with_a_pod_that_has_finished() {
     let mut caller = pod_with_sidecars();
-    assert!(caller.send(Input::Exited(0, Exited(0))).ends_with("1:Terminate 2:Terminate"));
+    assert!(
+        caller
+            .send(Input::Exited(0, Exited(0)))
+            .ends_with("1:Terminate 2:Terminate")
+    );
     caller.send(Input::Exited(1, Killed(15)));
     assert_eq!(caller.supervisor.unmet_goal(1, false), None);
 }
 
 #[test]
 fn failed_checks_end_a_startup_only_after_their_period() {
-    let db = Policy { health_retries: Some(2), unhealthy_after_us: Some(5 * SECOND), ..service("db") };
+    let db = Policy {
+        health_retries: Some(2),
+        unhealthy_after_us: Some(5 * SECOND),
+        ..service("db")
+    };
     let mut caller = Caller::new(vec![db]);
     caller.send(Input::Begin);
     for expected in ["", "", "0:NeverReady"] {

@@ -122,7 +122,9 @@ impl Unit {
 
     pub(super) fn goal(&self) -> Option<Goal> {
         let has_outlived_pod = self.policy.is_sidecar && self.is_retired;
-        self.policy.goal.filter(|_| !self.is_absent() && !has_outlived_pod)
+        self.policy
+            .goal
+            .filter(|_| !self.is_absent() && !has_outlived_pod)
     }
 
     /// Whether the setup command or the program is running.

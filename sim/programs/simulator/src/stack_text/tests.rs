@@ -102,7 +102,8 @@ fn a_dump_shows_which_threads_wait_and_write() {
 #[test]
 fn an_exception_that_two_threads_raise_belongs_to_the_last() {
     let own = |name: &str| format!("  File \"/app/a.py\", line 3, in {name}\n");
-    let raiser = "  File \"/v/site-packages/kazoo/utils.py\", line 78, in get\n";
+    let raiser =
+        "  File \"/v/site-packages/kazoo/utils.py\", line 78, in get\n    raise self._exception\n";
     let (last, first) = (own("publish"), own("lock"));
     let text = format!("Traceback (most recent call last):\n{last}{raiser}{first}{raiser}Lost\n");
     assert_eq!(read(&text), ["Lost `publish` (a.py:3)"]);

@@ -77,6 +77,29 @@ fn is_idle(stack: &Stack) -> bool {
         })
 }
 
+/// Whether a callback waits for the library whose thread runs it. That blocks the library's other
+/// callers too.
+fn blocks_its_library(stack: &Stack) -> bool {
+    let package = |frame: &Frame| match frame.file.split_once("-packages/") {
+        Some((_, path)) => path.split('/').next().map(String::from),
+        None => Some(Vec::from_iter(frame.function.splitn(4, '.').take(3)).join(".")),
+    };
+    let is_foreign = |frame: &&Frame| frame.origin != Origin::Application;
+    let is_library = |frame: &&Frame| frame.origin == Origin::Library;
+    let called = stack
+        .frames
+        .iter()
+        .take_while(is_foreign)
+        .filter(is_library);
+    let mut callers = stack
+        .frames
+        .iter()
+        .skip_while(is_foreign)
+        .filter(is_library);
+    let called = BTreeSet::from_iter(called.map(package));
+    callers.any(|frame| called.contains(&package(frame)))
+}
+
 /// Lists the functions of `frames`, as in `` `flush`, `relay` ``.
 fn names<'a>(frames: impl Iterator<Item = &'a Frame>) -> String {
     let names = BTreeSet::from_iter(frames.map(|frame| format!("`{}`", frame.name())));
@@ -191,7 +214,9 @@ impl Examination<'_> {
         let is_lasting = |stack: &&Stack| {
             entry(stack).is_some_and(|entry| habit.threads.contains_key(&entry.function))
         };
-        if blocked.iter().any(is_lasting) {
+        if blocked.iter().any(|stack| blocks_its_library(stack)) {
+            blocked.retain(|stack| blocks_its_library(stack));
+        } else if blocked.iter().any(is_lasting) {
             blocked.retain(is_lasting);
         }
         let running = BTreeSet::from_iter(

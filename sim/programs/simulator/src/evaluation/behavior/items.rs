@@ -2,8 +2,9 @@
 
 use super::Examination;
 use super::examination::{Reply, describe_op, time_of};
-use super::stable_text::contains_word;
+use super::stable_text::{contains_word, stable_path};
 use crate::evaluation::index::activity::Call;
+use std::collections::BTreeSet;
 use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::run::Finding;
 use zabsim_types::{Op, Time};
@@ -16,10 +17,10 @@ fn item_of(finding: &Finding) -> Option<&str> {
 }
 
 impl<'a> Examination<'a> {
-    /// Returns the first node that a request has created or written for `item`.
-    fn node_of(&self, item: &str) -> Option<&'a str> {
+    /// Iterates over the nodes that requests have created for `item`, each after its call.
+    fn nodes_of<'b>(&'b self, item: &'b str) -> impl Iterator<Item = (&'b Call<'a>, &'a str)> {
         let has_item = |data: &[u8]| contains_word(&String::from_utf8_lossy(data), item);
-        self.activity.calls.iter().find_map(|call| {
+        self.activity.calls.iter().filter_map(move |call| {
             let position = call.ops().iter().position(|op| match op {
                 Op::Create { path, data, .. } => {
                     contains_word(path, item) || data.as_deref().is_some_and(has_item)
@@ -27,9 +28,40 @@ impl<'a> Examination<'a> {
                 _ => false,
             })?;
             match call.effects().nth(position)? {
-                (_, zabsim_model::TxnKind::Create { path, .. }) => Some(&**path),
+                (_, zabsim_model::TxnKind::Create { path, .. }) => Some((call, &**path)),
                 _ => None,
             }
+        })
+    }
+
+    fn node_of(&self, item: &str) -> Option<&'a str> {
+        self.nodes_of(item).next().map(|(_, path)| path)
+    }
+
+    /// Recognizes an item that has got two lasting nodes in one queue.
+    fn stored_twice(&self, item: &str, until: Time) -> Option<Behavior> {
+        let is_lasting = |path: &str| {
+            self.activity
+                .latest_node(path)
+                .is_some_and(|node| node.owner.is_none())
+        };
+        let nodes = self
+            .nodes_of(item)
+            .filter(|(call, path)| call.at <= until && is_lasting(path));
+        let mut parents = BTreeSet::new();
+        let mut nodes =
+            nodes.map(|(call, path)| (call, path, path.rsplit_once('/').map(|(parent, _)| parent)));
+        let (call, path, _) = nodes.find(|(_, _, parent)| !parents.insert(*parent))?;
+        Some(Behavior {
+            site: self.site_of_call(call),
+            remedy: Some(
+                "give an item's node a fixed name, or move the item in one transaction".into(),
+            ),
+            ..Behavior::new(format!(
+                "{} stored an item twice in {}",
+                self.program(self.owner(call.session)?),
+                stable_path(path, &[item])
+            ))
         })
     }
 
@@ -147,6 +179,9 @@ impl<'a> Examination<'a> {
 
     pub(super) fn repeated_item(&self, finding: &Finding) -> Option<Behavior> {
         let (item, hosts) = (item_of(finding)?, self.named_hosts(finding));
+        if let Some(behavior) = self.stored_twice(item, time_of(finding)) {
+            return Some(behavior);
+        }
         let (host, path) = (*hosts.last()?, self.node_of(item));
         let touches = |op: &Op| {
             op.path()

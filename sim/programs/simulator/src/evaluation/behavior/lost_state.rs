@@ -223,7 +223,9 @@ impl<'a> Examination<'a> {
     }
 
     /// Recognizes a sequential node that its owner has created again, because the first reply was lost.
-    pub(super) fn orphan(&self) -> Option<Behavior> {
+    /// It explains a stall only if it heads a queue in which one of `hosts` still waits, and if the
+    /// work has not continued for long after it.
+    pub(super) fn orphan(&self, hosts: &[usize], onset: Time) -> Option<Behavior> {
         let remaining = Vec::from_iter(
             self.activity
                 .nodes()
@@ -239,10 +241,35 @@ impl<'a> Examination<'a> {
                     && other.at > call.at
                     && Lock::of(other.request) == Some(lock)
             };
-            self.activity
-                .calls
-                .iter()
-                .any(is_retry)
+            let mut queue = remaining.iter().filter(|other| lock.has(other));
+            let is_first = queue.clone().all(|other| other.created >= node.created);
+            let is_waiting = |session: SessionId| {
+                let mut calls = self
+                    .activity
+                    .calls
+                    .iter()
+                    .filter(|call| call.session == session);
+                self.owner(session)
+                    .is_some_and(|host| hosts.contains(&host))
+                    && calls.any(|read| {
+                        matches!(
+                            read.request,
+                            Op::Exists { .. } | Op::GetData { .. } | Op::GetChildren { .. }
+                        ) && read.at > call.at
+                            && read.request.path().is_some_and(|path| {
+                                path.starts_with(lock.path.trim_end_matches('/'))
+                            })
+                    })
+            };
+            let has_waiter = queue
+                .any(|other| other.created > node.created && other.owner.is_some_and(is_waiting));
+            let settled = self
+                .index
+                .healed
+                .unwrap_or(self.index.end)
+                .max(call.at)
+                .plus(REREAD_US);
+            (is_first && has_waiter && onset <= settled && self.activity.calls.iter().any(is_retry))
                 .then(|| self.forgotten_node(node, &[]))?
         })
     }

@@ -44,7 +44,7 @@ impl Examination<'_> {
             self.unhandled_exception(*host, finding.at, (from, end))
         };
         (hosts.iter().find_map(exception))
-            .or_else(|| self.orphan())
+            .or_else(|| self.orphan(hosts, onset))
             // Without the thread of its client, every request blocks.
             .or_else(|| {
                 departure(DepartureKind::Blocked)

@@ -102,12 +102,22 @@ fn request(path: &str, probe: &PodProbe, address: &str) -> Vec<u8> {
         ("Accept", "*/*"),
         ("Connection", "close"),
     ];
-    let is_replaced = |name: &str| {
-        let mut own = probe.headers.iter().filter_map(|line| line.split_once(':'));
-        own.any(|(other, _)| other.eq_ignore_ascii_case(name))
+    let own = Vec::from_iter(probe.headers.iter().filter_map(|line| line.split_once(':')));
+    let is_named = |header: &(&str, &str), name: &str| header.0.eq_ignore_ascii_case(name);
+    // An empty value removes a default, except that of `Host`.
+    let is_sent = |header: &&(&str, &str)| {
+        !header.1.trim().is_empty() || !defaults.iter().any(|(name, _)| is_named(header, name))
     };
-    let defaults = defaults.iter().filter(|(name, _)| !is_replaced(name));
-    let defaults = defaults.map(|(name, value)| format!("{name}: {value}"));
-    let lines = Vec::from_iter(defaults.chain(probe.headers.iter().cloned()));
+    let kept = defaults.iter().filter(|(name, _)| {
+        !own.iter()
+            .any(|header| is_named(header, name) && (*name != "Host" || is_sent(&header)))
+    });
+    let headers = kept.chain(own.iter().filter(is_sent));
+    let lines = Vec::from_iter(headers.map(|(name, value)| format!("{name}: {}", value.trim())));
+    let path = path.split('#').next().unwrap_or_default().bytes();
+    let path = String::from_iter(path.map(|byte| match byte.is_ascii_graphic() {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    }));
     format!("GET {path} HTTP/1.1\r\n{}\r\n\r\n", lines.join("\r\n")).into_bytes()
 }

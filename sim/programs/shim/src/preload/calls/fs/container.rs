@@ -20,12 +20,17 @@ const FIRST_VOLUME_DEVICE: u64 = 254 << 8;
 /// The number of minor numbers of one major number.
 const MINOR_NUMBERS: u64 = 256;
 
+/// `S_ISGID`.
+const SETGID: u32 = 0o2000;
+
 /// The way in which a call uses an existing file.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Use {
     Read,
     Write,
-    /// A change of the mode, the times or an attribute.
+    /// A change that only the owner may make.
+    ChangeMode,
+    /// A change of the owner, the times or an attribute.
     ChangeMetadata,
 }
 
@@ -126,8 +131,9 @@ impl Task {
             return Err(EROFS);
         }
         let access = match how {
-            Use::Read => R_OK,
-            Use::Write => W_OK,
+            Use::Read => Some(R_OK),
+            Use::Write => Some(W_OK),
+            Use::ChangeMode => None,
             Use::ChangeMetadata => return Ok(()),
         };
         let mut binds = self.setup.root.iter().flat_map(|it| &it.binds);
@@ -136,11 +142,28 @@ impl Task {
         {
             return Ok(());
         }
-        match self.stat(path, 0) {
-            Ok(stat) if !self.credentials().may_access(stat.owner, stat.mode, access) => {
-                Err(EACCES)
-            }
+        let Ok(stat) = self.stat(path, 0) else {
+            return Ok(());
+        };
+        match (access, self.credentials()) {
+            (Some(access), user) if !user.may_access(stat.owner, stat.mode, access) => Err(EACCES),
+            // The owner's permission bits apply exactly if the user is the owner.
+            (None, user) if !user.may_access(stat.owner, 0o200, W_OK) => Err(EPERM),
             _ => Ok(()),
+        }
+    }
+
+    /// Returns the owner of a new file at a visible path. In a container, a setgid directory passes
+    /// on its group.
+    pub(super) fn owner_of_new(&mut self, visible: &[u8]) -> [u32; 2] {
+        let [user, group] = self.owner();
+        if self.setup.container.is_none() {
+            return [user, group];
+        }
+        let directory = self.resolve(AT_FDCWD, parent(visible));
+        match directory.and_then(|directory| self.stat(&directory, 0)) {
+            Ok(stat) if stat.mode & SETGID != 0 => [user, stat.owner[1]],
+            _ => [user, group],
         }
     }
 

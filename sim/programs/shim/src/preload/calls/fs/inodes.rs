@@ -244,7 +244,7 @@ impl Task {
             accessed: now,
             modified: now,
             changed: now,
-            owner: Some(self.owner()),
+            owner: Some(self.owner_of_new(&file.path)),
             ..Inode::default()
         };
         self.update_inode(file, fd, |inode| *inode = new);

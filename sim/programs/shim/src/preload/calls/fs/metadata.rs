@@ -310,6 +310,7 @@ impl Task {
         if self.stat(path, flags)?.is(S_IFLNK) {
             return Err(EOPNOTSUPP);
         }
+        self.authorize(path, Use::ChangeMode)?;
         if !matches!(path.node, Some(Node::Emulated(_) | Node::Terminal(_))) {
             let before = path.stat(0)?;
             self.modify(path, |_| {
@@ -331,6 +332,7 @@ impl Task {
     /// Changes the virtual owner that the program sees. The native owner stays the same.
     pub fn chown(&mut self, path: Path, owner: [u32; 2], flags: usize) -> SysResult {
         let old = self.stat(&path, flags)?.owner;
+        self.authorize(&path, Use::ChangeMetadata)?;
         let new = [0, 1].map(|i| {
             if owner[i] == UNCHANGED {
                 old[i]

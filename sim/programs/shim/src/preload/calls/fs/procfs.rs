@@ -71,7 +71,18 @@ impl Task {
                     .threads_of(pid)
                     .find(|(tid, _)| name.parse() == Ok(*tid))
                     .ok_or(ENOENT)?;
-                return self.process_node(path, tid, &components[2..]);
+                // Only a process has threads.
+                return match (
+                    self.process_node(path, tid, &components[2..])?,
+                    components.get(2),
+                ) {
+                    (_, Some(&"task")) => Err(ENOENT),
+                    (Some(Node::Directory(mut entries)), None) => {
+                        entries.retain(|(name, _)| name != "task");
+                        Ok(Some(Node::Directory(entries)))
+                    }
+                    (node, _) => Ok(node),
+                };
             }
             ["stat"] => text(self.process_stat(id)),
             ["status"] => text(self.process_status(id)),

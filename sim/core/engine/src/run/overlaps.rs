@@ -3,7 +3,7 @@
 //! The check already excuses a holder that could not know of its loss. The holder at fault is
 //! therefore the one whose ephemeral node is gone, or else the newer one.
 
-use crate::run::RunOutcome;
+use super::outcome::RunOutcome;
 use zabsim_guarantees::{CommittedTxn, TxnKind};
 use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::facts::facts_of;
