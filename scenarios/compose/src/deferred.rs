@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::project::{Inputs, Project, command, env_file};
 use crate::reference::EnvFiles;
-use crate::zookeeper::observed::RunningServers;
+use crate::running_server::RunningServers;
 use crate::{Context, Result, Translation, manifests, scenario};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

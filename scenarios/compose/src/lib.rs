@@ -12,15 +12,19 @@
 //! | `scenario` | Builds the scenario and writes it as TOML |
 //! | `zookeeper` | Recognizes ZooKeeper services and reads their configuration |
 //! | `project` | Parses, interpolates and merges the files, and checks their fields |
+//! | `running_server` | Reads the configuration of a ZooKeeper server that has run |
 //! | `node` | The tree of values, each with its file and line |
 //! | `reference` | References to values from the shell and env files |
 
 mod deferred;
 mod manifests;
 mod node;
+mod program_name;
 mod project;
 mod reference;
+mod running_server;
 mod scenario;
+mod server_settings;
 mod zookeeper;
 
 use std::fmt;
@@ -34,10 +38,10 @@ pub mod internal {
     pub use crate::deferred::{Options, read_env_files, split_command, translate_with_references};
     pub use crate::manifests::{list_fields as kubernetes_fields, read_secrets};
     pub use crate::project::fields::{Class, Field};
-    pub use crate::project::keys::list_fields as compose_fields;
+    pub use crate::project::validation::list_fields as compose_fields;
     pub use crate::reference::{EnvFiles, Source, Variable, WORDS, placeholder};
+    pub use crate::running_server::{RunningServer, RunningServers};
     pub use crate::scenario::{escape_braces, zookeeper_workload};
-    pub use crate::zookeeper::observed::{RunningServer, RunningServers};
     pub use crate::zookeeper::settings::parse_number;
 }
 

@@ -1,8 +1,9 @@
 //! Translates each long-running container of a pod into a `[[program]]`.
 
-use super::environment::{Environment, expand, quantity};
+use super::environment::{Environment, expand};
 use super::pods::Pod;
 use super::translator::Translator;
+use super::values::quantity;
 use super::{ensemble, probes};
 use crate::Result;
 use crate::node::Node;

@@ -1,8 +1,9 @@
 //! Describes ZooKeeper's pods as Compose services, so that one module reads the configuration of
 //! both.
 
-use super::objects::{Objects, is_in};
+use super::objects::Objects;
 use super::pods::Pod;
+use super::values::is_in;
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};

@@ -2,6 +2,7 @@
 
 use super::pods::Pod;
 use super::translator::Translator;
+use super::values::quantity;
 use crate::Result;
 use crate::node::Node;
 use crate::scenario::values::literal;
@@ -13,36 +14,6 @@ pub type Environment = IndexMap<String, Node>;
 
 /// The CPUs and the memory in bytes that a container without limits sees.
 const NODE_SIZE: (f64, f64) = (2.0, 4.0 * (1 << 30) as f64);
-
-/// Parses a quantity such as `500m`, `1.5` or `2Gi`.
-pub fn quantity(node: &Node) -> Result<f64> {
-    let text = node.str()?;
-    let number = text.trim_end_matches(char::is_alphabetic);
-    let power = |suffix: &str| {
-        ["", "k", "M", "G", "T", "P", "E"]
-            .iter()
-            .position(|it| *it == suffix)
-    };
-    let scale = match (
-        &text[number.len()..],
-        text[number.len()..].strip_suffix('i'),
-    ) {
-        ("n", _) => Some(1e-9),
-        ("u", _) => Some(1e-6),
-        ("m", _) => Some(1e-3),
-        (_, Some(prefix)) => power(&prefix.replace('K', "k")).map(|it| 1_024_f64.powi(it as i32)),
-        (suffix, None) => power(suffix).map(|it| 1e3_f64.powi(it as i32)),
-    };
-    let value = number
-        .parse::<f64>()
-        .ok()
-        .zip(scale)
-        // Rounding to Kubernetes' precision makes `700m` equal to `0.7`.
-        .map(|(number, scale)| (number * scale * 1e9).round() / 1e9);
-    value
-        .filter(|it| *it >= 0.0)
-        .ok_or_else(|| node.expected("a quantity such as 500m or 2Gi"))
-}
 
 /// Replaces each `$(NAME)` of a defined variable, and `$$` with `$`. Any other reference stays as
 /// it is, up to its first closing parenthesis. The result is escaped.
@@ -203,16 +174,6 @@ mod tests {
 
     fn text(text: &str) -> Node {
         Node::default().new_text(text)
-    }
-
-    #[test]
-    fn quantities_have_decimal_and_binary_suffixes() {
-        for (written, expected) in [("500m", 0.5), ("2k", 2e3), ("1.5Ki", 1_536.0), ("1e3", 1e3)] {
-            assert_eq!(quantity(&text(written)), Ok(expected), "{written}");
-        }
-        for invalid in ["", "Mi", "1MB", "-1"] {
-            quantity(&text(invalid)).expect_err(invalid);
-        }
     }
 
     #[test]

@@ -3,23 +3,9 @@
 //! A simulation has no nodes, API server, registry or outside traffic, so the fields for
 //! scheduling, credentials, pulling and load balancers are irrelevant.
 
-use super::validation;
-use crate::project::fields::{EMPTY, Mapping, Schema};
+use crate::project::fields::{EMPTY, Mapping};
 
-pub const KUBERNETES: Schema = Schema {
-    platform: "Kubernetes",
-    mappings: MAPPINGS,
-    removes_defaults: true,
-    check_scalar: validation::check_scalar,
-    check_mapping: validation::check_mapping,
-    // A newer cluster may know the field, and Helm only warns about it.
-    unknown: |_, value, inputs| {
-        inputs.ignore(value, &format!("the unknown field {}", value.key));
-        Ok(())
-    },
-};
-
-const MAPPINGS: &[Mapping] = &[
+pub const MAPPINGS: &[Mapping] = &[
     // Objects
     Mapping {
         name: "Object",

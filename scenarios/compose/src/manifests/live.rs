@@ -1,7 +1,7 @@
 //! Removes what a cluster adds to manifests, so that the output of `kubectl get` translates like
 //! its source.
 
-use super::objects::Object;
+use super::object::Object;
 use crate::node::{Node, Value};
 use std::collections::BTreeSet;
 

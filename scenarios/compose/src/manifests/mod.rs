@@ -9,6 +9,7 @@ mod environment;
 mod fields;
 mod hooks;
 mod live;
+mod object;
 mod objects;
 mod pods;
 mod probes;
@@ -18,6 +19,7 @@ mod services;
 mod translator;
 mod upgrade;
 mod validation;
+mod values;
 mod volumes;
 
 pub use objects::{are_manifests, list_fields, read_secrets};

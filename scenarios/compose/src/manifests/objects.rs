@@ -1,21 +1,20 @@
 //! Reads the objects in files and directories of manifests, and the data of ConfigMaps and Secrets.
 
-use super::fields::KUBERNETES;
 use super::live;
+use super::object::{DEFAULT_NAMESPACE, Object};
+use super::validation::KUBERNETES;
+use super::values::is_in;
 use crate::node::Node;
 use crate::project::fields::Field;
 use crate::project::{Inputs, yaml};
 use crate::reference::{EnvFiles, Source, Variable};
 use crate::{Context, Result, all_or_errors};
-use base64::Engine;
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The maximum number of objects.
 const OBJECTS_MAX: usize = 2_000;
-
-const DEFAULT_NAMESPACE: &str = "default";
 
 /// The ConfigMap that Kubernetes creates in each namespace.
 const CLUSTER_CERTIFICATE: &str = "kube-root-ca.crt";
@@ -28,14 +27,6 @@ const TRANSLATED: &str = "ConfigMap DaemonSet Deployment Job PersistentVolumeCla
 const IRRELEVANT: &str = "ClusterRole ClusterRoleBinding Ingress IngressClass Namespace \
     PersistentVolume PodSecurityPolicy PriorityClass Role RoleBinding ServiceAccount StorageClass";
 
-/// One Kubernetes object.
-pub struct Object {
-    pub kind: String,
-    pub name: String,
-    pub namespace: String,
-    pub node: Node,
-}
-
 pub struct Objects {
     /// The name of the first file or directory.
     pub name: String,
@@ -47,10 +38,6 @@ pub struct Objects {
     namespace: String,
     paths: Vec<String>,
     all: Vec<Object>,
-}
-
-pub fn is_in(words: &str, word: &str) -> bool {
-    words.split_whitespace().any(|it| it == word)
 }
 
 /// Returns each field of the table with its path, such as `Pod.spec.containers.name`.
@@ -254,51 +241,6 @@ impl Objects {
                 };
                 inputs.sources.mark(value, variable);
             }
-        }
-        Ok(data)
-    }
-}
-
-impl Object {
-    /// Whether `other` is this object, or another version of it.
-    pub fn is_same(&self, other: &Object) -> bool {
-        (&self.kind, &self.name, &self.namespace) == (&other.kind, &other.name, &other.namespace)
-    }
-
-    /// Names a value by what its file says, because a run reads Secrets without the scenario's
-    /// `namespace`.
-    fn value_name(&self, key: &str) -> String {
-        let namespace = self
-            .node
-            .text("metadata.namespace")
-            .filter(|name| !name.is_empty());
-        format!(
-            "{}/{}/{key}",
-            namespace.unwrap_or(DEFAULT_NAMESPACE),
-            self.name
-        )
-    }
-
-    /// Returns the values of a ConfigMap or Secret that are text.
-    fn data(&self, inputs: &Inputs) -> Result<IndexMap<String, Node>> {
-        let (encoded, plain) = match &*self.kind {
-            "Secret" => ("data", "stringData"),
-            _ => ("binaryData", "data"),
-        };
-        let mut data = IndexMap::new();
-        for (key, value) in self.node.entries_of(encoded) {
-            let text = value.as_str().unwrap_or_default().replace(['\n', '\r'], "");
-            let bytes = base64::prelude::BASE64_STANDARD.decode(text);
-            match String::from_utf8(bytes.map_err(|_| value.expected("Base64"))?) {
-                Ok(text) => _ = data.insert(key.into(), value.new_text(text)),
-                Err(_) => {
-                    inputs.ignore(value, &format!("the binary value {}", self.value_name(key)))
-                }
-            }
-        }
-        for (key, value) in self.node.entries_of(plain) {
-            let text = if value.is_null() { "" } else { value.str()? };
-            data.insert(key.into(), value.new_text(text));
         }
         Ok(data)
     }

@@ -1,10 +1,13 @@
 //! Lists the pods that the controllers in the manifests would create.
 
-use super::objects::{Object, Objects, is_in};
+use super::object::Object;
+use super::objects::Objects;
+use super::values::is_in;
+use super::values::is_sidecar;
 use crate::Result;
 use crate::node::Node;
+use crate::program_name::valid_name;
 use crate::project::Inputs;
-use crate::scenario::hosts::valid_name;
 
 /// The maximum number of replicas of one controller.
 const REPLICAS_MAX: u32 = 50;
@@ -161,10 +164,6 @@ impl<'a> Pod<'a> {
             .number()
             .ok()
     }
-}
-
-pub fn is_sidecar(container: &Node) -> bool {
-    container.text("restartPolicy") == Some("Always")
 }
 
 /// Returns the number of pods for the `spec` of a controller or a pod.

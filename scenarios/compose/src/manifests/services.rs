@@ -1,6 +1,7 @@
 //! Translates Services, and the variables that announce them to pods.
 
-use super::objects::{Object, Objects};
+use super::object::Object;
+use super::objects::Objects;
 use super::pods::Pod;
 use super::selectors::has_labels;
 use crate::Result;

@@ -3,7 +3,8 @@
 //! The scenario has the containers of both sets. Their key `pod.rollout` says how they differ.
 
 use super::ensemble::{process_settings, server_container};
-use super::objects::{Object, helm_hook};
+use super::object::Object;
+use super::objects::helm_hook;
 use super::pods::Pod;
 use super::services::Services;
 use crate::Result;

@@ -3,15 +3,27 @@
 //! They are not errors, because another version of Kubernetes may accept the object. An omission
 //! that cannot affect a simulation, such as that of a controller's selector, gets no warning.
 
-use super::environment::quantity;
-use super::fields::KUBERNETES;
-use super::objects::is_in;
-use super::pods::is_sidecar;
+use super::fields::MAPPINGS;
+use super::values::{is_in, is_sidecar, quantity};
 use crate::Result;
 use crate::node::{Node, Value};
 use crate::project::Inputs;
+use crate::project::fields::Schema;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+
+pub const KUBERNETES: Schema = Schema {
+    platform: "Kubernetes",
+    mappings: MAPPINGS,
+    removes_defaults: true,
+    check_scalar,
+    check_mapping,
+    // A newer cluster may know the field, and Helm only warns about it.
+    unknown: |_, value, inputs| {
+        inputs.ignore(value, &format!("the unknown field {}", value.key));
+        Ok(())
+    },
+};
 
 /// For a kind of mapping, the fields of which it can have only one.
 const EXCLUSIVE: [(&str, &str); 7] = [
@@ -45,7 +57,7 @@ fn is_name(text: &str, length_max: usize, marks: &str) -> bool {
         && (text.chars()).all(|letter| letter.is_ascii_alphanumeric() || is_mark(letter))
 }
 
-pub fn check_scalar(kind: &str, node: &Node) -> Option<&'static str> {
+fn check_scalar(kind: &str, node: &Node) -> Option<&'static str> {
     let text = node.as_str().unwrap_or_default();
     let is_plain = matches!(node.value, Value::Plain(_));
     // Kubernetes reads YAML 1.1, where `yes` and `off` are Booleans.
@@ -115,7 +127,7 @@ pub fn check_scalar(kind: &str, node: &Node) -> Option<&'static str> {
     (!is_valid).then_some(expected)
 }
 
-pub fn check_mapping(name: &str, node: &Node, inputs: &Inputs) -> Result<()> {
+fn check_mapping(name: &str, node: &Node, inputs: &Inputs) -> Result<()> {
     let reject: Reject = &|at, hint| {
         if let Some(at) = at {
             KUBERNETES.reject(at, hint, inputs);

@@ -3,7 +3,7 @@
 use super::sources::Sources;
 use crate::node::{Node, Value};
 use crate::reference::Piece;
-use crate::zookeeper::observed::RunningServers;
+use crate::running_server::RunningServers;
 use crate::{Context, ImageFacts, Result};
 use indexmap::{IndexMap, IndexSet};
 use std::cell::{Cell, RefCell};

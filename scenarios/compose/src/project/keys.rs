@@ -1,31 +1,9 @@
 //! The keys of a Compose file, in the notation of [`super::fields`]. The types are those after
 //! [`super::normalize`].
 
-use super::fields::{EMPTY, Field, Mapping, Schema};
-use super::validation;
+use super::fields::{EMPTY, Mapping};
 
-pub const COMPOSE: Schema = Schema {
-    platform: "Compose",
-    mappings: MAPPINGS,
-    removes_defaults: false,
-    check_scalar: validation::check_scalar,
-    check_mapping: validation::check_mapping,
-    unknown: |mapping, value, _| {
-        let hint = match mapping {
-            _ if value.key.starts_with("x-") => return Ok(()),
-            "File" => "services belong under `services`, and scenario keys under `x-zabsim`",
-            _ => "check its spelling and indentation; zabsim's keys belong under `x-zabsim`",
-        };
-        Err(value.error(format!("unknown key `{}`\nhint: {hint}", value.key)))
-    },
-};
-
-/// Returns each key of the table with its path, such as `File.services.image`.
-pub fn list_fields() -> Vec<(String, Field)> {
-    COMPOSE.list("File", "File")
-}
-
-const MAPPINGS: &[Mapping] = &[
+pub const MAPPINGS: &[Mapping] = &[
     Mapping {
         name: "File",
         modeled: "configs:{Config} include:[Include?] name:text secrets:{Secret} \

@@ -1,7 +1,7 @@
 //! Loads and merges Compose files, and follows `include` and `extends`.
 
-use super::keys::COMPOSE;
 use super::scope::{Scope, clean, directory_of};
+use super::validation::COMPOSE;
 use super::variables::interpolate;
 use super::{env_file, normalize, yaml};
 use crate::Result;

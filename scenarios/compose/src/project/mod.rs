@@ -4,13 +4,13 @@ pub mod command;
 pub mod env_file;
 pub mod fields;
 mod inputs;
-pub mod keys;
+mod keys;
 mod load;
 mod normalize;
 mod scope;
 mod service;
 mod sources;
-mod validation;
+pub mod validation;
 mod variables;
 pub mod yaml;
 
@@ -68,7 +68,7 @@ impl<'a> Project<'a> {
             }
         }
         root.apply_resets();
-        keys::COMPOSE.check("File", &mut root, &inputs)?;
+        validation::COMPOSE.check("File", &mut root, &inputs)?;
         if let Some((_, excess)) = root.entries_of("services").nth(SERVICES_MAX) {
             return Err(excess.error(format!(
                 "`services` exceeds the limit of {SERVICES_MAX} entries"

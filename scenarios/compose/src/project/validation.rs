@@ -1,10 +1,32 @@
 //! Warns about the mistakes for which Compose rejects a file that zabsim can still translate.
 
+use super::fields::{Field, Schema};
 use super::inputs::Inputs;
-use super::keys::COMPOSE;
+use super::keys::MAPPINGS;
 use crate::Result;
 use crate::node::{Node, Value};
 use std::collections::BTreeSet;
+
+pub const COMPOSE: Schema = Schema {
+    platform: "Compose",
+    mappings: MAPPINGS,
+    removes_defaults: false,
+    check_scalar,
+    check_mapping,
+    unknown: |mapping, value, _| {
+        let hint = match mapping {
+            _ if value.key.starts_with("x-") => return Ok(()),
+            "File" => "services belong under `services`, and scenario keys under `x-zabsim`",
+            _ => "check its spelling and indentation; zabsim's keys belong under `x-zabsim`",
+        };
+        Err(value.error(format!("unknown key `{}`\nhint: {hint}", value.key)))
+    },
+};
+
+/// Returns each key of the table with its path, such as `File.services.image`.
+pub fn list_fields() -> Vec<(String, Field)> {
+    COMPOSE.list("File", "File")
+}
 
 /// The older keys of a service, each with the newer key that must agree with it.
 const SYNONYMS: [(&str, &str); 3] = [
@@ -20,7 +42,7 @@ fn is_text(node: &Node) -> bool {
     }
 }
 
-pub fn check_scalar(kind: &str, node: &Node) -> Option<&'static str> {
+fn check_scalar(kind: &str, node: &Node) -> Option<&'static str> {
     let (is_valid, expected) = match kind {
         "bool" => (node.as_flag().is_some(), "true or false"),
         "scalar" => (node.as_str().is_some(), "a string"),
@@ -34,7 +56,7 @@ pub fn check_scalar(kind: &str, node: &Node) -> Option<&'static str> {
     (!is_valid).then_some(expected)
 }
 
-pub fn check_mapping(name: &str, node: &Node, inputs: &Inputs) -> Result<()> {
+fn check_mapping(name: &str, node: &Node, inputs: &Inputs) -> Result<()> {
     match name {
         "File" => check_container_names(node, inputs),
         "Service" => return check_service(node, inputs),

@@ -1,11 +1,9 @@
 //! Gives each service the name of a server, or a valid and unique program name.
 
+use crate::program_name::valid_name;
 use crate::project::{Project, Service};
 use crate::zookeeper::Server;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The maximum length of a program's name.
-const NAME_MAX: usize = 50;
 
 #[derive(Default)]
 pub struct Hosts<'a> {
@@ -93,18 +91,5 @@ fn copy_names(name: &str, service: &Service) -> Vec<String> {
     match service.copies {
         1 => vec![name.into()],
         copies => (1..=copies).map(|copy| format!("{name}-{copy}")).collect(),
-    }
-}
-
-/// Converts a service's name to one that `ProgramSpec::check_name` accepts.
-pub fn valid_name(service: &str) -> String {
-    let name = format!("{service:.NAME_MAX$}")
-        .to_lowercase()
-        .replace(['_', '.'], "-");
-    let name = name.trim_matches('-');
-    let is_reserved = name.bytes().skip(1).all(|it| it.is_ascii_digit());
-    match is_reserved || ["fault", "script", "localhost"].contains(&name) {
-        true => format!("{name:.40}-app").trim_start_matches('-').into(),
-        false => name.into(),
     }
 }

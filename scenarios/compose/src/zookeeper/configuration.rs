@@ -1,16 +1,12 @@
 //! Reconstructs a server's configuration from its variables, its mounted files and the defaults of
 //! its image.
-//!
-//! Keys are in lowercase without punctuation, so `tickTime` and `ZOO_TICK_TIME` are `ticktime`.
 
 use super::recognize::Flavor;
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Project, Service};
+use crate::server_settings::{DEFAULTS, assign, key};
 use std::path::Path;
-
-/// The settings of a server whose configuration omits them.
-pub const DEFAULTS: &str = "tickTime=3000 initLimit=10 syncLimit=5";
 
 pub fn read(service: &Service, flavor: Flavor, project: &Project) -> Result<Node> {
     let mut settings = service.keys.new_map([]);
@@ -76,28 +72,6 @@ pub fn read(service: &Service, flavor: Flavor, project: &Project) -> Result<Node
         }
     }
     Ok(settings)
-}
-
-/// Normalizes the name of a setting.
-pub fn key(name: &str) -> String {
-    name.trim()
-        .trim_start_matches("zookeeper.")
-        .replace(['.', '_'], "")
-        .to_lowercase()
-}
-
-/// Applies lines of the form `key=value`. A comment yields a key that starts with `#`.
-pub fn assign<'a>(settings: &mut Node, lines: impl Iterator<Item = &'a str>, at: &Node) {
-    for (name, value) in lines.filter_map(|line| line.trim().split_once(['=', ':', ' ', '\t'])) {
-        let value = at.new_text(value.trim().trim_start_matches(['=', ':']).trim());
-        settings.set(
-            &key(name),
-            Node {
-                key: name.into(),
-                ..value
-            },
-        );
-    }
 }
 
 /// Returns the text of the mounted configuration file, followed by its dynamic configuration.

@@ -1,14 +1,13 @@
 //! Finds the ZooKeeper ensemble among the services.
 
 mod configuration;
-pub mod observed;
 pub mod recognize;
 pub mod settings;
 
 use crate::Result;
 use crate::node::Node;
+use crate::program_name::valid_name;
 use crate::project::{Project, Service};
-use observed::RunningServer;
 
 pub const CLIENT_PORT: u32 = 2181;
 pub const QUORUM_PORT: u32 = 2888;
@@ -103,7 +102,11 @@ fn are_replicas(one: &Service, other: &Service) -> bool {
 
 /// Returns the settings of the running process of `service`, or else those of another replica's.
 fn observed_settings(service: &Service, declared: &Node, project: &Project) -> Option<Node> {
-    let running = |service| RunningServer::of_service(&project.inputs.servers, service);
+    let servers = &project.inputs.servers;
+    let running = |service: &Service| match service.keys.text("hostname") {
+        Some(hostname) => servers.get(hostname),
+        None => (servers.get(&service.name)).or(servers.get(&valid_name(&service.name))),
+    };
     if let Some(own) = running(service) {
         return Some(own.settings(declared));
     }

@@ -1,9 +1,10 @@
 //! Converts an ensemble's configuration to top-level keys of a scenario.
 
-use super::{CLIENT_PORT, QUORUM_PORT, Server, configuration, numbered};
+use super::{CLIENT_PORT, QUORUM_PORT, Server, numbered};
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
+use crate::server_settings;
 
 /// A scenario's default `session_timeout`.
 const SESSION_TIMEOUT_MS: i64 = 6_000;
@@ -159,7 +160,7 @@ pub fn parse_number(key: &str, text: &str) -> Option<i64> {
     let hex = ["0x", "0X", "#"]
         .iter()
         .find_map(|prefix| text.strip_prefix(prefix));
-    let is_octal = text.starts_with('0') && DECODED.contains(&&*configuration::key(key));
+    let is_octal = text.starts_with('0') && DECODED.contains(&&*server_settings::key(key));
     match hex {
         Some(digits) => i64::from_str_radix(digits, 16).ok(),
         None => i64::from_str_radix(text, if is_octal { 8 } else { 10 }).ok(),

@@ -90,7 +90,9 @@ impl System {
     ) -> Option<u16> {
         let runs = |listener: &Listener, pattern: &Option<String>| {
             let command = listener.arguments.join(" ");
-            let settings = format!("{}\n{command}", listener.environment.join("\n"));
+            let files = listener.files.iter().map(|(_, text)| &**text);
+            let settings = listener.environment.iter().map(String::as_str).chain(files);
+            let settings = Vec::from_iter(settings.chain([&*command])).join("\n");
             matches(pattern, &command) && !matches(&self.unless, &settings)
         };
         let own = trial

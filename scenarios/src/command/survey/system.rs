@@ -35,7 +35,8 @@ pub(super) struct System {
     pub(super) command: Option<String>,
     /// The pattern for settings that only a server has.
     pub(super) settings: Option<String>,
-    /// The pattern for settings that give the server's executable another role.
+    /// The pattern for settings that give the server's executable another role. Those of a running
+    /// server include its configuration files.
     pub(super) unless: Option<String>,
     /// The default client port.
     pub(super) port: u16,

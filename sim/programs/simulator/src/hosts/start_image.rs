@@ -8,6 +8,13 @@
 //! The paused host is a function of its settings and of the files that it can have read. A *start
 //! image* is a checkpoint of it, which is valid while those stay the same. A run without a cache
 //! also runs the host alone, so an image never changes a result.
+//!
+//! Programs get images instead of class archives. The JVM parses an archived class again if the
+//! agent instruments it, and cannot archive a directory of classes. An entrypoint script must run
+//! in every start, so its JVM starts first, as a hidden *standby* that takes over the matching
+//! `execve`. Without a warm-up, a *rehearsal* supplies the classes (`run/preloading.rs`). A command
+//! that can recur gets a fork of its standby. A health check starts its own standby, because its
+//! host may never restart.
 
 use super::identity::REBOOT_UPTIME_NS;
 use super::step_report::StepReport;

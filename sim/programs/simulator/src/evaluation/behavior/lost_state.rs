@@ -301,7 +301,14 @@ impl<'a> Examination<'a> {
         let has_several =
             |host: usize| created.iter().filter(|(other, ..)| *other == host).count() > 1;
         let (host, node, call) = *created.iter().find(|(host, ..)| has_several(*host))?;
-        if Reply::of(call) == Reply::Missing {
+        let has_found = self.calls_until(host, time_of(finding)).any(|other| {
+            other
+                .request
+                .path()
+                .is_some_and(|path| **path == *node.path)
+                && [Reply::Success, Reply::Error(ErrorCode::NodeExists)].contains(&Reply::of(other))
+        });
+        if Reply::of(call) == Reply::Missing && !has_found {
             return self.forgotten_node(node, &[]);
         }
         let is_sibling = |op: &Op| matches!(op, Op::Create { path, .. } if path.rsplit_once('/').is_some_and(|(own, _)| own == parent));

@@ -1,10 +1,8 @@
 //! Reads the configuration of a ZooKeeper server from its running process. It replaces the one that
-//! `configuration` reconstructs for a deployment that has not run.
+//! `zookeeper::configuration` reconstructs for a deployment that has not run.
 
-use super::configuration::{DEFAULTS, assign};
 use crate::node::Node;
-use crate::project::Service;
-use crate::scenario::hosts::valid_name;
+use crate::server_settings::{DEFAULTS, assign};
 use std::collections::BTreeMap;
 
 /// The main classes of ZooKeeper's servers.
@@ -67,21 +65,8 @@ impl RunningServer {
         })
     }
 
-    /// Returns the process of `service`, if it has run a server.
-    pub(crate) fn of_service<'a>(
-        servers: &'a RunningServers,
-        service: &Service,
-    ) -> Option<&'a Self> {
-        match service.keys.text("hostname") {
-            Some(hostname) => servers.get(hostname),
-            None => servers
-                .get(&service.name)
-                .or(servers.get(&valid_name(&service.name))),
-        }
-    }
-
     /// Returns the settings in the form of `declared`, which are those in the deployment's files.
-    pub(super) fn settings(&self, declared: &Node) -> Node {
+    pub(crate) fn settings(&self, declared: &Node) -> Node {
         let mut settings = declared.new_map([]);
         assign(&mut settings, DEFAULTS.split(' '), declared);
         assign(
