@@ -86,4 +86,4 @@ CAUSES = Suite(
     "Check that each bug gets one entry, and that accepting it hides no other.",
     [*trials(["tuning", "held-out"], OtherBugFails(required=23)),
      *trials(["logged-tuning", "logged-held-out"], OtherBugFails(required=23, group="logged"),
-             SecondNightIsQuiet(required=18))])
+             SecondNightIsQuiet(required=22))])

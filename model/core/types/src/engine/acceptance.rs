@@ -67,8 +67,9 @@ impl Acceptance {
     /// Whether the entry applies to an application's violation with these circumstances.
     pub fn applies_in(&self, circumstances: &Circumstances) -> bool {
         let needs_fault = !self.explained_by.is_empty();
+        let lacks_fault = needs_fault && circumstances.contains(NO_FAULT);
         !circumstances.is_empty()
-            && !(needs_fault && circumstances.contains(NO_FAULT))
+            && !lacks_fault
             && self
                 .when
                 .as_ref()
