@@ -115,9 +115,8 @@ def test_zookeeper_keeps_its_workload_beside_other_services(project):
 def redis(project):
     """Give the default image the machine's Redis."""
     programs = {f"bin/{it}": Path(f"/usr/bin/{it}") for it in ["redis-server", "redis-cli"]}
-    tools = {
-        f"bin/{it}": Path("/bin/busybox") for it in "cut head md5sum sed seq sort tail timeout tr".split()
-    }
+    applets = "cut head md5sum sed seq sort tail timeout tr".split()
+    tools = {f"bin/{it}": Path("/bin/busybox") for it in applets}
     project.image(
         programs | tools | libraries("/usr/bin/redis-server") | libraries("/usr/bin/redis-cli")
     )
@@ -175,7 +174,8 @@ def test_a_documented_loss_has_a_window(project, redis, at, code):
     # The file is on a tmpfs, so the power loss takes every write, from 1 s on. The window is 2 s.
     redis("--appendonly yes", {"tmpfs": "/data"}, fault=crash("lost", at=at), duration="5s")
     output = run(project, code=code)
-    assert ("Accepted" if code == 0 else "s old when cache lost power, but only losses of 2") in output
+    too_old = "s old when cache lost power, but only losses of 2"
+    assert ("Accepted" if code == 0 else too_old) in output
 
 
 def test_each_cluster_is_found_by_its_processes_and_has_its_own_excuses(project, redis):
@@ -185,7 +185,8 @@ def test_each_cluster_is_found_by_its_processes_and_has_its_own_excuses(project,
     redis(DURABLE, {"tmpfs": "/data"}, {"other": hidden}, fault=faults, duration="8s")
     assert "never processed" in run(project, code=1)
     programs = saved_programs(project)
-    servers = [programs[f"{name}-writer"]["environment"]["SERVERS"] for name in ["redis", "redis-2"]]
+    writers = [programs["redis-writer"], programs["redis-2-writer"]]
+    servers = [writer["environment"]["SERVERS"] for writer in writers]
     assert servers == ["cache:6379", "other:7000"]
 
 
@@ -193,7 +194,8 @@ def test_each_cluster_is_found_by_its_processes_and_has_its_own_excuses(project,
 def test_a_replication_group_must_end_with_one_primary(project, redis):
     others = {
         "replica": f"redis-server --protected-mode no {DURABLE} --replicaof cache 6379",
-        "watchdog": ["sh", "-c", "until timeout 2 redis-cli -h cache ping | grep -q PONG; do :; done; "
+        "watchdog": ["sh", "-c",
+                     "until timeout 2 redis-cli -h cache ping | grep -q PONG; do :; done; "
                      "while timeout 2 redis-cli -h cache ping; do sleep 1; done; "
                      "redis-cli -h replica replicaof no one; sleep 9999"],
     }
@@ -212,7 +214,8 @@ def test_a_replication_group_must_end_with_one_primary(project, redis):
 def test_a_dependent_service_gives_up_on_an_unhealthy_one(project, check, code, text):
     check = {"test": "test -e /www", "interval": "1s", "retries": 3} | check
     depends = {"store": {"condition": "service_healthy"}}
-    store, api = container(f"sleep 20; {STORE}", healthcheck=check), container(STORE, depends_on=depends)
+    store = container(f"sleep 20; {STORE}", healthcheck=check)
+    api = container(STORE, depends_on=depends)
     write(project, {"store": store, "api": api}, fault=[], duration="1s")
     assert text in run(project, code=code)
 

@@ -79,7 +79,9 @@ def test_a_pod_that_runs_once_ends_with_its_sidecar(project):
     assert lines(run(project, resource("Pod", "once", spec=spec | {"containers": [app]}), host=""))
 
 
-@pytest.mark.parametrize(("kind", "name"), [("Deployment", r"app-\w{10}-\w{5}"), ("StatefulSet", "app-0")])
+@pytest.mark.parametrize(
+    ("kind", "name"), [("Deployment", r"app-\w{10}-\w{5}"), ("StatefulSet", "app-0")]
+)
 def test_a_replaced_pod_gets_a_new_uid_and_only_a_stateful_set_keeps_its_name(project, kind, name):
     fields = [
         {"name": key.upper(), "valueFrom": {"fieldRef": {"fieldPath": f"metadata.{key}"}}}
@@ -89,13 +91,15 @@ def test_a_replaced_pod_gets_a_new_uid_and_only_a_stateful_set_keeps_its_name(pr
     rollout = fault({"rollout": "app-0"}, at=5)
     found = lines(run(project, workload("app", app, kind=kind), faults=[rollout]))
     pods = [re.fullmatch(rf"({name}) \1 ([-0-9a-f]{{36}})", line).groups() for line in found]
-    assert [len(set(values)) for values in zip(*pods, strict=True)] == [1 + (kind != "StatefulSet"), 2]
+    distinct = [len(set(values)) for values in zip(*pods, strict=True)]
+    assert distinct == [1 + (kind != "StatefulSet"), 2]
 
 
 def test_the_namespace_applies_to_the_objects_that_name_none(project):
     secret = resource("Secret", "login", stringData={"password": "example-password"})
     script = f"grep search /etc/resolv.conf; echo ${{#password}} $KUBERNETES_SERVICE_PORT; {IDLE}"
-    write(project, secret, workload("app", container(script, envFrom=[{"secretRef": {"name": "login"}}])))
+    app = container(script, envFrom=[{"secretRef": {"name": "login"}}])
+    write(project, secret, workload("app", app))
     project.write("app.toml", 'namespace = "prod"\n' + (project.directory / "app.toml").read_text())
     search, variables = project.run_file("app.toml")
     assert (search.split()[1], variables) == ("prod.svc.cluster.local", "16 443")
