@@ -7,7 +7,7 @@ mod sources;
 
 use super::host_files::dump_stacks;
 use super::run::{Finished, RunSettings, run_as};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::sync::mpsc;
@@ -24,6 +24,9 @@ use zabsim_types::{HistoryEvent, HistoryKind};
 
 /// The maximum size of the file.
 const BYTES_MAX: u64 = 4 << 20;
+
+/// The maximum number of other threads that are shown with a line.
+const WAITING_THREADS_MAX: usize = 2;
 
 /// The parts of the names of the client libraries' functions for an operation, in lowercase. Other
 /// operations appear under their own names.
@@ -58,10 +61,11 @@ fn locate(finished: &Finished) -> Option<Location> {
     let mut stacks = site.stacks().to_vec();
     if stacks.is_empty() && !is_ambiguous(&finished.history, site) {
         let dump = dump_at(finished, site).unwrap_or_default();
-        stacks.extend(thread_of(
-            &site.step,
-            read_stacks(secrets.apply(&dump).lines()),
-        ));
+        let threads = read_stacks(secrets.apply(&dump).lines());
+        stacks.extend(thread_of(&site.step, &threads));
+        if matches!(site.step, Step::Line { .. }) && !stacks.is_empty() {
+            stacks.extend(waiting_in_libraries(&threads));
+        }
     }
     let scenario_file = finished.report.scenario_file.as_ref().map(Path::new);
     sources::add(&mut stacks, scenario_file.and_then(Path::parent), &secrets);
@@ -136,7 +140,7 @@ fn dump_at(finished: &Finished, site: &Site) -> Option<String> {
 }
 
 /// Returns the stack of the thread that performs `step`. No thread waits for an asynchronous request.
-fn thread_of(step: &Step, threads: Vec<Printed>) -> Option<Stack> {
+fn thread_of(step: &Step, threads: &[Printed]) -> Option<Stack> {
     let rank = |thread: &Printed| {
         let location = thread.stack.location()?;
         let Step::Request { operation, .. } = step else {
@@ -169,7 +173,25 @@ fn thread_of(step: &Step, threads: Vec<Printed>) -> Option<Stack> {
         Some((location.origin, depth?))
     };
     let ranked = threads
+        .iter()
+        .filter_map(|thread| Some((rank(thread)?, &thread.stack)));
+    Some(ranked.min_by_key(|(rank, _)| *rank)?.1.clone())
+}
+
+/// Returns the stacks of the threads that wait without a timeout in a library that the application
+/// has called. A line about a hanging call comes from another thread than that call.
+fn waiting_in_libraries(threads: &[Printed]) -> Vec<Stack> {
+    let is_in_library = |stack: &&Stack| {
+        let origins = stack.frames.iter().map(|frame| frame.origin);
+        let mut origins = origins.filter(|origin| *origin != Origin::Runtime);
+        origins.next() == Some(Origin::Library)
+            && origins.any(|origin| origin == Origin::Application)
+    };
+    let waiting = threads.iter().filter(|thread| thread.is_waiting);
+    let stacks = BTreeSet::from_iter(waiting.map(|thread| &thread.stack).filter(is_in_library));
+    stacks
         .into_iter()
-        .filter_map(|thread| Some((rank(&thread)?, thread.stack)));
-    Some(ranked.min_by_key(|(rank, _)| *rank)?.1)
+        .take(WAITING_THREADS_MAX)
+        .cloned()
+        .collect()
 }
