@@ -139,6 +139,21 @@ def test_an_upgrade_hook_must_succeed(project, script, code):
     assert project.timed("migrate-0")[0][0] > 10
 
 
+def test_pre_upgrade_hooks_run_by_weight_before_any_pod_changes(project):
+    def hook(name, weight):
+        job = workload(name, container("echo run; sleep 30; echo done"), kind="Job")
+        keys = {"helm.sh/hook": "pre-upgrade", "helm.sh/hook-weight": weight}
+        job["metadata"]["annotations"] = keys
+        return job
+
+    write_upgrade(project, [app(1)], [app(2, NEW="new"), hook("a", "2"), hook("b", "1")])
+    project.run_file("app.toml")
+    assert events(project, ["app-0", "app-1", "a-0", "b-0"]) == [
+        *["app-0 up", "b-0 run", "b-0 done", "a-0 run", "a-0 done"],
+        *["app-1 up", "app-0 down", "app-0 up"],
+    ]
+
+
 def test_a_service_must_keep_its_pods(project):
     mistaken = app()
     mistaken["spec"]["template"]["metadata"]["labels"] = {"app": "typo"}

@@ -41,7 +41,7 @@ impl Supervisor {
 
     /// Returns the time by which the units that became overdue at `now` must be ready and healthy.
     pub fn overdue_deadline(&self, now: Time) -> Time {
-        let overdue = (self.units.iter()).filter(|it| it.is_overdue || it.is_pending_job());
+        let overdue = (self.units.iter()).filter(|unit| unit.is_overdue || unit.is_pending_job());
         let deadline = |it: &Unit| it.next_at().unwrap_or(now).plus(it.overdue_us_max());
         overdue.map(deadline).fold(now, Time::max)
     }
@@ -50,7 +50,8 @@ impl Supervisor {
     pub fn has_restarting_services(&self) -> bool {
         let mut units = self.units.iter();
         self.has_live_units()
-            && units.any(|it| it.is_overdue && it.phase != Phase::Exited || it.is_pending_job())
+            && units
+                .any(|unit| unit.is_overdue && unit.phase != Phase::Exited || unit.is_pending_job())
     }
 
     pub(super) fn stop_workloads(&mut self, at: Progress) {

@@ -18,14 +18,19 @@ pub(super) struct RollingRestart {
     at_once: u32,
     /// The units that have yet to restart, in order.
     queue: VecDeque<UnitId>,
+    /// The new units that wait for another new one.
+    deferred: Vec<UnitId>,
     /// Whether the units restart with their upgraded version. `None` keeps their version.
     upgrades: Option<bool>,
 }
 
 impl RollingRestart {
-    fn may_continue(&self) -> bool {
-        let waits_for_more = self.queue.is_empty() && !self.restarted.is_empty();
-        self.restarted.len() < self.at_once as usize && !waits_for_more
+    fn may_continue(&self, units: &[Unit]) -> bool {
+        let is_blocked = match self.queue.front() {
+            Some(next) => self.upgrades == Some(true) && awaits_new_unit(units, *next),
+            None => !self.restarted.is_empty(),
+        };
+        self.restarted.len() < self.at_once as usize && self.deferred.is_empty() && !is_blocked
     }
 
     fn forget_finished(&mut self, units: &[Unit]) {
@@ -33,6 +38,15 @@ impl RollingRestart {
             |it: &Unit| !it.is_ready && it.phase != Phase::Exited && it.phase != Phase::Waiting;
         (self.restarted).retain(|id| pod_of(units, *id).any(|it| is_pending(&units[it])));
     }
+}
+
+/// Whether `id` must start after a unit that an upgrade adds, and that has not been ready yet.
+fn awaits_new_unit(units: &[Unit], id: UnitId) -> bool {
+    units.iter().any(|other| {
+        other.policy.lifetime == Lifetime::FromUpgrade
+            && !other.has_been_ready
+            && units[id].policy.after.contains(&other.policy.program)
+    })
 }
 
 /// Iterates over the units in the pod of `id`, or over `id` alone if it is not in one.
@@ -54,25 +68,48 @@ impl Supervisor {
         let restart = self.rolling_restarts.entry(id).or_default();
         (restart.upgrades, restart.at_once) = (upgrades, at_once);
         let first = self.units[unit].policy.pod.unwrap_or(unit);
-        if restart.queue.contains(&first) || restart.restarted.contains(&first) {
+        if (restart
+            .queue
+            .iter()
+            .chain(&restart.restarted)
+            .chain(&restart.deferred))
+        .any(|id| *id == first)
+        {
             return;
         }
         if self.units[first].phase != Phase::Waiting {
             restart.queue.push_back(first);
         } else if self.units[first].is_absent() && upgrades == Some(true) {
-            // New pods take no turn, because they may wait for each other.
-            restart.restarted.push(first);
-            self.take_turn(now, first, upgrades);
+            restart.deferred.push(first);
+            self.start_new_units(now);
+        }
+    }
+
+    /// Starts the new pods that wait for no other. They take no turn, because their readiness may
+    /// depend on each other.
+    fn start_new_units(&mut self, now: Time) {
+        let mut due = Vec::new();
+        for restart in self.rolling_restarts.values_mut() {
+            for id in (restart.deferred).extract_if(.., |id| !awaits_new_unit(&self.units, *id)) {
+                restart.restarted.push(id);
+                due.push(id);
+            }
+        }
+        for id in due {
+            self.take_turn(now, id, Some(true));
         }
     }
 
     /// Advances every rolling restart, and removes those that have finished.
     pub(super) fn continue_restarts(&mut self, at: Progress) {
+        if !at.have_faults_ended {
+            self.start_new_units(at.now);
+        }
         let units = &self.units;
         (self.rolling_restarts.values_mut()).for_each(|it| it.forget_finished(units));
         while !at.have_faults_ended
-            && let Some((&key, restart)) =
-                (self.rolling_restarts.iter_mut()).find(|(_, it)| it.may_continue())
+            && let Some((&key, restart)) = (self.rolling_restarts.iter_mut())
+                .find(|(_, restart)| restart.may_continue(&self.units))
         {
             let Some(id) = restart.queue.pop_front() else {
                 self.rolling_restarts.remove(&key);
@@ -122,10 +159,10 @@ impl Supervisor {
 
     /// Continues to stop the pod of `id` with its last sidecar, or else schedules its drained units.
     pub(super) fn start_pod_if_drained(&mut self, now: Time, id: UnitId) {
-        let stopping = pod_of(&self.units, id).filter(|it| self.units[*it].is_stopping());
+        let stopping = pod_of(&self.units, id).filter(|id| self.units[*id].is_stopping());
         let stopping = Vec::from_iter(stopping);
         if let Some(&last) = stopping.last() {
-            if stopping.iter().all(|it| self.units[*it].awaits_signal) {
+            if stopping.iter().all(|id| self.units[*id].awaits_signal) {
                 self.units[last].awaits_signal = false;
                 self.effects.push((last, Effect::Terminate));
             }
@@ -182,7 +219,10 @@ impl Supervisor {
     /// Returns the units that still wait for their turn, each after the ID of its rolling restart.
     pub fn queued_restarts(&self) -> Vec<(u32, UnitId)> {
         let restarts = self.rolling_restarts.iter();
-        let queued = restarts.flat_map(|(id, it)| it.queue.iter().map(|unit| (*id, *unit)));
+        let queued = restarts.flat_map(|(id, restart)| {
+            let units = restart.deferred.iter().chain(&restart.queue);
+            units.map(|unit| (*id, *unit))
+        });
         queued.collect()
     }
 }
