@@ -65,6 +65,10 @@ pub trait HostSet: Any + Pods {
     /// Whether a server that is up receives what arrives on the client link `link`.
     fn accepts_client(&self, server: usize, link: u32) -> bool;
 
+    /// Returns the server that a built-in client reaches when it connects to `server`. That differs
+    /// behind a Kubernetes Service. Returns `None` if the Service has no endpoint.
+    fn route_client(&self, now: Time, server: usize) -> Option<usize>;
+
     /// Whether the purpose of `link` is to close a session on a real server.
     fn is_session_closer(&self, link: u32) -> bool;
 

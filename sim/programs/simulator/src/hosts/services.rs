@@ -36,6 +36,24 @@ impl Hosts {
         }))
     }
 
+    /// Returns the server that a connection meant for `server` reaches through the first Service that
+    /// leads to its client port, or `None` if that Service has no endpoint.
+    pub(crate) fn route_client(&self, now: Time, server: usize) -> Option<usize> {
+        let port = self.deployment.client_port(server);
+        let serves_clients = |service: &&KubernetesService| {
+            let selects =
+                |hosts| fixed_hosts(hosts, &self.names, &self.programs.specs).contains(&server);
+            service.ports.iter().any(|own| own.target == port) && service.hosts.iter().any(selects)
+        };
+        // Applications use a virtual address if there is one.
+        let services = self.deployment.services.iter().filter(serves_clients);
+        let Some(service) = services.min_by_key(|service| service.address.is_none()) else {
+            return Some(server);
+        };
+        let endpoints = self.endpoints(service, now, server).into_iter();
+        (endpoints.map(|(host, _)| host)).min_by_key(|host| (*host < server, *host))
+    }
+
     /// Returns the records that `viewer` can resolve. The pods' own names come first, for reverse
     /// lookups.
     pub(super) fn service_records(

@@ -190,6 +190,13 @@ impl Net {
         link
     }
 
+    /// Makes an attempt that has just started fail without reaching its peer.
+    pub(crate) fn refuse(&mut self, queue: &mut Queue, now: Time, link: u32) {
+        let connection = &mut self.connections.links[link as usize];
+        connection.directions[INITIATOR].items.clear();
+        self.enqueue(queue, now, link, ACCEPTOR, Item::Refused);
+    }
+
     /// Returns the time after which a connection attempt fails, in microseconds.
     pub fn connect_timeout_us(&self) -> u64 {
         self.connections.timeout_us

@@ -182,11 +182,17 @@ impl Simulator {
 
     /// Starts a connection attempt and returns its link number.
     fn connect_client(&mut self, node: Node, server: ServerId) -> u32 {
-        let to = u32::from(server.0) - 1;
-        let kind = LinkKind::Client;
-        let link = self.net.connect(&mut self.queue, self.now, kind, node, to);
+        let (chosen, hosts) = (usize::from(server.0) - 1, self.hosts.as_ref());
+        let reached = hosts.map_or(Some(chosen), |hosts| hosts.route_client(self.now, chosen));
+        let (kind, to) = (LinkKind::Client, reached.unwrap_or(chosen));
+        let link = self
+            .net
+            .connect(&mut self.queue, self.now, kind, node, to as Node);
+        if reached.is_none() {
+            self.net.refuse(&mut self.queue, self.now, link);
+        }
         if let Some(codec) = &mut self.clients.codec {
-            codec.open(link, server);
+            codec.open(link, self.servers[to].id);
         }
         link
     }

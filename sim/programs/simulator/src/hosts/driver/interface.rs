@@ -67,6 +67,10 @@ impl HostSet for Hosts {
         Hosts::accepts_client(self, server, link)
     }
 
+    fn route_client(&self, now: Time, server: usize) -> Option<usize> {
+        Hosts::route_client(self, now, server)
+    }
+
     fn is_session_closer(&self, link: u32) -> bool {
         Hosts::is_session_closer(self, link)
     }
