@@ -77,10 +77,6 @@ CONTAINER = {
         "root: owner of /srv/setuid",
         "root: chown clears setuid",
     ],
-    "group_add is ignored, with a warning.": [
-        "grouped: id",
-        "grouped: groups",
-    ],
     "Root may raise its priority, although Docker does not grant CAP_SYS_NICE.": [
         "root: raise the priority",
     ],
@@ -96,14 +92,10 @@ CONTAINER = {
     "/proc has the device number of /.": [
         "root: find skips /proc",
     ],
-    "/proc/PID/status has no Groups or CapEff line.": [
-        "root: Groups in status",
+    "/proc/PID/status has no CapEff line.": [
         "root: effective capabilities",
-        "user: Groups in status",
         "user: effective capabilities",
-        "numeric: Groups in status",
         "numeric: effective capabilities",
-        "grouped: Groups in status",
         "grouped: effective capabilities",
     ],
     "zabsim generates only some files of /proc and /sys.": [

@@ -122,3 +122,16 @@ def test_a_claim_of_an_unprivileged_user_needs_a_group(project, group):
     claims = [{"metadata": {"name": "data"}}]
     write(project, workload("app", container(IDLE, **DATA), pod=pod, volumeClaimTemplates=claims))
     assert ("set `fsGroup`" in run_with_warnings(project, "run", "app.toml")) == (not group)
+
+
+def test_the_group_of_a_pod_owns_its_volumes_and_their_new_files(project):
+    context = {"runAsUser": 1000, "runAsGroup": 5, "fsGroup": 2000, "supplementalGroups": [7]}
+    script = (
+        "busybox id -G; echo . >>/data/file; busybox stat -c '%u %g' /data /data/file; "
+        f"busybox chmod 700 /data 2>&1 || :; {IDLE}"
+    )
+    claims = [{"metadata": {"name": "data"}}]
+    pod = {"securityContext": context}
+    app = workload("app", container(script, **DATA), pod=pod, volumeClaimTemplates=claims)
+    found = lines(run(project, app, faults=[fault({"rollout": "app-0"}, at=5)]))
+    assert found == ["5 7 2000", "0 2000", "1000 2000", "chmod: /data: Operation not permitted"] * 2

@@ -4,7 +4,7 @@ use super::environment::{Environment, expand};
 use super::pods::Pod;
 use super::translator::Translator;
 use super::values::quantity;
-use super::{ensemble, probes};
+use super::{ensemble, probes, security};
 use crate::Result;
 use crate::node::Node;
 
@@ -135,6 +135,9 @@ impl Translator<'_> {
             |key, value: Node| table.add("container", container.new_map([(key, value)]));
         if container.flag("securityContext.readOnlyRootFilesystem")? == Some(true) {
             option("read_only", container.new_list([container.new_text("/")]));
+        }
+        for (key, value) in security::groups(pod)? {
+            option(key, value);
         }
         for (resource, limit) in container.entries_of("resources.limits") {
             let (key, unit) = match resource {

@@ -235,10 +235,9 @@ pub const MAPPINGS: &[Mapping] = &[
     Mapping {
         name: "PodSecurity",
         base: "Security",
-        modeled: "fsGroup:int",
+        modeled: "fsGroup:int supplementalGroups:[int]",
         irrelevant: "fsGroupChangePolicy:Always|OnRootMismatch seLinuxChangePolicy",
-        ignored: "supplementalGroups:[int] supplementalGroupsPolicy:Merge|Strict=Merge \
-            sysctls:[]",
+        ignored: "supplementalGroupsPolicy:Merge|Strict=Merge sysctls:[]",
         ..EMPTY
     },
     // Containers. An image's setuid bits are dropped, so no process can gain privileges.

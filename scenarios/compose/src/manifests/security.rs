@@ -1,4 +1,4 @@
-//! Finds the user and the group of a container.
+//! Finds the user and the groups of a container.
 
 use super::pods::Pod;
 use super::translator::Translator;
@@ -9,6 +9,19 @@ use crate::node::Node;
 fn field<'a>(pod: &Pod<'a>, container: &'a Node, name: &str) -> Option<&'a Node> {
     let path = format!("securityContext.{name}");
     container.find(&path).or(pod.spec.find(&path))
+}
+
+/// Returns the entries of `container` for the pod's further groups.
+pub fn groups(pod: &Pod) -> Result<Vec<(&'static str, Node)>> {
+    let mut options = Vec::new();
+    if let Some(group) = pod.spec.find("securityContext.fsGroup") {
+        options.push(("volume_group", group.new_plain(group.number()?)));
+    }
+    for group in pod.spec.items_of("securityContext.supplementalGroups") {
+        let name = group.new_text(group.number()?.to_string());
+        options.push(("groups", group.new_list([name])));
+    }
+    Ok(options)
 }
 
 impl Translator<'_> {
@@ -24,10 +37,6 @@ impl Translator<'_> {
 
     /// Returns the value of `user`, which is null if the image's applies.
     pub fn user(&self, pod: &Pod, container: &Node) -> Result<Node> {
-        if let Some(group) = pod.spec.find("securityContext.fsGroup") {
-            self.inputs
-                .ignore(group, "the supplementary group of fsGroup");
-        }
         self.check_non_root(pod, container);
         let [user, group] = ["runAsUser", "runAsGroup"].map(|name| field(pod, container, name));
         Ok(match (user, group) {

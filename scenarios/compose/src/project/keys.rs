@@ -20,7 +20,7 @@ pub const MAPPINGS: &[Mapping] = &[
         name: "Service",
         modeled: "build:Build? command:[text] configs:{FileMount} container_name:text cpus \
             depends_on:{Dependency} deploy:Deploy domainname:text entrypoint:[text] \
-            env_file:[EnvFile] environment:{scalar} extends:Extends? extra_hosts \
+            env_file:[EnvFile] environment:{scalar} extends:Extends? extra_hosts group_add:[] \
             healthcheck:HealthCheck hostname:text image:text init:bool links:[text] mem_limit:size \
             network_mode:text networks:{Attachment} ports:[Port?] profiles:[text] read_only:bool \
             restart:text scale secrets:{FileMount} stop_grace_period stop_signal:text tmpfs \
@@ -29,7 +29,7 @@ pub const MAPPINGS: &[Mapping] = &[
             label_file labels logging platform pull_policy pull_refresh_after",
         ignored: "blkio_config cap_add:[text] cap_drop:[text] cpu_count cpu_percent cpu_period \
             cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec \
-            device_cgroup_rules dns dns_opt dns_search group_add:[] ipc mac_address \
+            device_cgroup_rules dns dns_opt dns_search ipc mac_address \
             mem_reservation mem_swappiness memswap_limit oom_kill_disable:bool oom_score_adj pid \
             pids_limit privileged:bool runtime security_opt:[text] shm_size stdin_open:bool \
             storage_opt sysctls tty:bool ulimits use_api_socket:bool userns_mode uts",

@@ -84,6 +84,9 @@ fn runtime_options(keys: &Node) -> Result<Vec<(&'static str, Node)>> {
     if keys.flag("read_only")? == Some(true) {
         options.push(("read_only", keys.new_list([keys.new_text("/")])));
     }
+    for group in keys.items_of("group_add") {
+        options.push(("groups", group.new_list([group.new_text(group.str()?)])));
+    }
     let limit = |newer: &str, older| {
         let newer = keys.find(&format!("deploy.resources.limits.{newer}"));
         newer

@@ -17,7 +17,7 @@ fn warnings(text: &str) -> Vec<String> {
 #[test]
 fn the_warning_names_ignored_fields_at_any_depth() {
     let text = pod(
-        "securityContext: {fsGroup: 1}, volumes: [{name: v, emptyDir: {medium: Memory}},
+        "securityContext: {sysctls: [{name: a, value: b}]}, volumes: [{name: v, emptyDir: {medium: Memory}},
         {name: w, secret: {secretName: other, defaultMode: 0400}}]",
         "ports: [{containerPort: 80, hostPort: 80}], lifecycle: {preStop: {httpGet: {port: 80}}},
         livenessProbe: {exec: {command: [a]}, terminationGracePeriodSeconds: 1, period: 1}",
@@ -28,7 +28,7 @@ fn the_warning_names_ignored_fields_at_any_depth() {
         "defaultMode",
         "emptyDir.medium",
         "hostPort",
-        "the supplementary group of fsGroup",
+        "sysctls",
         "the unknown field period",
     ];
     assert_eq!(warnings(&text), expected);

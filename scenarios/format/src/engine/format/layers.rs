@@ -104,6 +104,8 @@ fn read_container(value: &Value<'_>) -> Result<ContainerSettings, FormatError> {
         memory_mib: number("memory_mib", 1 << 20)?,
         millicpus: number("millicpus", 1_000_000)?,
         unset: table.list("unset", Value::string)?,
+        groups: table.list("groups", Value::string)?,
+        volume_group: table.optional("volume_group", |value| value.int(0, u32::MAX.into()))?,
     };
     table.finish().and(Ok(container))
 }
@@ -115,6 +117,11 @@ fn write_container(container: &ContainerSettings) -> String {
         ("memory_mib", container.memory_mib.map(|it| it.to_string())),
         ("millicpus", container.millicpus.map(|it| it.to_string())),
         ("unset", nonempty_list(&container.unset)),
+        ("groups", nonempty_list(&container.groups)),
+        (
+            "volume_group",
+            container.volume_group.map(|group| group.to_string()),
+        ),
     ])
 }
 

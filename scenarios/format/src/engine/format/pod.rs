@@ -144,8 +144,11 @@ pub(super) fn write(pod: &PodSettings, write_settings: fn(&ProcessSettings) -> S
             "init",
             init.first().map(|_| format!("[{}]", init.join(", "))),
         ),
-        ("sidecar_after", pod.sidecar_after.map(|it| it.to_string())),
-        ("attempts", pod.attempts.map(|it| it.to_string())),
+        (
+            "sidecar_after",
+            pod.sidecar_after.map(|count| count.to_string()),
+        ),
+        ("attempts", pod.attempts.map(|count| count.to_string())),
         ("rollout", rollout),
     ])
 }

@@ -97,6 +97,12 @@ pub struct ContainerSettings {
     pub millicpus: Option<u32>,
     /// The names of the image's variables that the processes do not get.
     pub unset: Vec<String>,
+    /// The name or number of each further supplementary group.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
+    /// The group that owns a pod's volumes, as Kubernetes' `fsGroup`. The processes also join it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume_group: Option<u32>,
 }
 
 /// The namespace of a host that names none.

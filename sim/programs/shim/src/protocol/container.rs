@@ -46,8 +46,12 @@ pub struct Container {
     pub memory_bytes: Option<u64>,
     /// The CPU limit in the control group's files, in thousandths of a CPU, or `None` for no limit.
     pub millicpus: Option<u32>,
+    /// The name or number of each supplementary group that the image does not give the user.
+    pub groups: Vec<String>,
+    /// The group of a pod's volumes, which then belong to root. With `None`, they are the user's.
+    pub volume_group: Option<u32>,
 }
-encode_struct!(Container { mounts has_init memory_bytes millicpus });
+encode_struct!(Container { mounts has_init memory_bytes millicpus groups volume_group });
 
 /// A command that runs on the host periodically, alongside the program.
 #[derive(Clone, Debug)]

@@ -34,9 +34,9 @@ fn process_keys(is_server: bool) -> Keys {
 fn container_keys() -> Keys {
     let file = table(&[], keys([("template copy", text())]));
     let container = keys([
-        ("read_only unset", list(text())),
+        ("read_only unset groups", list(text())),
         ("init", flag()),
-        ("memory_mib millicpus", integer()),
+        ("memory_mib millicpus volume_group", integer()),
     ]);
     keys([
         ("container", table(&[], container)),

@@ -78,7 +78,12 @@ impl Credentials {
         let is_same = |own: u32, of_file: u32| own == of_file || own & 0xffff == of_file;
         let shift = if is_same(own_user, user) {
             6
-        } else if is_same(own_group, group) || self.groups.contains(&group) {
+        } else if self
+            .groups
+            .iter()
+            .chain([&own_group])
+            .any(|own| is_same(*own, group))
+        {
             3
         } else {
             0

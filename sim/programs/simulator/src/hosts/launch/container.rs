@@ -37,5 +37,9 @@ pub(super) fn configure(host: &mut Host, settings: &ProcessSettings) {
         has_init: container.init,
         memory_bytes,
         millicpus: container.millicpus,
+        groups: (container.groups.iter().cloned())
+            .chain(container.volume_group.map(|group| group.to_string()))
+            .collect(),
+        volume_group: container.volume_group,
     });
 }

@@ -41,7 +41,7 @@ impl Task {
             .setup
             .container
             .iter()
-            .flat_map(|it| &it.mounts)
+            .flat_map(|container| &container.mounts)
             .enumerate();
         let around = mounts.filter(|(_, (path, _))| strip_directory(visible, path).is_some());
         Some(around.max_by_key(|(_, (path, _))| path.len())?.0)
@@ -87,7 +87,7 @@ impl Task {
             .setup
             .container
             .as_ref()
-            .map_or(Vec::new(), |it| it.mounts.clone());
+            .map_or(Vec::new(), |container| container.mounts.clone());
         for (index, (path, is_read_only)) in mounts.iter().enumerate() {
             if path.is_empty() || self.mount_of(path) != Some(index) {
                 continue;
@@ -115,6 +115,11 @@ impl Task {
         Vec::from_iter(lines).join("\n")
     }
 
+    /// Returns the group of the volumes of the container's pod, if it has one.
+    pub(super) fn volume_group(&self) -> Option<u32> {
+        self.setup.container.as_ref()?.volume_group
+    }
+
     fn is_subject_to_rules(&self, path: &Path) -> bool {
         self.setup.container.is_some()
             && path.node.is_none()
@@ -137,7 +142,9 @@ impl Task {
             Use::ChangeMetadata => return Ok(()),
         };
         let mut binds = self.setup.root.iter().flat_map(|it| &it.binds);
-        if binds.any(|(bound, _)| strip_directory(&path.visible, bound).is_some())
+        let has_known_owner = access.is_none() && self.volume_group().is_some();
+        if !has_known_owner
+            && binds.any(|(bound, _)| strip_directory(&path.visible, bound).is_some())
             || self.credentials().can(CAP_DAC_OVERRIDE)
         {
             return Ok(());

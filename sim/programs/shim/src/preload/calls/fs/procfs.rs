@@ -216,6 +216,8 @@ impl Task {
             self.threads_of(pid).count(),
             PAGES * PAGE / 1024,
         );
+        let joined = self.processes[&pid].attributes.credentials.groups.iter();
+        let joined = String::from_iter(joined.map(|group| format!("{group} ")));
         let actions = (1..=64).zip(&self.processes[&pid].actions[1..]);
         let ignored = actions
             .filter(|(_, action)| action.handler == IGNORE)
@@ -223,8 +225,8 @@ impl Task {
         let blocked = self.threads.get(&id).map_or(0, |thread| thread.mask);
         format!(
             "Name:\t{name}\nState:\t{state}\nTgid:\t{pid}\nPid:\t{id}\nPPid:\t{parent}\n\
-             TracerPid:\t0\nUid:\t{users}\nGid:\t{groups}\nVmSize:\t{size} kB\nVmRSS:\t{size} kB\n\
-             Threads:\t{threads}\nSigBlk:\t{blocked:016x}\nSigIgn:\t{ignored:016x}\n\
+             TracerPid:\t0\nUid:\t{users}\nGid:\t{groups}\nGroups:\t{joined}\nVmSize:\t{size} kB\n\
+             VmRSS:\t{size} kB\nThreads:\t{threads}\nSigBlk:\t{blocked:016x}\nSigIgn:\t{ignored:016x}\n\
              voluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0"
         )
     }

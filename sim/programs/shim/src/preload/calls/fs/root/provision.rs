@@ -1,7 +1,7 @@
 //! Prepares a copy-on-write root before the program starts, as a container runtime would.
 
 use super::super::directory::visible_names;
-use super::super::inodes::stamp;
+use super::super::inodes::{is_stamped, stamp};
 use super::super::path::{join, parent};
 use super::copy_up::{create_stub, replace_entry};
 use super::stat_of_stub;
@@ -114,7 +114,7 @@ impl Task {
     fn fill(&mut self, mount: &Mount, source: Option<Vec<u8>>, is_new: bool) -> SysResult {
         if let Some(source) = source {
             return if exists(&mount.native) {
-                Ok(0)
+                self.give_to_volume_group(&mount.native)
             } else {
                 create_stub(&source, &mount.native)
             };
@@ -134,6 +134,22 @@ impl Task {
             }
         }
         Ok(0)
+    }
+
+    /// Gives a new volume of a pod to root and to the pod's group, which its files then inherit.
+    fn give_to_volume_group(&self, native: &[u8]) -> SysResult {
+        let (Some(group), stat) = (self.volume_group(), fs::stat_at(AT_FDCWD, native, 0)?) else {
+            return Ok(0);
+        };
+        if is_stamped(&stat) || !stat.is(S_IFDIR) {
+            return Ok(0);
+        }
+        let (path, times) = (
+            nul_terminated(native),
+            stamp([0, group], self.initial_time()),
+        );
+        native!(chmod, path.as_ptr(), 0o2777)?;
+        native!(utimensat, AT_FDCWD, path.as_ptr(), times.as_ptr())
     }
 
     /// Creates a visible directory and its parents if they are missing, and returns its place.
@@ -199,9 +215,10 @@ impl Task {
                 .map_err(|_| failed_to("find the user or group", text.as_bytes())(EINVAL))
         };
         let uid = number(entry.get(2).unwrap_or(&user))?;
+        let group_id = |name: &str| number(find_account(&groups, name).get(2).unwrap_or(&name));
         let gid = match group {
             "" => number(entry.get(3).unwrap_or(&"0"))?,
-            _ => number(find_account(&groups, group).get(2).unwrap_or(&group))?,
+            _ => group_id(group)?,
         };
         let joined = accounts(&groups).filter(|it| {
             group.is_empty()
@@ -211,6 +228,14 @@ impl Task {
         });
         let mut credentials = Credentials::new([uid, gid]);
         credentials.groups = joined.flat_map(|it| it[2].parse()).chain([gid]).collect();
+        for name in self
+            .setup
+            .container
+            .iter()
+            .flat_map(|container| &container.groups)
+        {
+            credentials.groups.push(group_id(name)?);
+        }
         credentials.groups.sort_unstable();
         credentials.groups.dedup();
         *self.credentials() = credentials;
