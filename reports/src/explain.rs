@@ -491,7 +491,10 @@ fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
     } else {
         LINES_MAX
     };
-    let last = &before[before.len().saturating_sub(count)..];
+    // A fault such as an eviction can wait, and act long after those that followed it.
+    let (earlier, last) = before.split_at(before.len().saturating_sub(count));
+    let waited = earlier.iter().rfind(|fault| fault.until > at);
+    let last = Vec::from_iter(waited.into_iter().chain(last));
     if !last.is_empty() {
         push_line(out, "Most recent faults:");
     }

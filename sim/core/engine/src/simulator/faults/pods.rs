@@ -150,6 +150,9 @@ impl Simulator {
             if !state.remaining.is_empty() && !self.plan.faults[fault].generated {
                 self.log_refusal(fault, "some servers had no turn before the faults ended");
             }
+            if let Some(diagram) = self.recorder.diagram() {
+                diagram.fault_ended(self.now, &self.plan.faults[fault].label);
+            }
             return;
         }
         state.absent.retain(|(server, incarnation)| {
@@ -169,7 +172,15 @@ impl Simulator {
             self.add_servers(&mut state, fault);
             self.stop_next_servers(&mut state, fault, is_eviction);
         }
-        if !state.remaining.is_empty() || !state.absent.is_empty() {
+        let is_pending = !state.remaining.is_empty() || !state.absent.is_empty();
+        if let Some(diagram) = self.recorder.diagram() {
+            let label = &self.plan.faults[fault].label;
+            match is_pending {
+                true => diagram.mark_fault_active(label),
+                false => diagram.fault_ended(self.now, label),
+            }
+        }
+        if is_pending {
             self.continue_after(injection, NextStep::Disruption(state), CHECK_US);
         } else if state.has_updated && self.servers.iter().any(|it| it.stays_broken) {
             self.servers.adopt_existing_pods(&self.plan);

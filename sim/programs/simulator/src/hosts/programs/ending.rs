@@ -58,6 +58,7 @@ impl Hosts {
             it.host.kind != Some(ProgramKind::Workload)
                 && expectations.any(|it| matches!(it, Expectation::Items { .. }))
         });
+        let name = self.names[host].clone();
         let (resources, instance) = (self.resources(now, host), self.instance(host));
         let mut reports = instance.finish_output(now, has_process);
         reports.extend(instance.confirm_deadlock(now));
@@ -81,7 +82,7 @@ impl Hosts {
             reports.extend(
                 instance
                     .traffic
-                    .warnings(&served)
+                    .warnings(&name, &served)
                     .into_iter()
                     .map(Report::Warning),
             );

@@ -41,6 +41,10 @@ impl Traffic {
 
     /// Records an accepted connection, and returns whether it is the first to `destination`.
     pub(crate) fn record_connection(&mut self, destination: String) -> bool {
+        // The host has resolved the name again.
+        let reached = destination.rsplit_once(':').map(|(host, _)| host);
+        self.misses
+            .retain(|_, (_, former)| former.is_none() || former.as_deref() != reached);
         self.refusals.insert(destination, None) != Some(None)
     }
 
@@ -58,8 +62,8 @@ impl Traffic {
     }
 
     /// Describes the destinations that refused every connection or that do not exist. Omits those
-    /// that were `served` at another time, because their port is right.
-    pub(crate) fn warnings(&self, served: &BTreeSet<String>) -> Vec<String> {
+    /// that were `served` at another time, because their port is right. `name` is this host's.
+    pub(crate) fn warnings(&self, name: &str, served: &BTreeSet<String>) -> Vec<String> {
         let unserved = self.refusals.iter().filter(|it| !served.contains(it.0));
         let refused = unserved.filter_map(|(to, count)| {
             Some(format!(
@@ -70,8 +74,7 @@ impl Traffic {
         });
         let missed = self.misses.iter().map(|(to, (count, former))| match former {
             Some(host) => format!(
-                "connections to {to} failed because it is a former address of {host} ({count} in \
-                 all); resolve the name again after a failure"
+                "{name} kept using a former address of {host}; resolve the name again after a failure"
             ),
             None => format!(
                 "connections to {to} failed because no host had that address ({count} in all); \
