@@ -18,12 +18,13 @@ from images import Entry, libraries
 PLATFORMS = Path(__file__).parents[1] / "platforms"
 sys.path.append(str(PLATFORMS))
 
-import container_cases  # noqa: E402
-import expansion_cases  # noqa: E402
-import known_differences  # noqa: E402
-import probe_cases  # noqa: E402
-import real_kubelet  # noqa: E402
-import real_runc  # noqa: E402
+# ruff: noqa: E402 (these modules need the path above)
+import container_cases
+import expansion_cases
+import known_differences
+import probe_cases
+import real_kubelet
+import real_runc
 
 
 def recording(name):

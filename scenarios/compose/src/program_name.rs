@@ -9,7 +9,7 @@ pub fn valid_name(service: &str) -> String {
         .to_lowercase()
         .replace(['_', '.'], "-");
     let name = name.trim_matches('-');
-    let is_reserved = name.bytes().skip(1).all(|it| it.is_ascii_digit());
+    let is_reserved = name.bytes().skip(1).all(|byte| byte.is_ascii_digit());
     match is_reserved || ["fault", "script", "localhost"].contains(&name) {
         true => format!("{name:.40}-app").trim_start_matches('-').into(),
         false => name.into(),

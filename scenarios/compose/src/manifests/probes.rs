@@ -76,7 +76,7 @@ fn action(probe: &Node, pod: &Pod, environment: &Environment, inputs: &Inputs) -
     if let Some(host) = request.get("host") {
         let address = host.str()?.parse::<IpAddr>();
         if host.str()? == "localhost"
-            || address.is_ok_and(|it| it.is_loopback() || it.is_unspecified())
+            || address.is_ok_and(|address| address.is_loopback() || address.is_unspecified())
         {
             return Err(host
                 .unsupported("the kubelet would probe its own node, not the pod; remove `host`"));

@@ -192,7 +192,7 @@ impl<'a> Services<'a> {
         for service in self
             .0
             .iter()
-            .filter(|it| Some(&*it.object.namespace) == namespace)
+            .filter(|service| Some(&*service.object.namespace) == namespace)
         {
             let ports = service.tcp_ports();
             let ports =

@@ -5,7 +5,7 @@ use crate::node::Node;
 
 /// Whether `word` is one of the `words`, which whitespace separates.
 pub fn is_in(words: &str, word: &str) -> bool {
-    words.split_whitespace().any(|it| it == word)
+    words.split_whitespace().any(|other| other == word)
 }
 
 /// Whether an init container keeps running alongside the others.
@@ -20,7 +20,7 @@ pub fn quantity(node: &Node) -> Result<f64> {
     let power = |suffix: &str| {
         ["", "k", "M", "G", "T", "P", "E"]
             .iter()
-            .position(|it| *it == suffix)
+            .position(|known| *known == suffix)
     };
     let scale = match (
         &text[number.len()..],
@@ -29,8 +29,10 @@ pub fn quantity(node: &Node) -> Result<f64> {
         ("n", _) => Some(1e-9),
         ("u", _) => Some(1e-6),
         ("m", _) => Some(1e-3),
-        (_, Some(prefix)) => power(&prefix.replace('K', "k")).map(|it| 1_024_f64.powi(it as i32)),
-        (suffix, None) => power(suffix).map(|it| 1e3_f64.powi(it as i32)),
+        (_, Some(prefix)) => {
+            power(&prefix.replace('K', "k")).map(|power| 1_024_f64.powi(power as i32))
+        }
+        (suffix, None) => power(suffix).map(|power| 1e3_f64.powi(power as i32)),
     };
     let value = number
         .parse::<f64>()
@@ -39,7 +41,7 @@ pub fn quantity(node: &Node) -> Result<f64> {
         // Rounding to Kubernetes' precision makes `700m` equal to `0.7`.
         .map(|(number, scale)| (number * scale * 1e9).round() / 1e9);
     value
-        .filter(|it| *it >= 0.0)
+        .filter(|value| *value >= 0.0)
         .ok_or_else(|| node.expected("a quantity such as 500m or 2Gi"))
 }
 
@@ -47,17 +49,17 @@ pub fn quantity(node: &Node) -> Result<f64> {
 mod tests {
     use super::*;
 
-    fn text(text: &str) -> Node {
-        Node::default().new_text(text)
-    }
-
     #[test]
     fn quantities_have_decimal_and_binary_suffixes() {
         for (written, expected) in [("500m", 0.5), ("2k", 2e3), ("1.5Ki", 1_536.0), ("1e3", 1e3)] {
-            assert_eq!(quantity(&text(written)), Ok(expected), "{written}");
+            assert_eq!(
+                quantity(&Node::default().new_text(written)),
+                Ok(expected),
+                "{written}"
+            );
         }
         for invalid in ["", "Mi", "1MB", "-1"] {
-            quantity(&text(invalid)).expect_err(invalid);
+            quantity(&Node::default().new_text(invalid)).expect_err(invalid);
         }
     }
 }

@@ -36,14 +36,14 @@ impl<'a> Server<'a> {
         let id = match settings.get("myid") {
             Some(id) => id.number()?,
             // A replica that an upgrade adds is not among the running members.
-            None => (members.iter().find(|it| is_own(host(it.1))))
-                .map_or(if is_observed { u32::MAX } else { 1 }, |it| it.0),
+            None => (members.iter().find(|(_, member)| is_own(host(member))))
+                .map_or(if is_observed { u32::MAX } else { 1 }, |(id, _)| *id),
         };
         // The syntax is HOST:QUORUM_PORT:ELECTION_PORT[:ROLE][;[ADDRESS:]CLIENT_PORT].
-        let own = members.iter().find(|it| it.0 == id);
+        let own = members.iter().find(|(other, _)| *other == id);
         let own = own
             .or(members.first().filter(|_| is_observed))
-            .map_or("", |it| it.1);
+            .map_or("", |(_, member)| member);
         let (quorum, client) = own.split_once(';').unwrap_or((own, ""));
         let port = |text: Option<&str>| text?.parse().ok();
         let client_port = settings
@@ -156,10 +156,13 @@ pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
     // A user can mark servers whose member list is not visible in the Compose file.
     let is_marked =
         |it: &Server| it.peers.is_empty() && it.service.keys.find("x-zabsim.zookeeper").is_some();
-    let is_member = |it: &mut Server| {
+    let is_member = |other: &mut Server| {
         let is_unknown =
-            is_marked(&first) && is_marked(it) && !(first.is_observed && it.is_observed);
-        first.lists(it) || it.lists(&first) || are_replicas(first.service, it.service) || is_unknown
+            is_marked(&first) && is_marked(other) && !(first.is_observed && other.is_observed);
+        first.lists(other)
+            || other.lists(&first)
+            || are_replicas(first.service, other.service)
+            || is_unknown
     };
     let mut servers = Vec::from_iter(others.extract_if(.., is_member));
     let (Service { name, keys, .. }, listed, found) =

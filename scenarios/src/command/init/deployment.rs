@@ -24,7 +24,7 @@ pub(super) fn init(
     let file = (arguments.out.clone()).unwrap_or_else(|| source.with_extension("toml"));
     arguments.require_new(&file, "--out")?;
     let scenario = library::find_named(source.as_os_str()).map_err(|it| it.to_string())?;
-    let workloads = match survey::survey(source.as_os_str(), &mut |it| output.note(it)) {
+    let workloads = match survey::survey(source.as_os_str(), &mut |note| output.note(note)) {
         Ok(found) => {
             for warning in &found.scenario.warnings.0 {
                 output.warning(warning);

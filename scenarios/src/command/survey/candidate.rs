@@ -1,8 +1,8 @@
 //! Finds the clusters of known systems in a deployment, and writes the workload of each.
 
 use super::declarations::may_delay_faults;
-use super::system::System;
-use super::trial::{Trial, hosts};
+use super::system::{Scope, System};
+use super::trial::{Trial, host_names};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::ProgramSpec;
@@ -18,6 +18,15 @@ pub(super) struct Server {
 }
 
 impl Server {
+    fn new(program: &ProgramSpec, host: String, port: u16) -> Server {
+        let program = program.name.clone();
+        Server {
+            program,
+            host,
+            port,
+        }
+    }
+
     pub(super) fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
@@ -59,6 +68,44 @@ fn add_groups<K: PartialEq>(
     }
 }
 
+/// Returns all names of each host.
+fn names_of_hosts(scenario: &Scenario) -> BTreeMap<String, Vec<String>> {
+    let hosts = host_names(scenario);
+    let mut names =
+        BTreeMap::from_iter(hosts.iter().map(|host| (host.clone(), vec![host.clone()])));
+    for (alias, index) in aliases(&scenario.plan.deployment, &hosts, &scenario.programs) {
+        names.entry(hosts[index].clone()).or_default().push(alias);
+    }
+    names
+}
+
+/// Returns the copies of `program` that are servers of `system`.
+fn servers_of(
+    system: &System,
+    program: &ProgramSpec,
+    names: &BTreeMap<String, Vec<String>>,
+    trial: Option<&Trial>,
+) -> Vec<Server> {
+    let own = program.names().into_iter().filter_map(|host| {
+        let declared = system.port_of(program, &names[&host]);
+        let port = match trial {
+            Some(trial) => system.observed_port(program, &host, trial, declared)?,
+            None => system.is_server(program).then_some(declared)?,
+        };
+        Some(Server::new(program, host, port))
+    });
+    own.collect()
+}
+
+fn published_ports(program: &ProgramSpec) -> Vec<Server> {
+    let mut servers = Vec::new();
+    for host in program.names() {
+        let ports = BTreeSet::from_iter(&program.host.ports).into_iter();
+        servers.extend(ports.map(|port| Server::new(program, host.clone(), *port)));
+    }
+    servers
+}
+
 impl Candidate {
     /// Returns a candidate for the servers of each system that have the same credentials, and one for
     /// the remaining published ports. Without a `trial`, names and commands suggest the servers.
@@ -68,43 +115,25 @@ impl Candidate {
     ) -> Result<Vec<Candidate>, String> {
         let mut remaining = scenario.resolve()?.0.programs;
         // A workload expects each of its servers both at the start and at the end.
-        remaining.retain(|it| !it.host.layers.common.is_scaled());
-        let hosts = Vec::from_iter(hosts(scenario).into_iter().map(|(name, _)| name));
-        let aliases = aliases(&scenario.plan.deployment, &hosts, &scenario.programs);
-        let server = |program: &ProgramSpec, host: &str, port| Server {
-            program: program.name.clone(),
-            host: host.into(),
-            port,
-        };
+        remaining.retain(|program| !program.host.layers.common.is_scaled());
+        let names = names_of_hosts(scenario);
         let mut candidates = Vec::new();
         for system in System::recognized() {
             let mut servers = Vec::new();
-            remaining.retain(|program| {
-                let own = program.names().into_iter().filter_map(|host| {
-                    let names = aliases.iter().filter(|(_, index)| hosts[*index] == host);
-                    let names =
-                        Vec::from_iter(names.map(|(alias, _)| alias.clone()).chain([host.clone()]));
-                    let declared = system.port_of(program, &names);
-                    let port = match trial {
-                        Some(trial) => system.observed_port(program, &host, trial, declared),
-                        None => system.is_server(program).then_some(declared),
-                    };
-                    Some((system.variables_of(program), server(program, &host, port?)))
-                });
-                let earlier = servers.len();
-                servers.extend(own);
-                servers.len() == earlier
-            });
+            for program in std::mem::take(&mut remaining) {
+                let own = servers_of(&system, &program, &names, trial);
+                if own.is_empty() {
+                    remaining.push(program);
+                    continue;
+                }
+                let credentials = system.variables_of(&program);
+                servers.extend(own.into_iter().map(|server| (credentials.clone(), server)));
+            }
             add_groups(&mut candidates, &system, servers);
         }
-        let published = remaining.iter().flat_map(|program| {
-            let ports = BTreeSet::from_iter(program.host.ports.iter().copied());
-            let hosts = program.names().into_iter();
-            hosts.flat_map(move |host| {
-                Vec::from_iter(ports.iter().map(|port| ((), server(program, &host, *port))))
-            })
-        });
-        add_groups(&mut candidates, &System::http(), published.collect());
+        let published = remaining.iter().flat_map(published_ports);
+        let published = published.map(|server| ((), server)).collect();
+        add_groups(&mut candidates, &System::http(), published);
         Ok(candidates)
     }
 
@@ -129,7 +158,7 @@ impl Candidate {
     }
 
     pub(super) fn is_http(&self) -> bool {
-        self.system.image.is_none()
+        self.system.scope == Scope::PublishedPorts
     }
 
     pub(super) fn writer(&self) -> String {
@@ -148,7 +177,7 @@ impl Candidate {
     }
 
     pub(super) fn programs(&self) -> Vec<&str> {
-        let mut names = Vec::from_iter(self.servers.iter().map(|it| &*it.program));
+        let mut names = Vec::from_iter(self.servers.iter().map(|server| &*server.program));
         names.dedup();
         names
     }
@@ -165,7 +194,7 @@ impl Candidate {
         let first = scenario
             .programs
             .iter()
-            .find(|it| it.name == self.servers[0].program);
+            .find(|program| program.name == self.servers[0].program);
         if let Some(first) = first.filter(|_| !self.is_http()) {
             let image = first.host.layers.common.image.as_deref();
             keys.insert_str(
@@ -174,7 +203,7 @@ impl Candidate {
             );
             let found = self.system.variables_of(first);
             for name in self.system.variables.keys() {
-                keys += &match found.iter().find(|it| it.0 == *name) {
+                keys += &match found.iter().find(|(own, _)| own == name) {
                     Some((_, value)) => format!("environment.{name} = {}\n", quoted(value)),
                     None => format!("# environment.{name} = \"\"\n"),
                 };
@@ -190,7 +219,12 @@ impl Candidate {
             let first = format!("{}-{role}", self.system.name.to_lowercase());
             text.replace(&quoted(&first), &quoted(&self.name_of(role)))
         });
-        format!("\n{}", fragment.replace("# {settings}\n", &keys))
+        format!(
+            "\n{}",
+            fragment
+                .replace("# {settings}\n", &keys)
+                .replace("# {functions}\n", &self.system.functions)
+        )
     }
 
     /// Changes one of the fragment's programs for the trial.
@@ -198,8 +232,8 @@ impl Candidate {
         let host = &mut program.host;
         (host.ready, host.after, host.expectations) = Default::default();
         if host.kind == Some(ProgramKind::Check) {
-            let script = self.system.survey.as_deref().unwrap_or_default();
-            let command = ["sh", "-c", script].map(String::from).to_vec();
+            let script = self.system.functions.clone() + &self.system.survey;
+            let command = ["sh", "-c", &script].map(String::from).to_vec();
             match &mut host.layers.common.entrypoint {
                 Some(entrypoint) => *entrypoint = command,
                 None => program.run = command,

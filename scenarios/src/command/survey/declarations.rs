@@ -16,13 +16,18 @@ pub(super) fn has_property(program: &ProgramSpec) -> bool {
 
 /// Whether the scenario has its own property or workload. A job that others wait for is a setup.
 pub(super) fn declares_property(scenario: &Scenario) -> bool {
-    let awaited = BTreeSet::from_iter(scenario.programs.iter().flat_map(|it| &it.host.after));
+    let awaited = BTreeSet::from_iter(
+        scenario
+            .programs
+            .iter()
+            .flat_map(|program| &program.host.after),
+    );
     let is_test = |program: &ProgramSpec| match program.host.kind {
         None | Some(ProgramKind::Service) => has_property(program),
         Some(ProgramKind::Job) => has_property(program) || !awaited.contains(&program.name),
         Some(_) => true,
     };
-    let is_lasting = |it: &&ProgramSpec| !it.host.layers.common.is_scaled();
+    let is_lasting = |program: &&ProgramSpec| !program.host.layers.common.is_scaled();
     scenario.programs.iter().filter(is_lasting).any(is_test)
         || scenario.plan.clients > 0
         || scenario.expect != Expect::default()
@@ -32,7 +37,7 @@ pub(super) fn declares_property(scenario: &Scenario) -> bool {
 /// rollouts of an upgrade.
 pub(super) fn may_delay_faults(scenario: &Scenario) -> bool {
     let mut faults = scenario.plan.faults.iter();
-    faults.all(|it| matches!(it.action, Action::Rollout { .. }))
+    faults.all(|fault| matches!(fault.action, Action::Rollout { .. }))
 }
 
 /// Returns the scenario with the further tables in `text`.

@@ -35,7 +35,7 @@ pub(super) struct Survey {
 
 /// Loads a library scenario or a file, and completes it if it is a deployment.
 pub(super) fn load(name: &OsStr, output: &mut Output<'_>) -> Result<Scenario, String> {
-    Ok(survey(name, &mut |it| output.note(it))?.scenario)
+    Ok(survey(name, &mut |note| output.note(note))?.scenario)
 }
 
 /// Loads a library scenario or a file, and completes it if it is a deployment. Passes progress to
@@ -124,8 +124,9 @@ fn observe(
 
 /// Replaces `candidates` if the `observed` ones have other servers, and returns whether they do.
 fn replace(candidates: &mut Vec<Candidate>, observed: Vec<Candidate>) -> bool {
-    let servers =
-        |all: &[Candidate]| Vec::from_iter(all.iter().map(|it| (it.writer(), it.servers.clone())));
+    let servers = |all: &[Candidate]| {
+        Vec::from_iter(all.iter().map(|own| (own.writer(), own.servers.clone())))
+    };
     let differs = servers(candidates) != servers(&observed);
     if differs {
         *candidates = observed;
@@ -137,7 +138,7 @@ fn replace(candidates: &mut Vec<Candidate>, observed: Vec<Candidate>) -> bool {
 /// run here.
 pub(super) fn untried_workloads(scenario: &Scenario) -> Result<String, String> {
     let candidates = Candidate::find(scenario, None)?.into_iter();
-    let recognized = candidates.filter(|it| !it.is_http());
-    let text = String::from_iter(recognized.map(|it| it.text(scenario)));
+    let recognized = candidates.filter(|candidate| !candidate.is_http());
+    let text = String::from_iter(recognized.map(|candidate| candidate.text(scenario)));
     Ok(text + &workloads::keep_zookeepers(&mut scenario.clone()))
 }

@@ -146,7 +146,17 @@ impl System {
 
     /// Returns the variables that the workload gets from a server. They keep their references.
     pub(super) fn variables_of(&self, program: &ProgramSpec) -> Vec<(String, String)> {
-        let (all, settings) = (self.variables.iter(), settings(program));
+        // A chart may pass the credentials only to the init container that writes the configuration.
+        let init = program
+            .host
+            .layers
+            .common
+            .pod
+            .iter()
+            .flat_map(|pod| &pod.init);
+        let earlier = init.flat_map(|container| &container.environment);
+        let earlier = String::from_iter(earlier.map(|(name, value)| format!("\n{name}={value}")));
+        let (all, settings) = (self.variables.iter(), settings(program) + &earlier);
         let found = all.filter_map(|(name, it)| Some((name.clone(), capture(it, &settings)?)));
         found.collect()
     }

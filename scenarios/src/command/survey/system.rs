@@ -3,7 +3,8 @@
 //! Each file in `systems` starts with a `[system]` table, which this module reads. The rest is a
 //! scenario fragment with two programs, a writer and then a reader. In it, the line `# {settings}`
 //! stands for the image of the first server and the variables, among them `SERVERS` with each
-//! server's `HOST:PORT`. The line `# {ready}` stands for the keys that delay the faults.
+//! server's `HOST:PORT`. The line `# {ready}` stands for the keys that delay the faults, and
+//! `# {functions}` for the shared shell functions.
 
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -19,6 +20,16 @@ const RECOGNIZED: [&str; 5] = [
 
 /// The line between a system's description and its fragment.
 const SEPARATOR: &str = "\n# ---\n";
+
+/// The services that a workload uses.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// The servers of one system, whose image also has the client.
+    #[default]
+    Servers,
+    /// The published ports of all other services.
+    PublishedPorts,
+}
 
 /// The `[system]` table. A pattern is a regular expression, and an absent one matches nothing. A
 /// container's *settings* are its variables as `NAME=value` lines, followed by its command.
@@ -52,7 +63,11 @@ pub(super) struct System {
     /// A shell script that runs once in the trial. It prints `member SERVER CLUSTER` for each server
     /// that responds, where any word identifies the cluster, and the [losses](super::losses) that the
     /// system documents for its configuration.
-    pub(super) survey: Option<String>,
+    pub(super) survey: String,
+    /// The shell functions that the survey and the programs share.
+    pub(super) functions: String,
+    #[serde(skip)]
+    pub(super) scope: Scope,
     #[serde(skip)]
     pub(super) fragment: &'static str,
 }
@@ -69,8 +84,11 @@ impl System {
         RECOGNIZED.into_iter().map(System::parse)
     }
 
-    /// Returns the workload for the published ports of all other services. It has no image.
+    /// Returns the workload of plain HTTP requests.
     pub(super) fn http() -> System {
-        System::parse(include_str!("systems/http.toml"))
+        System {
+            scope: Scope::PublishedPorts,
+            ..System::parse(include_str!("systems/http.toml"))
+        }
     }
 }

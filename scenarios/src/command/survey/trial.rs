@@ -115,19 +115,25 @@ impl Trial {
     }
 }
 
+/// Returns the name of each host, the servers first.
+pub(super) fn host_names(scenario: &Scenario) -> Vec<String> {
+    let servers = (1..=scenario.plan.ensemble.servers()).map(|id| format!("s{id}"));
+    servers
+        .chain(ProgramSpec::all_names(&scenario.programs))
+        .collect()
+}
+
 /// Returns the name and the first settings of each host. A built-in server has no settings.
 pub(super) fn hosts(scenario: &Scenario) -> Vec<(String, ProcessSettings)> {
     let ensemble = &scenario.plan.ensemble;
     let servers = (1..=ensemble.servers()).map(|id| {
-        let settings = ensemble
-            .real_servers
-            .as_ref()
-            .map(|real| real.versions(id).remove(0));
-        (format!("s{id}"), settings.unwrap_or_default())
+        let real = ensemble.real_servers.as_ref();
+        real.map_or_else(Default::default, |real| real.versions(id).remove(0))
     });
-    let copies = scenario.programs.iter().flat_map(|program| {
-        let names = (1..).zip(program.names());
-        names.map(|(index, name)| (name, program.versions(index).remove(0)))
-    });
-    servers.chain(copies).collect()
+    let copies = (scenario.programs.iter())
+        .flat_map(|program| (1..=program.copies).map(|index| program.versions(index).remove(0)));
+    host_names(scenario)
+        .into_iter()
+        .zip(servers.chain(copies))
+        .collect()
 }

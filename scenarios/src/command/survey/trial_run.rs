@@ -21,7 +21,7 @@ pub(super) fn run(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<T
         let trial = Trial::execute(&without_faults(scenario, candidates)?)?;
         // A command that cannot start ends the run if the faults wait for a health check.
         let mut is_to_blame = false;
-        for candidate in candidates.iter_mut().filter(|it| it.problem.is_none()) {
+        for candidate in candidates.iter_mut().filter(|own| own.problem.is_none()) {
             if let Some(reason) = trial.start_failure(&candidate.writer()) {
                 candidate.problem = Some(format!("it {reason}"));
                 is_to_blame = true;
@@ -49,11 +49,13 @@ fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<S
     }
     (trial.random, trial.fault_selection) = Default::default();
     (trial.plan.branching, trial.expect) = Default::default();
-    for candidate in candidates.iter_mut().filter(|it| it.problem.is_none()) {
+    for candidate in candidates.iter_mut().filter(|own| own.problem.is_none()) {
         let extended = append(&trial, &candidate.text(scenario)).and_then(|mut extended| {
             let added = &mut extended.programs[trial.programs.len()..];
-            added.iter_mut().for_each(|it| candidate.adapt_to_trial(it));
-            extended.check_resolved(|it| ProgramSpec::check_all(&it.programs))?;
+            added
+                .iter_mut()
+                .for_each(|program| candidate.adapt_to_trial(program));
+            extended.check_resolved(|resolved| ProgramSpec::check_all(&resolved.programs))?;
             Ok(extended)
         });
         match extended {
@@ -62,10 +64,13 @@ fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<S
         }
     }
     // The deployment's own check commands would only cost time.
-    let is_needed = |it: &ProgramSpec| it.host.kind != Some(ProgramKind::Check);
+    let is_needed = |program: &ProgramSpec| program.host.kind != Some(ProgramKind::Check);
     if candidates.is_empty() && scenario.programs.iter().any(is_needed) {
-        let checks = trial.programs.iter_mut().filter(|it| !is_needed(it));
-        checks.for_each(|it| it.host.start_timeout_us = Some(1_000));
+        let checks = trial
+            .programs
+            .iter_mut()
+            .filter(|program| !is_needed(program));
+        checks.for_each(|check| check.host.start_timeout_us = Some(1_000));
     }
     // A run that expects a failure does not end at the first one.
     trial.expect.verdict = Verdict::Fail;

@@ -1,6 +1,6 @@
 //! Reports the problems of a deployment that its files alone do not show.
 
-use super::trial::{Trial, hosts};
+use super::trial::{Trial, host_names, hosts};
 use std::collections::BTreeSet;
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::spec::{ProcessSettings, fixed_hosts};
@@ -95,7 +95,7 @@ fn dead_service_ports(scenario: &Scenario, trial: &Trial) -> impl Iterator<Item 
         &scenario.plan.deployment,
         scenario.plan.ensemble.servers() as usize,
     );
-    let names = Vec::from_iter(hosts(scenario).into_iter().map(|(name, _)| name));
+    let names = host_names(scenario);
     let machines = ProgramSpec::machines(&scenario.programs);
     deployment.services.iter().filter_map(move |service| {
         let selected = fixed_hosts(service.hosts.as_ref()?, &names, &scenario.programs);

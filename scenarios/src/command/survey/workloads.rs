@@ -27,10 +27,10 @@ pub(super) fn select(
         let responses = Vec::from_iter(lines.iter().filter(|line| pattern.is_match(line)));
         let all = candidate.programs().join(", ");
         if candidate.is_http() {
-            let has_responded = |it: &Server| {
+            let has_responded = |server: &Server| {
                 responses
                     .iter()
-                    .any(|line| line.ends_with(&format!(" {}", it.address())))
+                    .any(|line| line.ends_with(&format!(" {}", server.address())))
             };
             candidate.servers.retain(has_responded);
             let checked = match candidate.servers.is_empty() {
@@ -100,8 +100,7 @@ mod tests {
             assert_eq!(writer.host.after, [image]);
             let acknowledgment = Regex::new(&candidate.system.acknowledgment).unwrap();
             assert!(!acknowledgment.is_match("error"));
-            let script = candidate.system.survey.as_deref().unwrap_or_default();
-            let script = script.replace("$event", "crash");
+            let script = candidate.system.survey.replace("$event", "crash");
             for (at, _) in script.match_indices("loss ") {
                 assert!(script[..at].ends_with('-') || Loss::parse(&script[at..]).is_some());
             }

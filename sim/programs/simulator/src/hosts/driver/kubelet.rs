@@ -88,7 +88,7 @@ impl Driver<'_> {
     /// Returns the last line of a probe's output, without secrets.
     fn excerpt(&self, output: &str) -> String {
         let output = self.simulator.recorder.redaction.mask().apply(output);
-        let last = output.lines().rfind(|it| !it.trim().is_empty());
+        let last = output.lines().rfind(|line| !line.trim().is_empty());
         short(last.unwrap_or_default().trim().into(), OUTPUT_CHARS_MAX)
     }
 
