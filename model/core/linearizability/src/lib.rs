@@ -19,6 +19,7 @@
 //! Wing, theorem 1; Horn and Kroening, "Faster Linearizability Checking via P-Compositionality",
 //! 2015).
 
+mod alternatives;
 mod budget;
 // Test support, which is public for tests and benchmarks in other crates.
 #[doc(hidden)]
@@ -44,6 +45,7 @@ pub use spec::{InferredOutcome, NONE, Spec, Value};
 /// Items that are public only for zabsim's other crates. Any release can change them.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::alternatives::check_alternatives;
     pub use crate::shrink::{Start, find_core};
 }
 

@@ -61,6 +61,9 @@ fn search_all<S: Spec>(spec: &mut S, history: &History<S::Action>, budget: &mut 
         // No search ran, so no prefix is known to be linearizable.
         return Outcome::Illegal(Refutation::Exhausted { reached: 0, call });
     }
+    if let Some(outcome) = spec.specialized_search(history, budget) {
+        return outcome;
+    }
     let plan = Plan::new(spec, history);
     // The bit set of placed operations has one bit per concurrent operation, and nearly always fits
     // in a `u64`. The search is monomorphized for each bit set type and specification.

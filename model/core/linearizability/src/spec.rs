@@ -3,7 +3,9 @@
 //! The search builds a linearization by *placing* one action after another. A *successful* action
 //! is one whose outcome is known.
 
-use super::history::{Call, Position};
+use super::Outcome;
+use super::budget::Budget;
+use super::history::{Call, History, Position};
 use std::hash::Hash;
 
 /// An interned value of the object.
@@ -83,6 +85,18 @@ pub trait Spec {
     /// The index of a call that cannot be linearized.
     fn foresee(&mut self, _calls: &[Call<Self::Action>]) -> Result<(), u32> {
         Ok(())
+    }
+
+    /// Checks a history that passed [`foresee`](Spec::foresee) with an algorithm specific to this
+    /// object, and deducts the steps used from `budget`. `None` leaves the history to the general
+    /// search. The outcome must not be a certificate.
+    #[doc(hidden)]
+    fn specialized_search(
+        &self,
+        _history: &History<Self::Action>,
+        _budget: &mut Budget,
+    ) -> Option<Outcome> {
+        None
     }
 
     /// The position of the earliest event at which the action can be placed.

@@ -4,8 +4,11 @@
 //! the total is constant. A read must match every balance that it lists. Balances may be negative,
 //! because the system under test decides whether to reject an overdraft.
 
+mod bounds;
+mod search;
+
 use crate::states::States;
-use crate::{Call, Spec};
+use crate::{Budget, Call, History, NEVER, Outcome, Spec};
 use std::rc::Rc;
 
 /// A bank with numbered accounts.
@@ -31,6 +34,34 @@ pub enum BankAction {
         /// The amount transferred.
         amount: i64,
     },
+}
+
+/// A transfer that changes two balances. Its amount is positive.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Transfer {
+    from: usize,
+    to: usize,
+    amount: i128,
+}
+
+impl Transfer {
+    /// The effect of `action`, or `None` if it changes no balance.
+    fn of(action: &BankAction) -> Option<Transfer> {
+        let BankAction::Transfer { from, to, amount } = *action else {
+            return None;
+        };
+        let (from, to) = if amount < 0 { (to, from) } else { (from, to) };
+        (from != to && amount != 0).then(|| Transfer {
+            from: from as usize,
+            to: to as usize,
+            amount: i128::from(amount).abs(),
+        })
+    }
+
+    /// The amount that the transfer adds to `account`, which is negative for a debit.
+    fn change(self, account: usize) -> i128 {
+        self.amount * (i128::from(account == self.to) - i128::from(account == self.from))
+    }
 }
 
 impl Bank {
@@ -94,6 +125,30 @@ impl Spec for Bank {
         let mut calls = (0u32..).zip(calls);
         let wrong = calls.find(|(_, call)| is_wrong(call));
         wrong.map_or(Ok(()), |(at, _)| Err(at))
+    }
+
+    /// Takes over if a transfer has an unknown outcome, because the general search would try every
+    /// subset of those transfers. Declines if such a transfer has a deadline, because it cannot be
+    /// postponed freely, or if a balance could wrap around, because a credit could then lower it.
+    fn specialized_search(
+        &self,
+        history: &History<BankAction>,
+        budget: &mut Budget,
+    ) -> Option<Outcome> {
+        let largest = self.initial.iter().map(|balance| balance.unsigned_abs());
+        let mut largest = i128::from(largest.max().unwrap_or(0));
+        let mut has_uncertain = false;
+        for call in history.calls() {
+            if let Some(transfer) = Transfer::of(&call.action) {
+                if !call.known && call.ret != NEVER {
+                    return None;
+                }
+                largest += transfer.amount;
+                has_uncertain |= !call.known;
+            }
+        }
+        (has_uncertain && largest <= i128::from(i64::MAX))
+            .then(|| search::search(&self.initial, history, budget))
     }
 
     fn bytes(&self) -> usize {

@@ -1,5 +1,6 @@
 //! Tests the optimized checkers against brute force on small random histories.
 
+mod banks;
 mod cores;
 mod limits;
 mod orders;

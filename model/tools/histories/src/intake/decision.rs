@@ -8,10 +8,10 @@ use super::calls::Calls;
 use super::locks::{BoundLock, LockParts};
 use super::object::Object;
 use super::parts::{Bound, Part};
-use crate::linear::internal::{Start, find_core};
+use crate::linear::internal::{Start, check_alternatives, find_core};
 use crate::linear::models::Bank;
 use crate::linear::{
-    self, Call, Core, Effort, History, Limit, Outcome, Refutation, Spec, check_parts,
+    self, Budget, Call, Core, Effort, History, Limit, Outcome, Refutation, Spec, check_parts,
 };
 
 /// The result of the search.
@@ -133,30 +133,17 @@ pub fn decide_lock(bound: BoundLock, effort: Effort) -> Decision {
 /// linearizable from at least one candidate set of balances.
 fn decide_banks(banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Decision {
     let count = banks.len();
-    let effort = Effort(effort.0 / banks.iter().map(Vec::len).sum::<usize>().max(1) as u64);
-    let verdict_effort = Effort(effort.0 - explanation_effort(effort).0);
-    for mut candidates in banks {
-        // If no candidate is linearizable, report the one with the longest linearizable prefix. An
-        // undecided candidate takes precedence, because it may be linearizable. A candidate's
-        // `rank` is therefore whether it is undecided, and then how far its search reached.
-        let mut best_candidate = None;
-        for (at, candidate) in candidates.iter().enumerate() {
-            let mut bank = [(candidate.spec.clone(), candidate.history.clone())];
-            let rank = match check_parts(&mut bank, verdict_effort) {
-                None | Some((_, Outcome::Legal(_))) => {
-                    best_candidate = None;
-                    break;
-                }
-                Some((_, Outcome::Unknown { reached, .. })) => (true, reached),
-                Some((_, Outcome::Illegal(Refutation::Exhausted { reached, .. }))) => {
-                    (false, reached)
-                }
-                Some((_, Outcome::Illegal(Refutation::Certificate(_)))) => (false, 0),
-            };
-            best_candidate = best_candidate.max(Some((rank, at)));
-        }
-        if let Some((_, at)) = best_candidate {
-            return decide_parts(vec![candidates.swap_remove(at)], effort, Object::Bank);
+    let explanation_effort = explanation_effort(effort);
+    let mut budget = Budget::new(Effort(effort.0 - explanation_effort.0));
+    for (checked, mut candidates) in banks.into_iter().enumerate() {
+        let alternatives = candidates.iter().map(|part| (&part.spec, &part.history));
+        let alternatives: Vec<_> = alternatives.collect();
+        let share = budget.left() / (count - checked) as u64;
+        let (at, outcome) =
+            budget.with_sub_budget(share, |budget| check_alternatives(&alternatives, budget));
+        let part = candidates.swap_remove(at);
+        if let Some(failure) = failure(part, outcome, explanation_effort, Object::Bank) {
+            return failure;
         }
     }
     Decision::Legal { parts: count }
@@ -198,8 +185,31 @@ fn decide_parts<S: Spec + 'static>(
     };
     let (name, places) = labels.swap_remove(at);
     let (spec, history) = objects.swap_remove(at);
-    match outcome {
-        Outcome::Legal(_) => Decision::Legal { parts: count },
+    let part = Part {
+        name,
+        spec,
+        history,
+        places,
+    };
+    failure(part, outcome, explanation_effort, object).unwrap_or(Decision::Legal { parts: count })
+}
+
+/// The decision that reports the `outcome` of checking `part`, or `None` if the part is
+/// linearizable. `object` is the model to name in the result.
+fn failure<S: Spec + 'static>(
+    part: Part<S>,
+    outcome: Outcome,
+    explanation_effort: Effort,
+    object: Object,
+) -> Option<Decision> {
+    let Part {
+        name,
+        spec,
+        history,
+        places,
+    } = part;
+    Some(match outcome {
+        Outcome::Legal(_) => return None,
         Outcome::Unknown { reached, of, limit } => Decision::Unknown {
             part: name,
             reached,
@@ -221,7 +231,7 @@ fn decide_parts<S: Spec + 'static>(
                 },
             }),
         }),
-    }
+    })
 }
 
 /// Whether the search finds a linearization of each part within `effort`. Supports counters, FIFO
