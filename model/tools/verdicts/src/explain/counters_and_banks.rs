@@ -13,6 +13,8 @@ use zabsim_histories::intake::bind::Object;
 use zabsim_histories::intake::calls::CallOutcome;
 use zabsim_histories::intake::json::integer;
 use zabsim_histories::intake::{CallInput, name};
+use zabsim_histories::linear::models::{Bank, BankAction};
+use zabsim_histories::linear::{Call, Effort, History, NEVER, Outcome, check};
 
 /// The number of earlier reads that a bank read is compared with.
 const EARLIER_READS_MAX: usize = 8;
@@ -308,10 +310,34 @@ fn reachable_balances(
     Some(candidates)
 }
 
-/// Whether some subset of `possible_updates` turns `from` into `to`. Also returns true if there are
-/// too many subsets to try.
-fn is_reachable(from: &Balances, to: &Balances, possible_updates: &[Balances]) -> bool {
-    reachable_balances(from, possible_updates).is_none_or(|candidates| candidates.contains(to))
+/// Whether some subset of `possible_updates` turns `from` into `to`. `None` if the search reached
+/// its effort limit.
+fn is_reachable(from: &Balances, to: &Balances, possible_updates: &[Balances]) -> Option<bool> {
+    const EFFORT: Effort = Effort(50_000);
+    // One more account stands for all those that the read does not list.
+    let account = |index: Option<usize>| index.unwrap_or(from.len()) as u32;
+    let transfers = possible_updates.iter().map(|changes| BankAction::Transfer {
+        from: account(changes.iter().position(|change| *change < 0)),
+        to: account(changes.iter().position(|change| *change > 0)),
+        amount: (changes.iter().map(|change| change.saturating_abs()).max()).unwrap_or(0),
+    });
+    let read = BankAction::Read((0..).zip(to.iter().copied()).collect());
+    let calls = (0..).zip(transfers.chain([read])).map(|(call, action)| {
+        let known = matches!(action, BankAction::Read(_));
+        let ret = if known { call + 1 } else { NEVER };
+        Call {
+            call,
+            ret,
+            known,
+            action,
+        }
+    });
+    let mut bank = Bank::new([from.as_slice(), &[0]].concat());
+    match check(&mut bank, &History::new(calls.collect()), EFFORT) {
+        Outcome::Legal(_) => Some(true),
+        Outcome::Illegal(_) => Some(false),
+        Outcome::Unknown { .. } => None,
+    }
 }
 
 /// Returns `one + times * other` for each account, saturating on overflow.
@@ -439,7 +465,7 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains why no transfers lead from the balances of `before` to those of `read`, or returns
-    /// `None` if some do.
+    /// `None` if some do or the search reached its effort limit.
     fn explain_unreachable_balances(
         &self,
         before: &CallInput<'a>,
@@ -455,7 +481,7 @@ impl<'a> Violation<'a> {
             .iter()
             .map(|account| integer(&read.result[account.as_str()]));
         let observed: Balances = observed.collect::<Option<_>>()?;
-        if is_reachable(&expected, &observed, &possible_updates) {
+        if is_reachable(&expected, &observed, &possible_updates)? {
             return None;
         }
         let is_missing = |(_, changes): &&(CallInput<'a>, Balances)| {
@@ -463,7 +489,7 @@ impl<'a> Violation<'a> {
                 &add_scaled(&expected, changes, -1),
                 &observed,
                 &possible_updates,
-            )
+            ) == Some(true)
         };
         let observation = format!("{} read {}", caller(read), format_value(read.result));
         let missing = certain_updates.iter().find(is_missing);

@@ -657,3 +657,24 @@ fn a_failed_poll_in_a_single_entry_dequeues_nothing() {
         Verdict::Legal { .. }
     ));
 }
+
+/// The transfers with unknown outcome can produce a million different balances.
+#[test]
+fn a_bank_read_is_explained_despite_many_unknown_outcomes() {
+    let entry = |process: u32, kind: &str, f: &str, value: &str| {
+        format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
+    };
+    let read = |balances| entry(0, "invoke", "read", "nil") + &entry(0, "ok", "read", balances);
+    let mut text = read("{0 0, 1 0, 2 0}");
+    for process in 1..=20 {
+        let transfer = format!("{{:from 1, :to 2, :amount {}}}", 1 << process);
+        text += &entry(process, "invoke", "transfer", &transfer);
+    }
+    for kind in ["invoke", "ok"] {
+        text += &entry(0, kind, "transfer", "{:from 0, :to 1, :amount 5}");
+    }
+    text += &read("{0 0, 1 -2, 2 2}");
+    let why = reason(Object::Bank, &text);
+    let expected = "omits the completed transfer by process 0 of 5 from 0 to 1";
+    assert!(why.ends_with(expected), "{why}");
+}
