@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::ProgramSpec;
 use zabsim_simulator::internal::spec::{ProgramKind, aliases};
+use zabsim_types::internal::machine::FileSystem;
 use zabsim_types::text::quoted;
 
 /// One address of a service.
@@ -15,15 +16,16 @@ pub(super) struct Server {
     program: String,
     pub(super) host: String,
     port: u16,
+    pub(super) file_system: FileSystem,
 }
 
 impl Server {
     fn new(program: &ProgramSpec, host: String, port: u16) -> Server {
-        let program = program.name.clone();
         Server {
-            program,
+            program: program.name.clone(),
             host,
             port,
+            file_system: program.host.selected_file_system(),
         }
     }
 

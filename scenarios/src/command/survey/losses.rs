@@ -1,12 +1,14 @@
 //! Turns the losses that a system documents for its settings into `[[accept]]` entries.
 //!
 //! A system's survey prints `loss SERVER EVENT WINDOW REASON` for each. `SERVER` is an address, or
-//! `all`. `WINDOW` is the greatest age of a lost item at the event in seconds, or `-` if the system
-//! documents none.
+//! `all`. `WINDOW` is the greatest age of a lost item at the event in seconds, `writeback` for the
+//! time in which the kernel writes unsynced data, or `-` if the system documents none.
 
 use super::candidate::Candidate;
 use std::collections::BTreeMap;
+use zabsim_simulator::internal::unsynced_us_max;
 use zabsim_types::internal::circumstances::Acceptance;
+use zabsim_types::internal::machine::FileSystem;
 
 /// The event after which a system documents a loss.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -23,13 +25,13 @@ enum Event {
 #[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Loss<'a> {
     event: Event,
-    window_s: Option<u64>,
+    window_us: Option<u64>,
     reason: &'a str,
 }
 
 impl Loss<'_> {
-    /// Parses a line of a survey. Returns the server and its loss.
-    pub(super) fn parse(line: &str) -> Option<(&str, Loss<'_>)> {
+    /// Parses a line of a survey of servers with this file system. Returns the server and its loss.
+    pub(super) fn parse(line: &str, file_system: FileSystem) -> Option<(&str, Loss<'_>)> {
         let ["loss", server, event, window, reason] = Vec::from_iter(line.splitn(5, ' '))[..]
         else {
             return None;
@@ -41,12 +43,18 @@ impl Loss<'_> {
             "failover" => Event::Failover,
             _ => return None,
         };
-        let window_s = window.parse().ok();
+        let window_us = match window {
+            "writeback" => unsynced_us_max(file_system),
+            seconds => seconds
+                .parse::<u64>()
+                .ok()
+                .map(|seconds| seconds.saturating_mul(1_000_000)),
+        };
         Some((
             server,
             Loss {
                 event,
-                window_s,
+                window_us,
                 reason,
             },
         ))
@@ -56,7 +64,11 @@ impl Loss<'_> {
 /// Returns an entry for each loss in the `output` of a candidate's survey.
 pub(super) fn accepted(candidate: &Candidate, output: &[String]) -> String {
     let mut losses = BTreeMap::<_, Vec<_>>::new();
-    for (address, loss) in output.iter().filter_map(|line| Loss::parse(line)) {
+    let file_system = candidate.servers[0].file_system;
+    for (address, loss) in output
+        .iter()
+        .filter_map(|line| Loss::parse(line, file_system))
+    {
         let own = candidate
             .servers
             .iter()
@@ -88,9 +100,7 @@ pub(super) fn accepted(candidate: &Candidate, output: &[String]) -> String {
             property: format!("items:{}", candidate.writer()),
             violation: [("code".into(), "never-processed".into())].into(),
             behavior: None,
-            at_most_us: loss
-                .window_s
-                .map(|seconds| seconds.saturating_mul(1_000_000)),
+            at_most_us: loss.window_us,
             when: None,
             explained_by: texts.collect(),
             reason: format!("documented loss after {name}: {}", loss.reason),

@@ -102,7 +102,10 @@ mod tests {
             assert!(!acknowledgment.is_match("error"));
             let script = candidate.system.survey.replace("$event", "crash");
             for (at, _) in script.match_indices("loss ") {
-                assert!(script[..at].ends_with('-') || Loss::parse(&script[at..]).is_some());
+                assert!(
+                    script[..at].ends_with('-')
+                        || Loss::parse(&script[at..], candidate.servers[0].file_system).is_some()
+                );
             }
         }
     }

@@ -46,6 +46,22 @@ const TRANSFER_US: u64 = 50_000;
 /// The interval at which old records are discarded to save memory, in microseconds.
 const SWEEP_US: u64 = 5_000_000;
 
+/// Returns the time in which the journal commits a change, in microseconds. POSIX promises no
+/// periodic commit.
+fn commit_us(file_system: FileSystem) -> Option<u64> {
+    match file_system {
+        FileSystem::Ext4 => Some(EXT4_COMMIT_US + COMMIT_SLACK_US),
+        FileSystem::Xfs => Some(XFS_COMMIT_US + COMMIT_SLACK_US),
+        _ => None,
+    }
+}
+
+/// Returns the time after which data is durable without a sync, in microseconds, or `None` if it never
+/// is.
+pub fn unsynced_us_max(file_system: FileSystem) -> Option<u64> {
+    Some(WRITEBACK_US + commit_us(file_system)?)
+}
+
 /// A host's files and their unsynced changes.
 #[derive(Clone)]
 pub struct Disk {
@@ -214,12 +230,7 @@ impl Disk {
 
     /// Returns the time by which the journal has committed a change that is made at `at`.
     fn committed_by(&self, at: Time) -> Time {
-        match self.file_system {
-            FileSystem::Ext4 => at.plus(EXT4_COMMIT_US + COMMIT_SLACK_US),
-            FileSystem::Xfs => at.plus(XFS_COMMIT_US + COMMIT_SLACK_US),
-            // POSIX promises no periodic commit.
-            _ => Time(u64::MAX),
-        }
+        commit_us(self.file_system).map_or(Time(u64::MAX), |us| at.plus(us))
     }
 
     fn add_to_journal(&mut self, now: Time, change: FileEvent) {

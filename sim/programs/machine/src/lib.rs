@@ -27,7 +27,7 @@ pub mod internal {
 
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     pub use crate::{
-        disk::{Disk, Files, Loss, create_for_host, renumber},
+        disk::{Disk, Files, Loss, create_for_host, renumber, unsynced_us_max},
         network::{
             Delivery, Flow, GatewayInput, GatewayOutput, HOSTS_MAX, HostId, Network, is_incoming,
         },

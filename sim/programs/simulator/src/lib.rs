@@ -64,6 +64,7 @@ pub mod internal {
     pub use crate::run::account::startup::has_failed_at_startup;
     pub use crate::run::commands::image_configuration;
     pub use crate::run::machine;
+    pub use zabsim_machine::internal::unsynced_us_max;
 }
 
 pub use compat::directed::DirectedTest;

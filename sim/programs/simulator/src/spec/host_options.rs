@@ -173,7 +173,8 @@ impl HostOptions {
         self.claims.get(index).unwrap_or(&EXCLUSIVE)
     }
 
-    pub(crate) fn selected_file_system(&self) -> FileSystem {
+    #[doc(hidden)]
+    pub fn selected_file_system(&self) -> FileSystem {
         select_file_system(self.file_system, self.directory_sync)
     }
 
