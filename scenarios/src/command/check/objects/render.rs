@@ -73,8 +73,14 @@ impl History {
                         MEMORY_MAX >> 20
                     ),
                 };
+                let effort = match limit {
+                    Limit::Effort => "raise --effort, or ",
+                    Limit::Memory => "",
+                };
                 format!(
-                    "  UNDECIDED{}: {ended}; an order was found for {reached} of {of} events",
+                    "  UNDECIDED{}: {ended}; an order was found for {reached} of {of} events\n  \
+                     hint: {effort}record each definite failure as failed, because every \
+                     operation with an unknown outcome multiplies the orders to try",
                     self.part_label(part)
                 )
             }
