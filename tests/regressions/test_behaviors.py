@@ -87,6 +87,8 @@ def test_a_lost_node_is_named_by_its_last_request_whichever_property_notices(pro
 
 @pytest.mark.parametrize("on_error, expected, line", [
     ("lock.acquire()", "app is blocked in `upload`", "with lock:"),
+    ("threading.Event().wait()", "app stopped polling, and waits forever in `work`",
+     "threading.Event().wait()"),
     ("return", "app lost its thread `work`", "time.sleep(1)"),
     ("sessions.pop()", "app failed with IndexError in `work`", "sessions.pop()"),
 ])
@@ -223,3 +225,20 @@ def test_an_accepted_line_does_not_cover_the_next_one(project, line):
     accept = [{"property": "never-prints:app", "behavior": text, "reason": "known"}]
     project.scenario(program("cache is cold", "ledger is damaged"), servers=0, accept=accept)
     assert "ledger is damaged" in project.zabsim("run", "app.toml", code=1)
+
+
+def test_a_line_shows_the_threads_that_wait_in_a_library(project):
+    project.write("site-packages/client.py", "def call(lock):\n    lock.acquire()\n")
+    source = f"""
+        import threading
+        sys.path.append({str(project.directory / "site-packages")!r})
+        import client
+        def request(lock):
+            lock.acquire(), client.call(lock)
+        threading.Thread(target=request, args=[threading.Lock()]).start()
+        time.sleep(3)
+        print('FATAL a request hangs')
+        time.sleep(99)"""
+    program = from_file(project, source, copies=1, expect=[{"never_prints": "FATAL"}])
+    _, explanation = bug(project, program)
+    assert "and in another thread\n    in `call` (client.py:2)" in explanation

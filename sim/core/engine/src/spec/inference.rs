@@ -236,7 +236,9 @@ pub enum DepartureKind {
     LibraryThreadEnded,
     /// A request gets the same error repeatedly.
     KeepsFailing,
-    /// Threads wait for an event or a queue.
+    /// Threads that sleep between their steps without faults wait for an event or a queue.
+    StoppedPolling,
+    /// Other threads wait for an event or a queue.
     Waits,
     /// A line is printed repeatedly.
     KeepsPrinting,

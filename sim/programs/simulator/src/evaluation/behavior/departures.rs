@@ -50,6 +50,8 @@ struct Habit {
     threads: BTreeMap<String, Stack>,
     /// The [`place`] of each thread of any copy.
     places: BTreeSet<String>,
+    /// The outermost function of each thread that waits without a timeout in any copy.
+    waiting: BTreeSet<String>,
     /// Its lines, and its requests that fail.
     steps: BTreeSet<String>,
 }
@@ -146,6 +148,9 @@ impl Examination<'_> {
         let mut habits = BTreeMap::<String, Habit>::new();
         for host in 0..self.hosts.len() {
             let threads = self.threads(host, dumps).unwrap_or_default();
+            let waiting = threads.iter().filter(|thread| thread.is_waiting);
+            let waiting = waiting.filter_map(|thread| Some(entry(&thread.stack)?.function.clone()));
+            let waiting = Vec::from_iter(waiting);
             let stacks = Vec::from_iter(threads.into_iter().map(|thread| thread.stack));
             // The place at which a thread happens to be says nothing about its end.
             let outermost = stacks.iter().filter_map(entry).map(|frame| {
@@ -165,6 +170,7 @@ impl Examination<'_> {
             habit
                 .threads
                 .retain(|function, _| own.contains_key(function));
+            habit.waiting.extend(waiting);
             habit.places.extend(stacks.iter().map(place));
             // The lines of a startup are unusual if a host repeats them forever.
             let steps = self.steps(host, Time(self.index.end.0 / 3)).into_keys();
@@ -219,6 +225,10 @@ impl Examination<'_> {
         } else if blocked.iter().any(is_lasting) {
             blocked.retain(is_lasting);
         }
+        let (stopped, idle): (Vec<_>, Vec<_>) = idle.into_iter().partition(|stack| {
+            is_lasting(stack)
+                && entry(stack).is_some_and(|entry| !habit.waiting.contains(&entry.function))
+        });
         let running = BTreeSet::from_iter(
             threads
                 .iter()
@@ -236,6 +246,7 @@ impl Examination<'_> {
             (DepartureKind::Blocked, blocked),
             (DepartureKind::ThreadEnded, own),
             (DepartureKind::LibraryThreadEnded, library),
+            (DepartureKind::StoppedPolling, stopped),
             (DepartureKind::Waits, idle),
         ];
         let departures = kinds

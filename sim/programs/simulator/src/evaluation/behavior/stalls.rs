@@ -55,6 +55,7 @@ impl Examination<'_> {
             .or_else(|| hosts.iter().find_map(|host| self.lost_session(*host)))
             .or(lost_state)
             .or_else(|| departure(DepartureKind::KeepsFailing))
+            .or_else(|| departure(DepartureKind::StoppedPolling))
             .or_else(|| departure(DepartureKind::Waits))
             .or_else(|| departure(DepartureKind::KeepsPrinting))
             .or_else(|| self.first_disturbance(*hosts.first()?, onset, finding.at))
@@ -211,6 +212,7 @@ impl Examination<'_> {
                 "lost its thread"
             }
             DepartureKind::KeepsFailing => "keeps getting",
+            DepartureKind::StoppedPolling => "stopped polling, and waits forever in",
             DepartureKind::Waits => "waits forever in",
             DepartureKind::KeepsPrinting => "stopped working, and keeps printing",
         };
