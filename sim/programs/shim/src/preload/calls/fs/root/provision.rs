@@ -113,10 +113,15 @@ impl Task {
     /// path. The latter also applies to a volume that is still empty when the root `is_new`.
     fn fill(&mut self, mount: &Mount, source: Option<Vec<u8>>, is_new: bool) -> SysResult {
         if let Some(source) = source {
-            return if exists(&mount.native) {
-                self.give_to_volume_group(&mount.native)
-            } else {
-                create_stub(&source, &mount.native)
+            let names = || visible_names(fs::open(&source, O_RDONLY)?.0, Area::Private);
+            return match self.volume_group() {
+                Some(group)
+                    if is_directory(&source) && names().is_ok_and(|names| names.is_empty()) =>
+                {
+                    self.give_to_group(&mount.native, group)
+                }
+                _ if exists(&mount.native) => Ok(0),
+                _ => create_stub(&source, &mount.native),
             };
         }
         // Outside a container, the directory belongs to the first user who changes it.
@@ -136,18 +141,16 @@ impl Task {
         Ok(0)
     }
 
-    /// Gives a new volume of a pod to root and to the pod's group, which its files then inherit.
-    fn give_to_volume_group(&self, native: &[u8]) -> SysResult {
-        let (Some(group), stat) = (self.volume_group(), fs::stat_at(AT_FDCWD, native, 0)?) else {
-            return Ok(0);
-        };
-        if is_stamped(&stat) || !stat.is(S_IFDIR) {
+    /// Creates a pod's volume, and gives it to root and to `group`, which its files then inherit. Leaves
+    /// one alone that a container has changed or that another pod has created.
+    fn give_to_group(&self, native: &[u8], group: u32) -> SysResult {
+        let path = nul_terminated(native);
+        _ = native!(mkdir, path.as_ptr(), 0o755);
+        let stat = fs::stat_at(AT_FDCWD, native, 0);
+        if !stat.is_ok_and(|stat| stat.is(S_IFDIR) && !is_stamped(&stat)) {
             return Ok(0);
         }
-        let (path, times) = (
-            nul_terminated(native),
-            stamp([0, group], self.initial_time()),
-        );
+        let times = stamp([0, group], self.initial_time());
         native!(chmod, path.as_ptr(), 0o2777)?;
         native!(utimensat, AT_FDCWD, path.as_ptr(), times.as_ptr())
     }
