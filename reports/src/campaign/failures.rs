@@ -69,10 +69,12 @@ fn render_failure(
 ) {
     let (fingerprint, cause) = insights.cause_of(failure);
     let new_marker = if is_new { "NEW: " } else { "" };
-    let runs = match failure.runs {
+    let mut runs = match failure.runs {
         1 => "one run".to_string(),
         n => format!("{} runs", grouped(n)),
     };
+    let suspected = cause.and_then(|cause| insights.suspected.get(&cause.behavior.as_ref()?.text));
+    runs.extend(suspected.map(|count| format!(", and suspected in {} more", grouped(*count))));
     let phase = phase_label(failure).map_or(String::new(), |it| format!("; {it}"));
     let (check, verdict) = (&failure.check, &failure.verdict);
     let heading = format!("{check} ({verdict}), in {runs}{phase}; fingerprint {fingerprint}");

@@ -1,7 +1,7 @@
 //! Builds the record of a run from the driver's result.
 
 use super::findings::program_key;
-use super::record::{FailureRecord, RunRecord, SKIPPED, shortened};
+use super::record::{FailureRecord, RunRecord, SKIPPED, SUSPECTED, shortened};
 use super::run_metrics::measure;
 use zabsim_driver::internal::{Failure, Outcome, RunResult};
 use zabsim_reports::internal::failed_check_command;
@@ -10,6 +10,7 @@ use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_simulator::internal::account::{accepted_uses, covered_bugs, property_statuses};
 use zabsim_simulator::internal::has_failed_at_startup;
 use zabsim_types::internal::behavior::Behavior;
+use zabsim_types::internal::insights::PropertyStatus;
 use zabsim_types::internal::run::Verdict;
 
 /// Returns the record of a run, and moves the run's fault coverage into it. `marks` are the names
@@ -37,6 +38,10 @@ pub(super) fn record(
             (record.verdict, record.skip) = (SKIPPED.into(), Some(shortened(&skip.reason)));
             return record;
         }
+        Outcome::Failed(_) if finished.is_suspected() => {
+            (record.verdict, record.suspected) = (SUSPECTED.into(), report.bug().map(String::from));
+            None
+        }
         Outcome::Failed(it) if !report.as_expected() => Some(violation(it, finished)),
         Outcome::Failed(it) => {
             record.verdict = Verdict::Fail.word().into();
@@ -59,10 +64,16 @@ pub(super) fn record(
     let programs = &finished.generated.programs;
     if let Some(inputs) = finished.inputs.as_ref().filter(|_| !programs.is_empty()) {
         record.properties = property_statuses(programs, report, inputs);
+        for status in record.properties.values_mut() {
+            if record.suspected.is_some() && *status == PropertyStatus::Failed {
+                *status =
+                    PropertyStatus::Unchecked("the run was only suspected of a known bug".into());
+            }
+        }
         record.accepted = accepted_uses(report);
         record.covered_bugs = covered_bugs(report);
     }
-    if record.failure.is_none() {
+    if record.has_passed() {
         record.circumstances = finished.circumstances.hashes();
     }
     record.missed = checklist.missed(finished);

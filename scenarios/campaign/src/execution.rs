@@ -75,6 +75,8 @@ impl Campaign {
         // The start time of each run in flight.
         let in_flight = Mutex::new(BTreeMap::new());
         let in_flight = || in_flight.lock().unwrap_or_else(PoisonError::into_inner);
+        let confirmations = Mutex::new(self.totals.confirmations.clone());
+        let confirmations = || confirmations.lock().unwrap_or_else(PoisonError::into_inner);
         let next = || {
             let item = pending.next()?;
             let earlier_seeds = (pending.number - 1) / scenarios;
@@ -87,6 +89,7 @@ impl Campaign {
                 item,
                 recheck: is_rechecked(item, recheck),
                 guidance: None,
+                confirmed_bugs: confirmations().skippable(item.scenario),
             }))
         };
         let mut synced_ms = 0;
@@ -94,6 +97,7 @@ impl Campaign {
             let RunRecord { scenario, seed, .. } = run.record;
             in_flight().remove(&Item { scenario, seed });
             guide().learn(run);
+            confirmations().add(&run.record);
             if options.fail_fast && run.record.failure.is_some() {
                 fail_fast_stop.set();
             }
@@ -165,10 +169,15 @@ impl Campaign {
         (self.totals.unexercised).keep_new(identity, &mut record.new.remarks);
         // Write the scenario first, so that a killed campaign can reproduce each journaled failure.
         let describe = || self.header_index.describe(&record, dir);
+        let is_notable = self.totals.failed.is_notable(&record, describe);
         if let Some(derived) = record.derived
-            && (!record.new.warnings.is_empty() || self.totals.failed.is_notable(&record, describe))
+            && (!record.new.warnings.is_empty() || is_notable)
         {
             derived.write(dir, &run.derived_toml)?;
+        }
+        if is_notable {
+            let name = self.header_index.scenarios[record.scenario].clone();
+            self.bases.insert((name, record.seed), run.basis);
         }
         record.at_ms = self.elapsed_ms();
         self.journal.append(&Entry::Run(record.clone().into()))?;

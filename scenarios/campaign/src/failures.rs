@@ -13,7 +13,7 @@ use std::time::Duration;
 use zabsim_driver::internal::Deadline;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::display_seed;
-use zabsim_runner::internal::shrink::{self, BUDGET, Kept, Request, sizes};
+use zabsim_runner::internal::shrink::{self, BUDGET, Goal, Kept, Request, sizes};
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 use zabsim_types::internal::run::Verdict;
@@ -53,7 +53,9 @@ impl Campaign {
                         corpus: config.corpus.clone().filter(|_| run.derived_file.is_none()),
                         ..config.clone()
                     };
-                    let error = pool::save(config, seed, &path, until)?;
+                    let basis = self.bases.get(&(run.scenario, seed)).cloned();
+                    let error =
+                        pool::save(config, (seed, basis.unwrap_or_default()), &path, until)?;
                     remarks.extend(
                         error.map(|reason| format!("cannot save {}: {reason}", path.display())),
                     );
@@ -199,7 +201,12 @@ fn shrink_into(
     let mut kept = Kept::new(file, request.runner);
     let (mut error, mut reported_at) = (None, clock::now());
     let _ = writeln!(log, "{label}");
-    let shrunk = shrink::shrink(request, &mut |best| {
+    // A run with real processes costs a hundred times as much as one without.
+    let goal = match request.scenario.has_processes() {
+        true => Goal::FewestFaults,
+        false => Goal::Minimal,
+    };
+    let shrunk = shrink::shrink_to(goal, request, &mut |best| {
         if reported_at.elapsed() >= PROGRESS_INTERVAL {
             reported_at = clock::now();
             let _ = writeln!(log, "{label}: run {}: {}", best.runs, sizes(&best.scenario));

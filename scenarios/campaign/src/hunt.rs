@@ -114,6 +114,7 @@ impl Hunt {
                 item,
                 recheck: false,
                 guidance: None,
+                confirmed_bugs: Default::default(),
             })
         };
         let observe = |run: &mut Executed| locked().record_run(self, &run.record);

@@ -31,6 +31,9 @@ impl InsightTotals {
             *runs += 1;
             *failed += u64::from(line.failure.is_some());
         }
+        if let Some(bug) = &line.suspected {
+            *self.partial.suspected.entry(bug.clone()).or_default() += 1;
+        }
         self.add_downtime(&line.downtime);
     }
 

@@ -14,7 +14,7 @@
 pub(super) mod upgrade;
 
 use super::header::{Header, JOURNAL_SCHEMA};
-use super::record::{HUNG, RunRecord, SKIPPED};
+use super::record::{HUNG, RunRecord, SKIPPED, SUSPECTED};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
@@ -31,7 +31,7 @@ use zabsim_types::internal::run::Verdict;
 const LINE_BYTES_MAX: usize = 64 << 20;
 
 /// The valid verdicts of a run line.
-const VERDICTS: [&str; 8] = [
+const VERDICTS: [&str; 9] = [
     Verdict::Pass.word(),
     Verdict::Fail.word(),
     Verdict::Stuck.word(),
@@ -40,6 +40,7 @@ const VERDICTS: [&str; 8] = [
     Verdict::Undecided.word(),
     HUNG,
     SKIPPED,
+    SUSPECTED,
 ];
 
 /// A line of the journal.

@@ -34,6 +34,7 @@
 mod baseline;
 mod bug_tags;
 mod compat;
+mod confirmations;
 mod control_file;
 mod cpu_wait;
 mod evaluation;
@@ -102,12 +103,14 @@ use journal::Journal;
 use results::CampaignEnd;
 use seeds::{Intervals, Items};
 use spec::parse_scenario;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use totals::Totals;
 use worker_process::WorkerConfig;
 use zabsim_format::internal::corpus::{self, Corpus};
 use zabsim_format::internal::format::{Scenario, duration_text};
+use zabsim_simulator::internal::recovery::Basis;
 use zabsim_support::clock;
 use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
 
@@ -182,6 +185,9 @@ struct Campaign {
     started: Instant,
     /// The warnings that this process has found, which it prints at the end.
     warnings: Vec<String>,
+    /// The inferred properties of the failed runs that may be saved, by scenario and seed. Only this
+    /// process's runs have them.
+    bases: BTreeMap<(String, u64), Basis>,
     /// The warning about the runs that the time limit has cut off, if any.
     abandoned: Option<String>,
 }
@@ -270,6 +276,7 @@ impl Campaign {
             resumed_at_ms: 0,
             sites: 0,
             warnings: Vec::new(),
+            bases: BTreeMap::new(),
             abandoned: None,
             started: clock::now(),
         })

@@ -300,6 +300,12 @@ fn canonical_bytes(run: &RunRecord) -> Vec<u8> {
 /// commutative and associative.
 fn worse_result(one: RunRecord, other: RunRecord) -> RunRecord {
     let rechecked = one.rechecked || other.rechecked;
+    // A continuation has its own trace hash, and decides what a suspected run left open.
+    match (&one.suspected, &other.suspected) {
+        (Some(_), None) => return with_findings_of(other, one),
+        (None, Some(_)) => return with_findings_of(one, other),
+        _ => {}
+    }
     let hashes_differ = one.hash != other.hash && !one.hash.is_empty() && !other.hash.is_empty();
     let order = |run: &RunRecord| match hashes_differ {
         true => (0, canonical_bytes(run)),
@@ -338,6 +344,11 @@ fn worse_result(one: RunRecord, other: RunRecord) -> RunRecord {
         );
         kept.set_diverged(message);
     }
+    kept
+}
+
+fn with_findings_of(mut kept: RunRecord, discarded: RunRecord) -> RunRecord {
+    kept.new.merge(discarded.new);
     kept
 }
 

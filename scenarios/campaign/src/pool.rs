@@ -14,6 +14,7 @@ use super::worker_process::{
     Outcome, POLL_INTERVAL, Worker, WorkerConfig, WorkerFailure, timeout_failure,
 };
 use crate::spec::parse_scenario;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -21,6 +22,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 use zabsim_driver::internal::Deadline;
 use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::recovery::Basis;
 use zabsim_support::clock;
 
 /// A run to execute.
@@ -32,6 +34,8 @@ pub(super) struct Job {
     pub(super) recheck: bool,
     /// `None` unless the campaign guides this scenario.
     pub(super) guidance: Option<Guidance>,
+    /// The bugs that the run need not confirm.
+    pub(super) confirmed_bugs: BTreeSet<String>,
 }
 
 /// A message from a supervisor thread to [`Pool::run_all`].
@@ -161,6 +165,7 @@ impl<'a> Pool<'a> {
                 recheck: job.recheck,
                 may_use_checkpoint: config.has_checkpoints,
                 guidance: job.guidance,
+                confirmed_bugs: job.confirmed_bugs,
             };
             let limit = config.watchdog * if is_repeated { 2 } else { 1 };
             let call = |it: &mut Worker| it.call(&request, limit, Some(stop));
@@ -190,7 +195,7 @@ impl<'a> Pool<'a> {
 /// Uses a worker because the run may hang or abort. Returns the reason if the run is not saved.
 pub(super) fn save(
     config: WorkerConfig,
-    seed: u64,
+    (seed, basis): (u64, Basis),
     dir: &Path,
     until: Deadline,
 ) -> Result<Option<String>, String> {
@@ -207,6 +212,7 @@ pub(super) fn save(
     let request = Request::Save {
         scenario: 0,
         seed,
+        basis,
         dir: dir.into(),
     };
     let call = |it: &mut Worker| it.call(&request, limit, None);

@@ -29,6 +29,9 @@ pub(super) const HUNG: &str = "hung";
 /// The verdict of a run in which a host skipped the test.
 pub(super) const SKIPPED: &str = "skipped";
 
+/// Stands for the verdict of a run that has none, because its failure was not confirmed.
+pub(super) const SUSPECTED: &str = "suspected";
+
 /// The maximum length of a message in the journal. Only long lists of paths or servers exceed it.
 const MESSAGE_CHARS_MAX: usize = 2_000;
 
@@ -41,7 +44,7 @@ pub struct RunRecord {
     /// The seed of the run.
     #[serde(with = "hex")]
     pub seed: u64,
-    /// The name of the verdict, `hung` or `skipped`.
+    /// The name of the verdict, `hung`, `skipped` or `suspected`.
     pub verdict: String,
     /// The trace hash. Empty if the run hung or aborted its process.
     pub hash: String,
@@ -62,9 +65,12 @@ pub struct RunRecord {
     /// Throughput and recovery times.
     #[serde(default, skip_serializing_if = "is_default")]
     pub measures: Metrics,
-    /// The failure, or `None` if the run passed or was skipped.
+    /// The failure, or `None` if the run passed, was skipped or is only suspected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<FailureRecord>,
+    /// The behavior of a confirmed bug that the run seems to have too.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) suspected: Option<String>,
     /// The reason why a host skipped the test, if one did.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) skip: Option<String>,
@@ -95,16 +101,16 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// Whether the run neither failed nor was skipped.
+    /// Whether the run has not failed, was not skipped and is not suspected.
     pub(super) fn has_passed(&self) -> bool {
-        self.failure.is_none() && self.skip.is_none()
+        self.failure.is_none() && self.skip.is_none() && self.suspected.is_none()
     }
 
     /// Replaces the result, because another execution of the run had a different trace hash.
     pub(super) fn set_diverged(&mut self, message: String) {
         let cause = Cause::new("trace-hash-differs");
         let fingerprint = Fingerprint::of_cause("determinism", &cause, EnsemblePhase::Unknown);
-        self.verdict = Verdict::Diverged.word().into();
+        (self.verdict, self.suspected) = (Verdict::Diverged.word().into(), None);
         (self.failure, self.skip) = (Some(FailureRecord::new(fingerprint, message)), None);
     }
 }

@@ -5,6 +5,7 @@
 
 use super::files::{COVERAGE, INSIGHTS, JUNIT, SUMMARY, SUMMARY_TEXT, WARNINGS, read_table};
 use super::findings::is_default;
+use super::record::SUSPECTED;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -231,6 +232,9 @@ pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
             *shown.verdicts.entry(failure.verdict.clone()).or_default() += failure.runs;
         }
     }
+    shown
+        .verdicts
+        .insert(SUSPECTED.into(), insights.suspected.values().sum());
     shown.verdicts.retain(|_, runs| *runs > 0);
     if insights.coverage.has_programs() || !insights.properties.is_empty() {
         for (mark, _) in zabsim_simulator::internal::marks() {

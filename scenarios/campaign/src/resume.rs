@@ -101,6 +101,7 @@ impl Campaign {
         let damaged = extent.damaged.clone();
         let resumed = Campaign {
             warnings: Vec::new(),
+            bases: Default::default(),
             abandoned: None,
             sites: 0,
             corpus,

@@ -6,7 +6,7 @@ use super::pool::Pool;
 use super::stop::Stop;
 use super::worker::{Request, Response};
 use super::worker_process::{Outcome, Worker, WorkerConfig, WorkerFailure, timeout_failure};
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use zabsim_driver::internal::Deadline;
 use zabsim_format::internal::format::Scenario;
@@ -32,6 +32,8 @@ pub struct ShrinkRuns<'a> {
     deadline: Deadline,
     /// The reason why no worker could execute a run, if there is one.
     worker_error: OnceLock<String>,
+    /// The bug that a candidate need not confirm, if any.
+    presumed_bug: Mutex<Option<String>>,
 }
 
 impl<'a> ShrinkRuns<'a> {
@@ -46,6 +48,7 @@ impl<'a> ShrinkRuns<'a> {
             pool: Pool::new(config, stop),
             deadline,
             worker_error: OnceLock::new(),
+            presumed_bug: Mutex::default(),
         }
     }
 
@@ -83,6 +86,12 @@ impl<'a> ShrinkRuns<'a> {
         self.worker_error.get().map(String::as_str)
     }
 
+    fn presumed_bug(&self) -> MutexGuard<'_, Option<String>> {
+        self.presumed_bug
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Runs `candidate` with `seed` in the slot with the index `worker`. `target` is the
     /// fingerprint to look for, and `None` accepts any failure.
     fn execute(
@@ -99,6 +108,7 @@ impl<'a> ShrinkRuns<'a> {
             seed,
             wanted: target.cloned(),
             may_use_checkpoint,
+            presumed_bug: self.presumed_bug().clone(),
         };
         let allowed = limit.min(self.deadline.left().unwrap_or(limit));
         let call = |worker: &mut Worker| {
@@ -155,6 +165,10 @@ impl Runner for ShrinkRuns<'_> {
         self.execute(0, candidate, seed, Some(target), false)
     }
 
+    fn presume(&self, bug: Option<&str>) {
+        *self.presumed_bug() = bug.map(String::from);
+    }
+
     fn has_checkpoints(&self) -> bool {
         self.pool.config.has_checkpoints
     }
@@ -194,6 +208,7 @@ fn to_attempt(
         return Attempt::Otherwise(None);
     }
     Attempt::Shows(Box::new(FailingRun {
+        is_suspected: false,
         preemptions: Vec::new(),
         aims: Vec::new(),
         situation: Default::default(),

@@ -3,6 +3,7 @@
 //! The totals depend only on the set of runs, not on their order or sharding. The totals do not
 //! grow with the number of runs: they keep seed ranges, counts, and a few runs of each failure.
 
+use super::confirmations::Confirmations;
 use super::failed_runs::{FailedRuns, ToSave};
 use super::findings::FindingTotals;
 use super::header::Header;
@@ -41,6 +42,7 @@ pub struct Totals {
     /// Keyed by the scenario's name and its injected bugs.
     scenarios: BTreeMap<(String, Vec<String>), ScenarioTotals>,
     pub(super) failed: FailedRuns,
+    pub(super) confirmations: Confirmations,
     pub(super) findings: FindingTotals,
     /// The parts of each scenario that no run has exercised.
     pub(super) unexercised: Unexercised,
@@ -147,7 +149,10 @@ impl Totals {
         self.add_marks(header_index, line, is_plain)?;
         self.insights.add(line);
         self.runs += 1;
-        *self.verdicts.entry(line.verdict.clone()).or_default() += 1;
+        self.confirmations.add(line);
+        if line.suspected.is_none() {
+            *self.verdicts.entry(line.verdict.clone()).or_default() += 1;
+        }
         self.rechecked += u64::from(line.rechecked);
         self.events += line.events;
         self.virtual_ms += line.virtual_ms;
@@ -175,7 +180,7 @@ impl Totals {
         let is_slower = |last: &Reverse<SlowRun>| line.wall_ms >= last.0.wall_ms;
         let is_slow =
             self.slowest.len() < SLOWEST_KEPT || self.slowest.last().is_some_and(is_slower);
-        if !(is_slow && is_plain) {
+        if !(is_slow && is_plain && line.suspected.is_none()) {
             return Ok(());
         }
         let seed = seed_text(line.seed);

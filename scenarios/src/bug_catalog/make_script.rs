@@ -276,6 +276,7 @@ impl Runner for RobustRunner<'_> {
             .cloned()
             .unwrap_or_else(|| failure.fingerprint.clone());
         Attempt::Shows(Box::new(FailingRun {
+            is_suspected: false,
             preemptions: Vec::new(),
             aims: Vec::new(),
             fingerprint,

@@ -89,6 +89,12 @@ impl Finished {
         }
     }
 
+    /// Whether the run seems to have one of the context's confirmed bugs. It may still recover.
+    pub fn is_suspected(&self) -> bool {
+        let found = self.inputs.as_ref().and_then(RecordedInputs::inference);
+        found.is_some_and(|found| found.is_suspected)
+    }
+
     /// Saves the run to `dir`, including its trace if one was kept.
     pub fn save(&self, dir: &Path) -> Result<(), SaveError> {
         let trace = self.trace.as_ref().map(|trace| trace.to_string());
@@ -234,6 +240,10 @@ pub fn run_as(
     let (resolved, secrets) = resolved.and_then(Result::ok).unzip();
     context.secrets = secrets.filter(|_| !is_unmasked);
     context.accepted.clone_from(&scenario.accepted);
+    // A run that expects a failure passes only with a confirmed one.
+    context
+        .confirmed_bugs
+        .retain(|_| scenario.expect.verdict == Verdict::Pass);
     context.claims = generated
         .programs
         .iter()

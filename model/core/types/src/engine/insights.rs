@@ -43,6 +43,10 @@ pub struct Insights {
     /// The number of runs that used each `[[accept]]` entry, by its label.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub accepted: BTreeMap<String, u64>,
+    /// The number of runs that were only suspected of a confirmed bug, by its behavior. They have no
+    /// verdict.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub suspected: BTreeMap<String, u64>,
     /// The faults that were aimed at programs. They have their own file.
     #[serde(skip)]
     pub coverage: FaultCoverage,

@@ -42,6 +42,7 @@ impl Released for Attempt {
     fn to_engine(&self) -> engine::Attempt {
         match self.clone() {
             Attempt::Shows(run) => engine::Attempt::Shows(Box::new(engine::FailingRun {
+                is_suspected: false,
                 fingerprint: run.fingerprint,
                 violation: run.violation.into(),
                 history: run.history,

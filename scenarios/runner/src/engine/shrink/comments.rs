@@ -70,7 +70,7 @@ pub fn text(shrunk: &Shrunk) -> String {
                 (false, _) => "; neither does replacing the workload with explicit operations",
             }
         ),
-        State::Spent => "May not be minimal: the budget of runs was exhausted.".into(),
+        State::Spent => "May not be minimal: `zabsim shrink` continues the search.".into(),
         State::UnderWay => format!("{UNFINISHED}the search is in progress or was interrupted."),
     });
     out += &situation_comment(&shrunk.situation);

@@ -50,7 +50,7 @@ pub use comments::{header_fingerprint, name, sizes, text};
 pub use output_file::Kept;
 pub use output_file::{is_final, is_minimal, is_partly_shrunk};
 pub use runner::{Attempt, Runner, Threads, attempt};
-pub use zabsim_driver::internal::shrink::FailingRun;
+pub use zabsim_driver::internal::shrink::{FailingRun, Goal};
 
 use crate::engine::run::fingerprint::Fingerprint;
 use crate::engine::verify::Situation;
@@ -141,7 +141,7 @@ impl Shrunk {
 pub enum State {
     /// The search is in progress or was interrupted.
     UnderWay,
-    /// The budget of runs is exhausted.
+    /// The search has ended before the scenario was 1-minimal, for example at its budget of runs.
     Spent,
     /// The scenario is 1-minimal.
     Minimal,
@@ -192,6 +192,15 @@ pub fn shrink(
     request: &Request<'_>,
     on_improved: &mut dyn FnMut(&Shrunk) -> bool,
 ) -> Result<Shrunk, NotShrunk> {
+    shrink_to(Goal::Minimal, request, on_improved)
+}
+
+/// Like [`shrink`], but ends at `goal`.
+pub fn shrink_to(
+    goal: Goal,
+    request: &Request<'_>,
+    on_improved: &mut dyn FnMut(&Shrunk) -> bool,
+) -> Result<Shrunk, NotShrunk> {
     let (runner, seed) = (request.runner, request.seed);
     let original = match runner.attempt(0, request.scenario, seed, None) {
         Attempt::Shows(failure) => failure,
@@ -235,11 +244,11 @@ pub fn shrink(
         best,
         on_improved,
     };
-    work.shrink(&original);
+    work.shrink(&original, goal);
     let state = match (work.search.is_stopped, work.search.is_budget_exhausted()) {
         (true, _) => State::UnderWay,
-        (false, true) => State::Spent,
-        (false, false) => State::Minimal,
+        (false, false) if goal == Goal::Minimal => State::Minimal,
+        (false, _) => State::Spent,
     };
     Ok(Shrunk {
         state,

@@ -35,6 +35,10 @@ impl Trials<Scenario> for Scenarios<'_> {
         })
     }
 
+    fn presume(&self, bug: Option<&str>) {
+        self.0.presume(bug);
+    }
+
     fn is_over(&self) -> bool {
         self.0.is_over()
     }

@@ -25,6 +25,9 @@ pub trait Runner: Sync {
         target: Option<&Fingerprint>,
     ) -> Attempt;
 
+    /// Lets later runs skip the continuation that would confirm `bug`. `None` ends that.
+    fn presume(&self, _bug: Option<&str>) {}
+
     /// Whether runs continue from checkpoints. The shrinker then makes them share their beginning.
     fn has_checkpoints(&self) -> bool {
         false

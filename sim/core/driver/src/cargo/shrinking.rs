@@ -3,7 +3,7 @@
 use super::case::{Case, Code};
 use crate::deadline::Deadline;
 use crate::pool::Job;
-use crate::shrink::{FailingRun, Found, Passes, Search, Shrinker, Trials};
+use crate::shrink::{FailingRun, Found, Goal, Passes, Search, Shrinker, Trials};
 use crate::subject::Subject;
 use std::cell::Cell;
 use zabsim_engine::internal::spec::Fault;
@@ -104,7 +104,7 @@ pub fn shrink(
             on_improved(&describe(best))
         },
     };
-    shrinker.shrink(failure);
+    shrinker.shrink(failure, Goal::Minimal);
     Shrunk {
         runs: shrinker.search.runs,
         is_minimal: !shrinker.search.is_budget_exhausted(),

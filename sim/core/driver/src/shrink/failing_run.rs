@@ -29,6 +29,8 @@ pub struct FailingRun {
     pub situation: Situation,
     /// The text of the behavior that led to the violation, if it identifies the bug.
     pub bug: Option<String>,
+    /// Whether the run was not continued, so that it may still recover.
+    pub is_suspected: bool,
 }
 
 impl FailingRun {
@@ -52,6 +54,8 @@ impl FailingRun {
             history: Vec::new(),
             situation: situation_of_failure(run),
             bug: report.bug().map(String::from),
+            is_suspected: (inputs.and_then(RecordedInputs::inference))
+                .is_some_and(|found| found.is_suspected),
         })
     }
 

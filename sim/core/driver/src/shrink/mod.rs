@@ -15,6 +15,10 @@
 //! The search has two kinds of rounds. It starts with *coarse* rounds, which divide a fixed number
 //! of runs among the candidates. It continues with *fine* rounds, which try all 16 seeds. It ends
 //! when a fine round changes nothing.
+//!
+//! A failure to recover needs a long continuation, so a candidate that is *suspected* of the same
+//! bug is accepted without one. Every few improvements and the result are confirmed. If one of those
+//! recovers, the search returns to the last confirmed candidate, and confirms all later ones.
 
 mod aims;
 mod failing_run;
@@ -41,9 +45,21 @@ const SEEDS_FOR_SIMPLER: u64 = 4;
 /// The number of seeds to try for a candidate that only rounds a time, which is cosmetic.
 const SEEDS_FOR_ROUNDER: u64 = 1;
 
+/// The number of suspected improvements after which the best scenario is confirmed and reported.
+const UNCONFIRMED_MAX: u32 = 6;
+
 /// The number of candidates built at a time. Smaller batches leave threads idle more often, and
 /// larger ones use more memory.
 const BATCH: usize = 8;
+
+/// The point at which shrinking ends.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Goal {
+    /// No part can be removed, shortened or simplified.
+    Minimal,
+    /// No fault can be removed. That takes a small share of the runs.
+    FewestFaults,
+}
 
 /// The steps that depend on the kind of scenario. The provided methods change only faults.
 pub trait Passes<S: Subject> {
@@ -86,16 +102,31 @@ pub struct Shrinker<'a, S> {
 
 impl<S: Subject> Shrinker<'_, S> {
     /// Shrinks the failure of the `original` run, and leaves the result in `self.best`.
-    pub fn shrink(&mut self, original: &FailingRun) {
+    pub fn shrink(&mut self, original: &FailingRun, goal: Goal) {
         self.report();
+        self.search.accept_suspects(true);
         self.remove_aims(original);
         self.list_preemptions();
         self.passes.begin(self);
-        // Runs are expensive while the scenario is large, so the coarse rounds use few seeds. The
-        // fine rounds retry the parts that remain.
-        while self.run_round(Shrinker::coarse_round) {}
-        // A round that changes nothing has tried every candidate.
-        while self.run_round(Shrinker::fine_round) {}
+        self.run_rounds(goal);
+        if !self.confirm() {
+            self.run_rounds(goal);
+        }
+        self.search.accept_suspects(false);
+    }
+
+    fn run_rounds(&mut self, goal: Goal) {
+        if goal == Goal::FewestFaults {
+            self.cut_fault_period(1);
+            self.remove_parts(|_| 1);
+            while self.run_round(|shrinker| shrinker.remove_faults(|_| SEEDS_FOR_SIMPLER)) {}
+        } else {
+            // Runs are expensive while the scenario is large, so the coarse rounds use few seeds. The
+            // fine rounds retry the parts that remain.
+            while self.run_round(Shrinker::coarse_round) {}
+            // A round that changes nothing has tried every candidate.
+            while self.run_round(Shrinker::fine_round) {}
+        }
         self.remove_branching();
     }
 
@@ -309,8 +340,31 @@ impl<S: Subject> Shrinker<'_, S> {
     }
 
     fn accept(&mut self, found: Found<S>) {
-        self.best = found;
-        self.report();
+        let earlier = std::mem::replace(&mut self.best, found);
+        if !self.best.failure.is_suspected {
+            self.search.fallback = None;
+            return self.report();
+        }
+        let (_, improvements) = self.search.fallback.get_or_insert((earlier, 0));
+        *improvements += 1;
+        if *improvements == UNCONFIRMED_MAX && self.confirm() {
+            self.search.accept_suspects(true);
+        }
+    }
+
+    /// Confirms the best scenario if it is only suspected. Returns `false` if it had to be replaced by
+    /// the last confirmed one.
+    fn confirm(&mut self) -> bool {
+        let Some((fallback, _)) = self.search.fallback.take() else {
+            return true;
+        };
+        let confirmed = self.search.confirm(&self.best);
+        let is_confirmed = confirmed.is_some();
+        self.best = confirmed.unwrap_or(fallback);
+        if is_confirmed {
+            self.report();
+        }
+        is_confirmed
     }
 
     fn report(&mut self) {

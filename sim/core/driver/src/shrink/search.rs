@@ -26,6 +26,9 @@ pub trait Trials<S> {
         wanted: &'a Fingerprint,
     ) -> Job<'a, Option<FailingRun>>;
 
+    /// Lets later runs skip the continuation that would confirm `bug`. `None` ends that.
+    fn presume(&self, _bug: Option<&str>) {}
+
     /// Whether the search must stop, for example after a signal or a deadline.
     fn is_over(&self) -> bool;
 }
@@ -36,6 +39,8 @@ pub struct Search<'a, S> {
     wanted: Fingerprint,
     /// The [bug](FailingRun::bug) that a candidate must have, or `None` if the fingerprint suffices.
     bug: Option<Option<String>>,
+    /// The last confirmed candidate and the number of improvements since, if the best is only suspected.
+    pub(super) fallback: Option<(Found<S>, u32)>,
     /// The first of the [`SEEDS`] consecutive seeds that candidates are tried with.
     first_seed: u64,
     runs_left: u64,
@@ -66,6 +71,7 @@ impl<'a, S: Clone> Search<'a, S> {
             trials,
             wanted,
             bug: None,
+            fallback: None,
             first_seed,
             runs_left: runs,
             runs: 0,
@@ -76,6 +82,21 @@ impl<'a, S: Clone> Search<'a, S> {
     /// Makes the search keep the bug of `original`, and not only its fingerprint.
     pub fn keep_bug(&mut self, original: &FailingRun) {
         self.bug = Some(original.bug.clone());
+    }
+
+    /// Decides whether a candidate that is only suspected of the kept bug counts as failing.
+    pub(super) fn accept_suspects(&self, is_enabled: bool) {
+        let bug = self.bug.as_ref().and_then(Option::as_deref);
+        self.trials.presume(bug.filter(|_| is_enabled));
+    }
+
+    /// Executes a suspected candidate in full, even if the budget is exhausted.
+    pub(super) fn confirm(&mut self, suspect: &Found<S>) -> Option<Found<S>> {
+        self.accept_suspects(false);
+        self.runs_left += 1;
+        let found = self.first_failing(std::slice::from_ref(&suspect.scenario), suspect.seed, 1);
+        self.runs_left *= u64::from(!self.is_stopped);
+        found
     }
 
     /// Whether no run is left.

@@ -211,6 +211,17 @@ pub struct Inference {
     /// The final states that no fault-free run has. `None` unless some work has stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub departures: Option<Vec<Departure>>,
+    /// Whether no full continuation has confirmed the losses, because they show a confirmed bug. Such a
+    /// run is never saved.
+    #[serde(skip)]
+    pub is_suspected: bool,
+}
+
+impl Inference {
+    /// Whether the losses fail the run.
+    pub fn has_failed(&self) -> bool {
+        self.continuation.is_some() || self.is_suspected
+    }
 }
 
 /// Something that a host does at the end of a run, and never without faults.

@@ -24,6 +24,7 @@ pub fn context() -> RunContext {
     let options = options();
     RunContext {
         start_images: None,
+        confirmed_bugs: Default::default(),
         claims: Vec::new(),
         accepted: Vec::new(),
         secrets: None,

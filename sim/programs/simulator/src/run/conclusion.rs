@@ -39,13 +39,14 @@ pub fn conclude(
         add_application_downtime(required, outcome);
         check_expectations(outcome, examiner);
         examiner.examine(outcome, &outcome.report.failures());
+        let dumps = (comparison.as_ref()).and_then(|pending| pending.dump_if_suspect(outcome));
         Evaluation::of(outcome).processes.release();
         // A test that expects a failure may get it from the comparison.
         let report = &outcome.report;
         let may_recover = report.verdict() == Verdict::Pass
             || required.verdict != Verdict::Pass && report.class() == Some(Class::Expectation);
         if let Some(comparison) = comparison.as_ref().filter(|_| may_recover) {
-            comparison.compare(outcome);
+            comparison.compare(outcome, dumps.as_ref());
         }
     }
     losses::count(outcome);

@@ -6,6 +6,7 @@ use crate::debugger::Debugger;
 use crate::hosts::StartImages;
 use crate::spec::programs::ClaimSpec;
 use crate::spec::secrets::Mask;
+use std::collections::BTreeSet;
 use zabsim_engine::internal::environment::starting_tree::StartingTree;
 use zabsim_engine::internal::spec::limits::Capture;
 use zabsim_types::internal::circumstances::Acceptance;
@@ -29,6 +30,9 @@ pub struct RunContext {
     pub claims: Vec<ClaimSpec>,
     /// The cache of the set to which the run belongs. With a new one, the run repeats its controls.
     pub extra_runs: ExtraRuns,
+    /// The behaviors whose failures to recover need no continuation. A run with one of them is only
+    /// suspected to fail.
+    pub confirmed_bugs: BTreeSet<String>,
     /// Not public, because an execution with checkpoints may have to be repeated.
     pub(crate) checkpoints: Option<Checkpoints>,
     /// The start images of an execution that supports another one, and may have no checkpoints.

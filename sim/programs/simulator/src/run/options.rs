@@ -28,6 +28,7 @@ impl RunOptions {
             accepted: self.context.accepted.clone(),
             claims: self.context.claims.clone(),
             extra_runs: self.context.extra_runs.clone(),
+            confirmed_bugs: self.context.confirmed_bugs.clone(),
             checkpoints: None,
             start_images: self.context.start_images(),
         };

@@ -97,7 +97,7 @@ pub(crate) fn reason(omission: Omission) -> &'static str {
 
 /// Returns the loss that fails the run, if any does. A client that never reconnects also loses its
 /// claims and nodes, depending on what it and the other copies held. That is still one problem.
-fn root_failure(losses: &[Loss]) -> Option<&Loss> {
+pub(crate) fn root_failure(losses: &[Loss]) -> Option<&Loss> {
     let mut failures = (losses.iter()).filter(|it| it.property.level == HintLevel::Error);
     let first = failures.next()?;
     let is_root = |it: &&Loss| {

@@ -7,7 +7,7 @@ use super::requirements;
 use super::suspicion::{Suspicion, patience_us};
 use crate::evaluation::Evaluation;
 use crate::evaluation::accept::losses;
-use crate::evaluation::behavior::departures::Habits;
+use crate::evaluation::behavior::departures::{Dumps, Habits};
 use crate::evaluation::final_state::Examiner;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::{
@@ -31,13 +31,13 @@ pub struct Comparison<'a> {
 
 impl Comparison<'_> {
     /// Records the inferred properties of a run that has passed its other checks, and their losses.
-    /// Replaces `outcome` if a continuation fails.
-    pub(in crate::run) fn compare(&self, outcome: &mut RunOutcome) {
+    /// Replaces `outcome` if a continuation fails. `dumps` comes from [`Self::dump_if_suspect`].
+    pub(in crate::run) fn compare(&self, outcome: &mut RunOutcome, dumps: Option<&Dumps>) {
         if requirements::requires_recovery(&self.executor, outcome)
             && self.seen.lifetime_us() >= LIFETIME_US_MIN
         {
             let mut found = Inference::default();
-            found.obstacle = self.try_to_compare(&mut found, outcome).err();
+            found.obstacle = self.try_to_compare(&mut found, outcome, dumps).err();
             let lost = found.losses.iter().map(|loss| loss.property.name());
             for name in lost.chain(found.accepted.iter().map(|loss| loss.property.clone())) {
                 found.unchecked.remove(&name);
@@ -45,9 +45,7 @@ impl Comparison<'_> {
             let earlier = outcome
                 .inference()
                 .and_then(|earlier| earlier.departures.clone());
-            found.departures = earlier
-                .filter(|_| found.continuation.is_none())
-                .or(found.departures);
+            found.departures = earlier.filter(|_| !found.has_failed()).or(found.departures);
             outcome.set_inference(found);
         }
     }
@@ -57,7 +55,7 @@ impl Comparison<'_> {
         self.habits_in(1)
     }
 
-    fn habits_in(&self, extension_us: u64) -> Option<Habits> {
+    pub(super) fn habits_in(&self, extension_us: u64) -> Option<Habits> {
         let control = Control::new(&self.executor, extension_us);
         Some(control.steady_state().ok()?.habits)
     }
@@ -73,6 +71,7 @@ impl Comparison<'_> {
         &self,
         found: &mut Inference,
         outcome: &mut RunOutcome,
+        dumps: Option<&Dumps>,
     ) -> Result<(), String> {
         if let Some(name) = requirements::lost_program(&self.executor, outcome) {
             return Err(format!(
@@ -90,8 +89,11 @@ impl Comparison<'_> {
         (found.unchecked).extend(suspects.map(|suspect| (suspect.name(), Omission::NotContinued)));
         let hidden = self.seen.hidden_suspicion(&found.properties);
         for suspicion in at_the_end.into_iter().chain(hidden) {
-            self.pursue(suspicion, found, outcome)?;
-            if found.continuation.is_some() {
+            match self.recognize(suspicion.clone(), found, outcome, dumps) {
+                Some(suspected) => *found = suspected,
+                None => self.pursue(suspicion, found, outcome)?,
+            }
+            if found.has_failed() {
                 return Ok(());
             }
         }
@@ -100,7 +102,7 @@ impl Comparison<'_> {
             if let Some(suspicion) = suspect(self, &control, &known)? {
                 self.pursue(suspicion, found, outcome)?;
             }
-            if found.continuation.is_some() {
+            if found.has_failed() {
                 break;
             }
         }
@@ -118,10 +120,7 @@ impl Comparison<'_> {
         let Some((continued, seen)) = self.confirm(&mut suspicion, found)? else {
             return Ok(());
         };
-        // The skipped faults may include the one that undoes an upgrade.
-        if !requirements::requires_recovery(&self.executor, &continued)
-            || requirements::lost_program(&self.executor, &continued).is_some()
-        {
+        if !self.must_recover(&continued) {
             return Ok(());
         }
         let mut losses = seen.losses(&suspicion);
@@ -135,11 +134,6 @@ impl Comparison<'_> {
                     .any(|name| programs.contains(name))
             });
         }
-        let has_error = |losses: &[Loss]| {
-            losses
-                .iter()
-                .any(|loss| loss.property.level == HintLevel::Error)
-        };
         let examiner = Examiner {
             habits: Some(&|| self.habits_in(patience_us(HintLevel::Error))),
         };
@@ -174,6 +168,13 @@ impl Comparison<'_> {
         Ok(())
     }
 
+    /// Whether a continuation must recover. Its skipped faults may include the one that undoes an
+    /// upgrade.
+    pub(super) fn must_recover(&self, continued: &RunOutcome) -> bool {
+        requirements::requires_recovery(&self.executor, continued)
+            && requirements::lost_program(&self.executor, continued).is_none()
+    }
+
     /// Keeps the suspects that the long control run confirms, and returns the full continuation.
     /// Returns `None` if no suspect remains before that.
     fn confirm(
@@ -184,10 +185,7 @@ impl Comparison<'_> {
         let control = Control::new(&self.executor, suspicion.patience_us());
         // If the control run is known, the probe is needed only if that changes the suspects. The
         // report would otherwise depend on the runs that came before.
-        let known = control.has_passed().then(|| control.steady_state());
-        let known = known
-            .transpose()?
-            .map(|state| self.required(state.properties));
+        let known = (control.known_state()).map(|state| self.required(state.properties));
         let is_settled = |lasting: &Vec<InferredProperty>| {
             let mut restricted = suspicion.clone();
             restricted.restrict_to(lasting, Vec::new());
@@ -201,18 +199,29 @@ impl Comparison<'_> {
                 return Ok(None);
             }
         }
-        let mut limit_us = suspicion.patience_us();
-        self.restrict(suspicion, &control, found)?;
-        // The long run can raise a level, for example because it sees a rare notification recur.
-        if suspicion.patience_us() > limit_us {
-            limit_us = suspicion.patience_us();
-            self.restrict(suspicion, &Control::new(&self.executor, limit_us), found)?;
-        }
+        let limit_us = self.settle(suspicion, found)?;
         if suspicion.properties.is_empty() {
             return Ok(None);
         }
         self.execute_continuation(suspicion, limit_us, found)
             .map(Some)
+    }
+
+    /// Keeps the suspects that a long control run shows too. Returns how long that run has continued,
+    /// in microseconds.
+    pub(super) fn settle(
+        &self,
+        suspicion: &mut Suspicion,
+        found: &mut Inference,
+    ) -> Result<u64, String> {
+        let mut limit_us = suspicion.patience_us();
+        self.restrict(suspicion, &Control::new(&self.executor, limit_us), found)?;
+        // The long run can raise a level, for example because it sees a rare notification recur.
+        if suspicion.patience_us() > limit_us {
+            limit_us = suspicion.patience_us();
+            self.restrict(suspicion, &Control::new(&self.executor, limit_us), found)?;
+        }
+        Ok(limit_us)
     }
 
     /// Keeps the suspects that the long run `control` shows too.
@@ -244,7 +253,7 @@ impl Comparison<'_> {
     }
 
     /// Continues the run, and records which suspects were observed to hold again.
-    fn execute_continuation(
+    pub(super) fn execute_continuation(
         &self,
         suspicion: &Suspicion,
         limit_us: u64,
@@ -279,6 +288,13 @@ impl Comparison<'_> {
         }
         Ok((outcome, seen))
     }
+}
+
+/// Whether one of `losses` fails the run.
+pub(super) fn has_error(losses: &[Loss]) -> bool {
+    losses
+        .iter()
+        .any(|loss| loss.property.level == HintLevel::Error)
 }
 
 /// Whether two properties require the same, apart from their timing.

@@ -77,10 +77,15 @@ impl<'a> Control<'a> {
         &self.executor.options.context.extra_runs
     }
 
-    /// Whether the run has been executed, and has passed.
-    pub(super) fn has_passed(&self) -> bool {
-        let has_passed = |known: &mut Option<ControlResult>| matches!(known, Some(Ok(_)));
-        self.cache().with_result(self.key, has_passed)
+    /// Returns the result if this process or another has executed the run, and it has passed.
+    pub(super) fn known_state(&self) -> Option<SteadyState> {
+        let recall = |slot: &mut Option<ControlResult>| {
+            if slot.is_none() {
+                *slot = SharedControls::lock(self.cache())?.find(self.key);
+            }
+            slot.clone()?.ok()
+        };
+        self.cache().with_result(self.key, recall)
     }
 
     /// Executes the run, unless that has happened before.

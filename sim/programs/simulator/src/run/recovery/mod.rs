@@ -10,6 +10,8 @@
 //! 4. If that takes more than a minute, a long control run must confirm them, because finite work
 //!    may finish. A longer continuation then decides.
 //!
+//! A campaign omits the last two steps for a bug that it has already confirmed (`recognition.rs`).
+//!
 //! A run that passes, or fails another check, is therefore the same as without this module. A run
 //! that does not recover is replaced by its continuation. The result is recorded as the last input.
 
@@ -21,6 +23,7 @@ mod extraction;
 mod final_threads;
 mod observation;
 mod rare_work;
+mod recognition;
 mod requirements;
 mod series;
 mod shared_controls;
@@ -40,6 +43,7 @@ use crate::run::preloading;
 use crate::run::programs::{ProgramRun, run_with_programs};
 use control::Control;
 use execution::{Executor, Schedule};
+use serde::{Deserialize, Serialize};
 use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::run::RunOutcome;
@@ -47,7 +51,7 @@ use zabsim_engine::internal::spec::{Inference, Plan};
 use zabsim_types::internal::run::Verdict;
 
 /// Where a run gets its inferred properties.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub enum Basis {
     /// From control runs.
     #[default]

@@ -1,0 +1,108 @@
+"""A campaign confirms a failure to recover once, and counts its repetitions as suspected.
+
+Each execution of the program appends to a file outside its host, so the tests count executions
+instead of measuring time.
+"""
+
+import json
+import re
+
+import pytest
+from images import fault
+from looping_app import EXPIRE_ALL, app
+
+COUNTS = "open({file!r}, 'a').write('.')\n"
+# After an expiry, the worker does `on_error`, and the main thread keeps the session alive.
+WORKER = """
+import os, threading
+def work():
+    zk = Session(server)
+    while True:
+        try:
+            zk.call(SET, '/', 0, -1)
+        except (OSError, EOFError):
+            {on_error}
+            zk = Session(server)
+        time.sleep(1)
+threading.Thread(target=work).start()
+run(lambda *_: None)
+"""
+
+
+def write(project, on_error, faults=(EXPIRE_ALL,), prefix="", **keys):
+    source = COUNTS.format(file=str(project.directory / "starts")) + prefix
+    source += WORKER.format(on_error=on_error)
+    project.scenario(app(source, copies=1), servers=1, fault=list(faults), **keys)
+
+
+def campaign(project, *options, code=1, seeds="1..10", out="out"):
+    """Return the output of a campaign, its verdicts, its suspected runs and its executions."""
+    starts = project.write("starts", "")
+    command = ["campaign", "app.toml", f"--seeds={seeds}", "--jobs=1", f"--out={out}", *options]
+    output = project.zabsim(*command, code=code)
+    summary, insights = (
+        json.loads((project.directory / out / f"{name}.json").read_text())
+        for name in ["summary", "insights"]
+    )
+    suspected = sum(insights.get("suspected", {}).values())
+    return output, summary["verdicts"], suspected, len(starts.read_text())
+
+
+def test_a_passing_campaign_executes_each_seed_and_one_control_run(project):
+    write(project, "pass")
+    assert campaign(project, code=0)[1:] == ({"pass": 10}, 0, 11)
+
+
+def test_only_a_thinning_sample_of_a_bug_is_confirmed(project):
+    write(project, "return")
+    output, verdicts, suspected, executions = campaign(project, "--no-shrink")
+    assert (verdicts, suspected) == ({"fail": 2}, 8)
+    assert "in 2 runs, and suspected in 8 more" in output
+    # The seeds, two control runs, a probe, two continuations, and the saved run.
+    assert executions == 16
+    assert set(re.findall(r"--seed (\d+)", output)) == {"1", "8"}
+    assert "lost its thread" in project.zabsim("run", "app.toml", "--seed=2", code=1)
+
+
+def test_suspected_runs_change_no_exit_code(project):
+    write(project, "return")
+    campaign(project, "--no-shrink", seeds="1..3")
+    known = ["--after=out", "--allow-known"]
+    assert campaign(project, "--no-shrink", *known, code=0, seeds="4..6", out="next")[2] == 2
+    project.zabsim("campaign", "--resume", "--out=next", "--no-shrink", *known)
+    assert "suspected in 4 more" in project.zabsim("merge", "out", "next", "--out=all", code=1)
+    project.zabsim("merge", "out", "next", "--out=known", *known)
+    # Only the third campaign confirms seed 2.
+    campaign(project, "--no-shrink", seeds="2..2", out="third")
+    output = project.zabsim("merge", "out", "third", "--out=both", *known)
+    assert "in 2 runs, and suspected in 1 more" in output
+
+
+def test_a_confirmed_bug_hides_no_other(project):
+    write(project, "if os.urandom(1)[0] % 2: return\n            else: {}['key']")
+    output, *_ = campaign(project, "--no-shrink")
+    assert "lost its thread" in output and "KeyError" in output
+
+
+def test_an_accepted_bug_is_never_suspected(project):
+    accept = {"property": "stalled-requests", "behavior": "app lost its thread `work`"}
+    write(project, "return", accept=[accept | {"reason": "known"}])
+    assert campaign(project, code=0, seeds="1..3")[1:3] == ({"pass": 3}, 0)
+
+
+@pytest.mark.parametrize(("needs_pause", "faults"), [(False, 1), (True, 2)])
+def test_shrinking_returns_to_a_confirmed_candidate(project, needs_pause, faults):
+    # A new thread replaces the worker long after the run's end, unless a pause has delayed it.
+    on_error = f"{needs_pause} and time.time() - started < 6.5 and signal.alarm(120); return"
+    prefix = """
+import signal
+started = time.time()
+signal.signal(signal.SIGALRM, lambda *_: threading.Thread(target=work).start())
+"""
+    pause = fault({"pause": "app"}, at=4, lasts=3)
+    others = [fault({"pause": "app"}, at=at, lasts=1) for at in (8, 9)]
+    write(project, on_error, faults=[*others, pause, EXPIRE_ALL], prefix=prefix)
+    campaign(project, seeds="1..1")
+    [minimal] = project.directory.glob("out/failures/*/minimal.toml")
+    assert minimal.read_text().count("[[fault]]") == faults
+    assert "lost its thread" in project.zabsim("run", minimal, code=1)
