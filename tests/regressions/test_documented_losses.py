@@ -82,7 +82,7 @@ def deploy(directory, system, **services):
 
 
 def crash(host, unsynced, at, lasts=1):
-    return fault({"crash": host, "unsynced": unsynced}, at=at, lasts=lasts)
+    return fault({"crash": host, "unsynced": unsynced}, lasts=lasts) | {"at": f"{at * 1000:.0f}ms"}
 
 
 def run(directory, system, *faults, duration=45):
@@ -119,7 +119,7 @@ def test_only_a_loss_within_all_bounds_passes(deployment, bound):
     # PostgreSQL documents its loss for any crash, and the others only for a power loss.
     harmless = crash("store", "kept", within)
     if system == "patroni":
-        harmless = fault({"restart": "store"}, at=within)
+        harmless = fault({"restart": "store"}) | {"at": "500ms"}
     faults, text = {
         "none": ([crash("store", "lost", within)], "documented loss"),
         "window": ([crash("store", "lost", beyond)], "old when store lost power, but"),
@@ -130,13 +130,19 @@ def test_only_a_loss_within_all_bounds_passes(deployment, bound):
 
 
 @pytest.mark.parametrize(
-    ("host", "text"), [("store", "documented loss"), ("replica", "no accepted cause followed it")]
+    ("paused_at", "host", "text"),
+    [
+        (1, "store", "documented loss"),
+        (3, "store", "old when the next fault began, but"),
+        (1, "replica", "no accepted cause followed it"),
+    ],
 )
-def test_an_asynchronous_replica_excuses_a_loss_only_after_a_failover(tmp_path, host, text):
+def test_a_failover_excuses_only_what_a_fault_kept_from_a_replica(tmp_path, paused_at, host, text):
     node = {"environment": PATRONI, "volumes": MOUNTS}
     late = {"entrypoint": ["sh", "-c", "sleep 20; exec entrypoint.sh patroni /etc/patroni"]}
     deploy(tmp_path, "patroni", store=node, replica=node | late)
-    check(run(tmp_path, "patroni", crash(host, "kept", 40, lasts=40), duration=90), text)
+    faults = fault({"pause": "replica"}, at=paused_at, lasts=1), crash(host, "kept", 40, lasts=40)
+    check(run(tmp_path, "patroni", *faults, duration=90), text)
 
 
 def test_the_kafka_workload_logs_in_as_the_first_client(tmp_path):

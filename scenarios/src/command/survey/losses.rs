@@ -18,7 +18,8 @@ enum Event {
     Crash,
     /// Any end of the process.
     Restart,
-    /// The workload has printed `failover`, because it saw another server take over.
+    /// The workload has printed `failover`, because it saw another server take over. The window
+    /// then ends at the next fault.
     Failover,
 }
 

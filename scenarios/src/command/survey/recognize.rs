@@ -91,8 +91,7 @@ impl System {
         let runs = |listener: &Listener, pattern: &Option<String>| {
             let command = listener.arguments.join(" ");
             let files = listener.files.iter().map(|(_, text)| &**text);
-            let settings = listener.environment.iter().map(String::as_str).chain(files);
-            let settings = Vec::from_iter(settings.chain([&*command])).join("\n");
+            let settings = Vec::from_iter(files.chain([&*command])).join("\n");
             matches(pattern, &command) && !matches(&self.unless, &settings)
         };
         let own = trial

@@ -47,7 +47,7 @@ pub(super) struct System {
     /// The pattern for settings that only a server has.
     pub(super) settings: Option<String>,
     /// The pattern for settings that give the server's executable another role. Those of a running
-    /// server include its configuration files.
+    /// server are its command and its configuration files.
     pub(super) unless: Option<String>,
     /// The default client port.
     pub(super) port: u16,

@@ -1,11 +1,15 @@
 //! Decides whether an event explains the loss of an item, for `explained_by` in `[[accept]]`.
 
 use super::events::Event;
+use super::happening::Happening;
 use super::{RunCircumstances, follows_submission};
 use zabsim_model::holders::calm;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::circumstances::{ANY_FAULT, Acceptance};
+
+/// The time after a fault in which a replica may still lag, in microseconds.
+const CATCH_UP_US: u64 = 60_000_000;
 
 impl RunCircumstances {
     /// Whether the violation with this `cause` meets the `explained_by` of `entry`, within its bound.
@@ -35,9 +39,27 @@ impl RunCircumstances {
             let mut periods = event.periods.iter();
             let (start, _) =
                 periods.find(|(_, end)| follows_submission(*end, cause) == Some(true))?;
-            Some((self.working_us(event, submitted, *start), &**text))
+            Some(match event.happening {
+                Happening::Printed(_) => (self.calm_us(submitted, *start), "the next fault began"),
+                _ => (self.working_us(event, submitted, *start), &**text),
+            })
         });
         ages.min()
+    }
+
+    /// Returns the time from `submitted` to the next fault, but at most to `until`. A line, such as that
+    /// of a failover, loses only the items that a fault has kept from a replica.
+    fn calm_us(&self, submitted: Time, until: Time) -> u64 {
+        let faults = self.events.iter().filter(|event| {
+            event.host.is_none()
+                || matches!(event.happening, Happening::ShutDown | Happening::Restarted)
+        });
+        let periods = faults.flat_map(|event| &event.periods);
+        let later = periods.filter(|(_, end)| end.plus(CATCH_UP_US) >= submitted);
+        later
+            .map(|(start, _)| *start)
+            .fold(until, Time::min)
+            .since(submitted)
     }
 
     /// Returns the part of a period in which the host of `event` could write to its disk.
