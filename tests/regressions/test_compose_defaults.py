@@ -220,6 +220,30 @@ def test_a_dependent_service_gives_up_on_an_unhealthy_one(project, check, code, 
     assert text in run(project, code=code)
 
 
+def test_keys_with_one_name_are_one_volume_or_network(project):
+    store = container(STORE, volumes=["a:/www"], networks=["a"])
+    script = "sleep 1; cat /www/index.html; busybox wget -qO- http://store/"
+    services = {"store": store, "api": container(script, volumes=["b:/www"], networks=["b"])}
+    named = {key: {"name": "shared"} for key in "ab"}
+    file = {"services": services, "volumes": named, "networks": named, "x-zabsim": {"fault": []}}
+    project.write("compose.yaml", json.dumps(file))
+    run(project)
+
+
+@pytest.mark.parametrize("variable", ["REDIS_PASSWORD", "REDIS_SENTINEL_QUORUM"])
+def test_a_variable_that_the_server_ignores_hides_no_loss(project, redis, variable):
+    keys = {"tmpfs": "/data", "environment": {variable: "example-password"}}
+    redis(DURABLE, keys, fault=crash("lost", at=3), duration="5s")
+    assert "never processed" in run(project, code=1)
+
+
+@pytest.mark.slow
+def test_a_replica_must_reach_its_primary(project, redis):
+    replica = "redis-server --protected-mode no --replicaof cache 6380"
+    redis(DURABLE, others={"replica": replica}, fault=[], duration="1s")
+    assert "replica:6379 matches no primary" in run(project, code=5)
+
+
 def test_all_missing_images_are_reported_with_the_warnings(project):
     write(project, {"a": {"image": "./a.tar"}, "b": {"image": "./b.tar", "cap_add": ["NET_ADMIN"]}})
     output = run(project, code=2)

@@ -135,3 +135,70 @@ def test_the_group_of_a_pod_owns_its_volumes_and_their_new_files(project):
     app = workload("app", container(script, **DATA), pod=pod, volumeClaimTemplates=claims)
     found = lines(run(project, app, faults=[fault({"rollout": "app-0"}, at=5)]))
     assert found == ["5 7 2000", "0 2000", "1000 2000", "chmod: /data: Operation not permitted"] * 2
+
+
+@pytest.mark.parametrize(("context", "owner"), [({}, "0 0"), ({"fsGroup": 2000}, "0 2000")])
+def test_two_containers_share_a_volume(project, context, owner):
+    first = container(f"echo . >/data/file; {IDLE}", **DATA)
+    second = container(f"sleep 1; busybox stat -c '%u %g' /data/file; {IDLE}", name="b", **DATA)
+    app = workload("app", first, second, pod=VOLUMES | {"securityContext": context})
+    assert lines(run(project, app, host="")) == [owner]
+
+
+@pytest.mark.parametrize(("policy", "code"), [("OnFailure", 0), ("Never", 5)])
+def test_only_a_job_that_restarts_on_failure_keeps_its_pod(project, policy, code):
+    migration = job("migrate", COUNT, backoffLimit=2)
+    migration["spec"]["template"]["spec"]["restartPolicy"] = policy
+    write(project, migration)
+    project.zabsim("run", "app.toml", code=code)
+
+
+def test_no_fault_excuses_a_job_that_fails_without_faults(project):
+    migration = job("migrate", "sleep 1; busybox wget -qO- http://web/missing", backoffLimit=1)
+    web = workload("app", container(f"{SERVE}; {IDLE}")), service("web", "app", clusterIP="None")
+    write(project, migration, *web, faults=[fault({"pause": "app-0"}, at=1, lasts=1)])
+    assert "migrate-0 failed" in project.zabsim("run", "app.toml", code=5)
+
+
+@pytest.mark.parametrize(("path", "code"), [("/", 0), ("/healthz", 5)])
+def test_a_run_waits_for_a_late_liveness_probe(project, path, code):
+    probe = {"httpGet": {"path": path, "port": 80}, "initialDelaySeconds": 90}
+    write(project, workload("app", container(f"{SERVE}; {IDLE}", livenessProbe=probe)))
+    output = project.zabsim("run", "app.toml", code=code)
+    assert bool(re.search("Violation .*liveness probe.*404", output)) == bool(code)
+
+
+def annotated(resource, event, weight):
+    resource["metadata"]["annotations"] = {"helm.sh/hook": event, "helm.sh/hook-weight": weight}
+    return resource
+
+
+def test_a_hook_can_use_a_server_that_is_an_earlier_hook(project):
+    database = annotated(workload("db", container(f"echo db; {IDLE}")), "pre-install", "-5")
+    migration = annotated(job("migrate", "sleep 1; echo migrate"), "pre-install", "0")
+    assert run(project, database, migration, host="") == [(0, "db"), (1, "migrate")]
+
+
+def test_post_install_hooks_run_by_weight(project):
+    hooks = [annotated(job(name, f"echo {name}; sleep 2"), "post-install", weight)
+             for name, weight in [("a", "2"), ("b", "1")]]
+    assert run(project, *hooks, host="") == [(0, "b"), (2, "a")]
+
+
+@pytest.mark.parametrize(("event", "code"), [("pre-install", 0), ("post-install", 2)])
+def test_a_pre_install_hook_lacks_the_charts_ordinary_secrets(project, event, code):
+    secret = annotated(resource("Secret", "login", stringData={"key": "value"}), event, "-1")
+    hook = annotated(job("migrate", ":"), "pre-install", "0")
+    hook["spec"]["template"]["spec"]["containers"][0]["envFrom"] = [{"secretRef": {"name": "login"}}]
+    write(project, secret, hook)
+    output = project.zabsim("run", "app.toml", code=code)
+    assert ("needs the Secret `login`" in output) == bool(code)
+
+
+def test_a_ports_name_must_exist_where_kubernetes_looks_for_it(project):
+    app = container(f"{SERVE}; {IDLE}", ports=[{"name": "http", "containerPort": 80}])
+    write(project, workload("app", app), service("web", "app", ports=[{"port": 80, "targetPort": "htp"}]))
+    assert "the port `htp`, which none" in run_with_warnings(project, "run", "app.toml")
+    other = container(IDLE, name="b", readinessProbe={"tcpSocket": {"port": "http"}})
+    write(project, workload("app", app, other))
+    assert "this container's ports" in project.zabsim("run", "app.toml", code=2)

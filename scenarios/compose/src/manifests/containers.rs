@@ -51,7 +51,7 @@ impl Translator<'_> {
         if let Some(grace) = pod.spec.get("terminationGracePeriodSeconds") {
             keys.set("grace", probes::seconds(grace)?);
         }
-        probes::apply((pod, container), self.inputs, &mut keys)?;
+        probes::apply(container, self.inputs, &mut keys)?;
         let sidecar = pod.sidecar_position(container);
         if let Some(position) = sidecar {
             keys.set("sidecar_after", at.new_plain(position));
@@ -59,6 +59,9 @@ impl Translator<'_> {
             let retries = pod.owner.node.find("spec.backoffLimit");
             let retries = retries.map_or(Ok(JOB_RETRIES), Node::number)?;
             keys.set("attempts", at.new_plain(retries.saturating_add(1)));
+            if is_first && pod.spec.text("restartPolicy") == Some("Never") {
+                keys.set("retries_in_new_pod", at.new_plain(true));
+            }
         }
         if is_first {
             keys.set(

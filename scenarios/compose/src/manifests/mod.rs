@@ -62,7 +62,7 @@ pub fn translate<'a>(
     };
     let programs = pods.iter().map(|pod| translator.pod(pod));
     let mut programs = all_or_errors(programs)?;
-    hooks::order(&pods, &mut programs);
+    hooks::order(&pods, &mut programs)?;
     if !next.is_empty() {
         (pods, programs) = upgrade::merge(pods, programs, &services, &inputs)?;
     }

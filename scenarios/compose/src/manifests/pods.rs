@@ -2,8 +2,7 @@
 
 use super::object::Object;
 use super::objects::Objects;
-use super::values::is_in;
-use super::values::is_sidecar;
+use super::values::{is_in, is_sidecar, port_number};
 use crate::Result;
 use crate::node::Node;
 use crate::program_name::valid_name;
@@ -155,14 +154,7 @@ impl<'a> Pod<'a> {
 
     /// Returns the number of a port, which one of the containers may define by name.
     pub fn port(&self, value: &Node) -> Option<u32> {
-        let containers = self.containers().into_iter();
-        let mut ports = containers.flat_map(|it| it.items_of("ports"));
-        let named = ports.find(|it| it.text("name") == value.as_str());
-        named
-            .and_then(|it| it.get("containerPort"))
-            .unwrap_or(value)
-            .number()
-            .ok()
+        port_number(self.containers(), value)
     }
 }
 

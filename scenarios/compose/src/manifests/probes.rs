@@ -1,7 +1,7 @@
 //! Translates a container's probes and its `preStop` hook into keys of `pod`.
 
 use super::environment::{Environment, expand};
-use super::pods::Pod;
+use super::values::port_number;
 use crate::Result;
 use crate::node::Node;
 use crate::project::Inputs;
@@ -14,11 +14,11 @@ pub fn seconds(value: &Node) -> Result<Node> {
 }
 
 /// Adds the container's keys to `table`.
-pub fn apply((pod, container): (&Pod, &Node), inputs: &Inputs, table: &mut Node) -> Result<()> {
+pub fn apply(container: &Node, inputs: &Inputs, table: &mut Node) -> Result<()> {
     let environment = &static_environment(container)?;
     for key in ["startup", "readiness", "liveness"] {
         if let Some(probe) = container.get(&format!("{key}Probe")) {
-            let mut keys = action(probe, pod, environment, inputs)?;
+            let mut keys = action(probe, container, environment, inputs)?;
             let times = [
                 ("initialDelaySeconds", "delay"),
                 ("periodSeconds", "every"),
@@ -63,7 +63,12 @@ fn static_environment(container: &Node) -> Result<Environment> {
     entries.collect()
 }
 
-fn action(probe: &Node, pod: &Pod, environment: &Environment, inputs: &Inputs) -> Result<Node> {
+fn action(
+    probe: &Node,
+    container: &Node,
+    environment: &Environment,
+    inputs: &Inputs,
+) -> Result<Node> {
     if let Some(command) = probe.find("exec.command") {
         let words = command.items().iter().map(|it| expand(it, environment));
         return Ok(probe.new_map([("run", command.new_list(words.collect::<Result<Vec<_>>>()?))]));
@@ -84,9 +89,8 @@ fn action(probe: &Node, pod: &Pod, environment: &Environment, inputs: &Inputs) -
         inputs.ignore(host, "the host of a probe");
     }
     let port = request.require("port")?;
-    let number = pod
-        .port(port)
-        .ok_or_else(|| port.expected("a number, or the name of one of the pod's ports"))?;
+    let number = port_number([container], port)
+        .ok_or_else(|| port.expected("a number, or the name of one of this container's ports"))?;
     let mut keys = probe.new_map([("port", port.new_plain(number))]);
     if &*request.key == "grpc" || request.text("scheme") == Some("HTTPS") {
         inputs.ignore(request, "the response to an HTTPS or gRPC probe");

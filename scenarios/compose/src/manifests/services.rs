@@ -88,8 +88,15 @@ impl Service<'_> {
         }
         for entry in self.tcp_ports() {
             let port = entry.require("port")?;
-            // A named port that no pod defines has no endpoints.
             let Some(target) = selected.iter().find_map(|it| target_port(entry, it.0)) else {
+                if let Some(name) = entry.text("targetPort").filter(|_| !selected.is_empty()) {
+                    let warning = format!(
+                        "the Service {} leads to the port `{name}`, which none of its pods names\n\
+                         hint: check its `targetPort`",
+                        self.object.name
+                    );
+                    inputs.warn(entry, warning);
+                }
                 continue;
             };
             let mut keys = entry.new_map([

@@ -13,6 +13,20 @@ pub fn is_sidecar(container: &Node) -> bool {
     container.text("restartPolicy") == Some("Always")
 }
 
+/// Returns the port that `value` specifies by its number, or by its name in one of `containers`.
+pub fn port_number<'a>(
+    containers: impl IntoIterator<Item = &'a Node>,
+    value: &Node,
+) -> Option<u32> {
+    let mut ports = containers
+        .into_iter()
+        .flat_map(|container| container.items_of("ports"));
+    match ports.find(|port| port.text("name") == value.as_str()) {
+        Some(named) => named.get("containerPort")?.number().ok(),
+        None => value.number().ok(),
+    }
+}
+
 /// Parses a quantity such as `500m`, `1.5` or `2Gi`.
 pub fn quantity(node: &Node) -> Result<f64> {
     let text = node.str()?;

@@ -158,7 +158,8 @@ pub const MAPPINGS: &[Mapping] = &[
     },
     Mapping {
         name: "Volume",
-        irrelevant: "labels name",
+        modeled: "name",
+        irrelevant: "labels",
         ignored: "driver=local driver_opts external",
         ..EMPTY
     },
@@ -180,7 +181,8 @@ pub const MAPPINGS: &[Mapping] = &[
     // A simulation has no outside network, and assigns its own addresses.
     Mapping {
         name: "Network",
-        irrelevant: "attachable external internal ipam labels name",
+        modeled: "name",
+        irrelevant: "attachable external internal ipam labels",
         ignored: "driver=bridge|default|overlay driver_opts enable_ipv4:bool=true \
             enable_ipv6:bool",
         ..EMPTY

@@ -97,6 +97,18 @@ impl<'a> Project<'a> {
         self.services.iter().find(|service| service.name == name)
     }
 
+    /// Returns the first key in `section` that stands for the same volume or network as `key`. Keys with
+    /// the same `name` do.
+    pub fn first_key<'b>(&'b self, section: &'b str, key: &'b str) -> &'b str {
+        let name = self
+            .root
+            .get(section)
+            .and_then(|all| all.get(key)?.text("name"));
+        let mut entries = self.root.entries_of(section);
+        let first = entries.find(|(_, other)| name.is_some() && other.text("name") == name);
+        first.map_or(key, |(key, _)| key)
+    }
+
     /// Returns the entry of a top-level `section`, such as `volumes`, that the value `at` names.
     pub fn definition(&self, section: &str, name: &str, at: &Node) -> Result<&Node> {
         self.root

@@ -237,14 +237,14 @@ impl<'a> Mounts<'a> {
     }
 }
 
-fn source<'a>(mount: &'a Node, project: &Project) -> Result<Source<'a>> {
+fn source<'a>(mount: &'a Node, project: &'a Project) -> Result<Source<'a>> {
     match (mount.text("type").unwrap_or("volume"), mount.text("source")) {
         ("tmpfs", _) => Ok(Source::Tmpfs),
         ("bind", _) => mount.require("source")?.str().map(Source::Bind),
         ("volume", None | Some("")) => Ok(Source::Anonymous),
         ("volume", Some(name)) => project
             .definition("volumes", name, mount)
-            .map(|_| Source::Volume(name)),
+            .map(|_| Source::Volume(project.first_key("volumes", name))),
         _ => Err(mount
             .require("type")?
             .unsupported("use `volume`, `bind` or `tmpfs`")),

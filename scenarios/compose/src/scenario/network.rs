@@ -123,7 +123,12 @@ pub fn add_networks(project: &Project, hosts: &Hosts, scenario: &mut Node) {
         while let Some(next) = owner.host.as_ref().and_then(|it| project.service(it)) {
             owner = next;
         }
-        let mut networks = BTreeSet::from_iter(owner.keys.entries_of("networks").map(|it| it.0));
+        let mut networks = BTreeSet::from_iter(
+            owner
+                .keys
+                .entries_of("networks")
+                .map(|(key, _)| project.first_key("networks", key)),
+        );
         networks.extend(networks.is_empty().then_some("default"));
         (service, networks)
     }));

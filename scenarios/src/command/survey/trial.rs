@@ -93,6 +93,15 @@ impl Trial {
         self.all(program, |it| it.end == Some(ProgramEnd::Exited(0)))
     }
 
+    /// Whether every copy of the program has failed for good.
+    pub(super) fn fails(&self, program: &ProgramSpec) -> bool {
+        self.all(program, |copy| {
+            copy.end
+                .as_ref()
+                .is_some_and(|end| *end != ProgramEnd::Exited(0))
+        })
+    }
+
     /// Returns the last of the program's published ports to open, among those of all its copies.
     pub(super) fn last_published_port(&self, program: &ProgramSpec) -> Option<u16> {
         let first = self.copies.get(program.names().first()?)?;

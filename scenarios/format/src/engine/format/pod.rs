@@ -61,6 +61,9 @@ pub(super) fn read(
         max_unavailable: table.optional("max_unavailable", |value| value.int(0, 1_000))?,
         sidecar_after: table.optional("sidecar_after", |value| value.int(0, 1_000))?,
         attempts: table.optional("attempts", |value| value.int(1, u32::MAX.into()))?,
+        retries_in_new_pod: table
+            .optional("retries_in_new_pod", Value::bool)?
+            .unwrap_or(false),
         rollout: table.get("rollout").map(read_change).transpose()?,
     };
     table.finish().and(Ok(pod))
@@ -147,6 +150,10 @@ pub(super) fn write(pod: &PodSettings, write_settings: fn(&ProcessSettings) -> S
         (
             "sidecar_after",
             pod.sidecar_after.map(|count| count.to_string()),
+        ),
+        (
+            "retries_in_new_pod",
+            pod.retries_in_new_pod.then(|| "true".into()),
         ),
         ("attempts", pod.attempts.map(|count| count.to_string())),
         ("rollout", rollout),

@@ -12,6 +12,9 @@ use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{ConnectionEnd, Preemption, TimelineEvent};
 use zabsim_types::{ServerId, Time, Zxid};
 
+/// The name of the only probe whose failure does not stop a container.
+pub const READINESS_PROBE: &str = "readiness";
+
 /// A recorded fact about a program's host.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -141,6 +141,9 @@ pub struct PodSettings {
     /// For a Job's container, the number of attempts in which it must succeed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempts: Option<u32>,
+    /// Whether each attempt gets a new pod, as under `restartPolicy: Never`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retries_in_new_pod: bool,
     /// The change that a rollout makes to the container, or `None` if it only replaces the pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<PodChange>,

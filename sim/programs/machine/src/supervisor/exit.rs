@@ -75,6 +75,11 @@ impl Supervisor {
         if !is_exhausted && unit.restarts_after(&end, at) {
             if !has_succeeded && !was_stopping {
                 unit.begin_probation(at.now, delay_us);
+                let new_pod = unit
+                    .policy
+                    .retries_in_new_pod
+                    .then_some((id, Effect::ReleaseMachine));
+                self.effects.extend(new_pod);
             }
             unit.phase = match was_stopping && unit.policy.pod.is_some() {
                 true => Phase::Drained,

@@ -37,6 +37,8 @@ pub enum Input {
     CheckFailed(UnitId),
     /// The platform stops the running unit because it seems broken. That counts as a failure.
     Condemn(UnitId),
+    /// The unit's liveness probe has succeeded.
+    Alive(UnitId),
     /// The unit's sign of readiness has disappeared.
     Unready(UnitId),
     /// The unit's command has ended, or could not start.

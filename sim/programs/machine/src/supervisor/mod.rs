@@ -106,6 +106,7 @@ impl Supervisor {
                 self.observe(at, id, ReadyWhen::Observed);
             }
             Input::CheckFailed(id) => self.fail_check(at, id),
+            Input::Alive(id) => self.units[id].is_alive = true,
             Input::Unready(id) => self.units[id].is_ready = false,
             Input::Exited(id, end) => self.exit(at, id, end),
             Input::Crash(id, _) if self.units[id].is_retired && self.units[id].is_stopping() => {
@@ -179,6 +180,7 @@ impl Supervisor {
 
     fn start(&mut self, now: Time, id: UnitId) {
         (self.units[id].started_at, self.units[id].is_condemned) = (now, false);
+        self.units[id].is_alive = false;
         self.effects.push((id, Effect::Starting));
         self.effects.push((id, Effect::Launch));
     }

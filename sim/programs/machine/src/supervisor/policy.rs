@@ -25,6 +25,11 @@ pub struct Policy {
     pub unhealthy_after_us: Option<u64>,
     /// For a job that the platform retries, the number of attempts. The run waits for such a job.
     pub attempts: Option<u32>,
+    /// Whether each of those attempts gets a new pod.
+    pub retries_in_new_pod: bool,
+    /// The time in which a liveness probe that always fails stops the unit, in microseconds. `None` if
+    /// it has no such probe.
+    pub liveness_us: Option<u64>,
     /// Whether the unit gets its stop signal only after the other units of its pod have stopped.
     pub is_sidecar: bool,
     /// `None` if the unit never restarts after it exits by itself.

@@ -43,15 +43,23 @@ impl Supervisor {
     pub fn overdue_deadline(&self, now: Time) -> Time {
         let overdue = (self.units.iter()).filter(|unit| unit.is_overdue || unit.is_pending_job());
         let deadline = |it: &Unit| it.next_at().unwrap_or(now).plus(it.overdue_us_max());
-        overdue.map(deadline).fold(now, Time::max)
+        let probed = self
+            .units
+            .iter()
+            .filter_map(|unit| Some(now.plus(unit.pending_liveness_us()?)));
+        overdue.map(deadline).chain(probed).fold(now, Time::max)
     }
 
-    /// Whether an overdue service may still become ready and healthy, or a retried job complete.
+    /// Whether an overdue service may still become ready and healthy, a retried job complete, or a
+    /// liveness probe succeed.
     pub fn has_restarting_services(&self) -> bool {
         let mut units = self.units.iter();
         self.has_live_units()
-            && units
-                .any(|unit| unit.is_overdue && unit.phase != Phase::Exited || unit.is_pending_job())
+            && units.any(|unit| {
+                unit.is_overdue && unit.phase != Phase::Exited
+                    || unit.is_pending_job()
+                    || unit.pending_liveness_us().is_some()
+            })
     }
 
     pub(super) fn stop_workloads(&mut self, at: Progress) {

@@ -13,6 +13,8 @@ fn service(program: &str) -> Policy {
         goal: Some(Goal::Service),
         unhealthy_after_us: None,
         attempts: None,
+        retries_in_new_pod: false,
+        liveness_us: None,
         is_sidecar: false,
         has_setup: false,
         ready_when: ReadyWhen::Observed,

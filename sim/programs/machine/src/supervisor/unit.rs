@@ -66,6 +66,8 @@ pub struct Unit {
     pub(super) is_retired: bool,
     /// Whether the platform is stopping the copy because it seems broken.
     pub(super) is_condemned: bool,
+    /// Whether a liveness probe has succeeded since the copy's latest start.
+    pub(super) is_alive: bool,
     /// The time of the copy's latest start.
     pub(super) started_at: Time,
     /// The time until which the copy must keep running to show that its last failure does not
@@ -94,6 +96,7 @@ impl Unit {
             awaits_signal: false,
             is_retired: false,
             is_condemned: false,
+            is_alive: false,
             started_at: Time::ZERO,
             probation_until: Time::ZERO,
             is_overdue: false,
@@ -186,6 +189,20 @@ impl Unit {
     /// Whether the unit has exited with code 0 for good, or keeps doing so after the faults.
     pub fn has_quit(&self) -> bool {
         self.has_succeeded || self.late_quits >= CRASH_LOOP_FAILURES
+    }
+
+    /// If the unit is a service that its liveness probe may still put into a crash loop, returns how long
+    /// that can take, in microseconds.
+    pub(super) fn pending_liveness_us(&self) -> Option<u64> {
+        let is_pending = self.goal() == Some(Goal::Service) && !self.is_permanently_down();
+        let restart_us = self
+            .policy
+            .liveness_us
+            .filter(|_| is_pending && !self.is_alive)?;
+        Some(
+            u64::from(CRASH_LOOP_FAILURES + 1)
+                * (restart_us + self.policy.stop_timeout_us + PROBATION_US_MAX),
+        )
     }
 
     /// Whether the unit is a job that the platform still runs or retries.

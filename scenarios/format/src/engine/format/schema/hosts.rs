@@ -21,6 +21,7 @@ fn process_keys(is_server: bool) -> Keys {
         ("pre_stop", list(text())),
         ("pre_stop_delay grace", duration()),
         ("max_unavailable sidecar_after attempts", integer()),
+        ("retries_in_new_pod", flag()),
     ]);
     let mut next = container_keys();
     next.extend(keys([("pod", table(&[], pod.clone()))]));

@@ -6,7 +6,7 @@ mod failures;
 
 use super::claims::{Claimant, Terms};
 use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
-use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod};
+use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod, READINESS_PROBE};
 use crate::environment::network::Node;
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Simulator;
@@ -52,6 +52,8 @@ pub struct ProgramProcess {
     /// has reached `FAILURES_MAX`.
     last_failure: Option<Exit>,
     crash_loop: Option<CrashLoop>,
+    /// The failure of the probe that is stopping the program, if one is.
+    failed_probe: Option<String>,
     /// The last lines that the program printed since its latest start.
     output: LastOutput,
     /// Number of failures since all faults ended.
@@ -168,7 +170,7 @@ impl Simulator {
             ProgramEvent::Starts(_) => {
                 program.has_started = true;
                 program.unhealthy_since = now;
-                program.output = LastOutput::default();
+                (program.output, program.failed_probe) = Default::default();
                 if program.failures_since_heal < FAILURES_MAX {
                     program.last_failure = None;
                 }
@@ -176,7 +178,8 @@ impl Simulator {
             }
             ProgramEvent::Stops(end) => {
                 if !program.is_crashed() {
-                    let exit = Exit::new(now, end, &program.output);
+                    let exit =
+                        Exit::new(now, end, &program.output).after_probe(&program.failed_probe);
                     program.crash_loop = Some(CrashLoop::with(program.crash_loop.take(), &exit));
                     program.last_failure = Some(exit);
                     program.failures_since_heal += u32::from(is_healed);
@@ -316,8 +319,13 @@ impl Simulator {
             HostEvent::SharesMachine(index) => {
                 self.clients.programs[id.0 as usize - 1].machine = Some(index as usize)
             }
+            HostEvent::ProbeFailed { ref probe, .. } => {
+                if **probe != *READINESS_PROBE {
+                    program.failed_probe = Some(summary.clone());
+                }
+                self.log_text(Topic::Process, name, summary);
+            }
             HostEvent::Upgraded(_)
-            | HostEvent::ProbeFailed { .. }
             | HostEvent::SetUp
             | HostEvent::Ready
             | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),

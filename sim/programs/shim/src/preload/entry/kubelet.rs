@@ -104,7 +104,7 @@ fn watch(task: &mut Task, kind: u32, probe: &PodProbe, started_at: u64) -> bool 
                 report(task, kind, None);
                 return true;
             }
-            Ok(()) if kind == READINESS && successes == probe.successes => report(task, kind, None),
+            Ok(()) if successes == probe.successes => report(task, kind, None),
             Err(output) if failures == probe.failures => {
                 report(task, kind, Some(output));
                 if kind != READINESS {

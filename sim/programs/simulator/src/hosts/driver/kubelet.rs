@@ -11,7 +11,7 @@ use crate::spec::Readiness;
 use std::fs;
 use std::path::Path;
 use zabsim_engine::internal::environment::external::ProgramEnd;
-use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::internal::environment::host_event::{HostEvent, READINESS_PROBE};
 use zabsim_engine::internal::environment::server_process::NO_ROLE;
 use zabsim_engine::internal::spec::Unsynced;
 use zabsim_machine::internal::HostId;
@@ -41,8 +41,13 @@ impl Driver<'_> {
             container.has_started = true;
             return self.start_pending_containers(host);
         }
-        self.hosts().set_pod_readiness(now, host, failure.is_none());
         let copy = host.checked_sub(self.simulator.servers.len());
+        if let (LIVENESS, None) = (probe, &failure) {
+            return copy
+                .into_iter()
+                .for_each(|copy| self.supervise(Input::Alive(copy)));
+        }
+        self.hosts().set_pod_readiness(now, host, failure.is_none());
         let follows_pod =
             copy.filter(|_| self.instance(host).options.ready == Some(Readiness::Pod));
         let Some(output) = failure else {
@@ -54,7 +59,7 @@ impl Driver<'_> {
             return self.start_pending_containers(host);
         };
         let name = match probe {
-            READINESS => "readiness",
+            READINESS => READINESS_PROBE,
             LIVENESS => "liveness",
             _ => "startup",
         };

@@ -85,6 +85,10 @@ fn policy(
             .zip(checks_us)
             .map(|(start, checks)| start + checks),
         attempts: attempts.filter(|_| kind == Some(ProgramKind::Job)),
+        retries_in_new_pod: pod.is_some_and(|pod| pod.retries_in_new_pod),
+        liveness_us: pod.and_then(|pod| pod.liveness.as_ref()).map(|probe| {
+            probe.delay_us + u64::from(probe.failures) * probe.every_us.max(probe.timeout_us)
+        }),
         is_sidecar: pod.is_some_and(|pod| pod.sidecar_after.is_some()),
         restart: spec.restart_us.map(|delay_us| Restart {
             delay_us,

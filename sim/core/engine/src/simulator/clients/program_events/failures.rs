@@ -9,6 +9,7 @@ use crate::simulator::Simulator;
 use zabsim_collections::CompactSort;
 use zabsim_types::Time;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
+use zabsim_types::internal::normalized;
 use zabsim_types::internal::run::{CheckKind, Class, Finding, Role, Verdict};
 
 /// The longest time between two failures of one crash loop, in microseconds. It covers a restart
@@ -35,6 +36,14 @@ impl Exit {
             error: output.error(at),
             reason: output.reason(at).filter(|_| has_ended_itself),
         }
+    }
+
+    /// Replaces the program's own reason by the `failure` of the probe that has stopped it, if any.
+    pub(super) fn after_probe(mut self, failure: &Option<String>) -> Exit {
+        if let Some(failure) = failure {
+            (self.error, self.reason) = (normalized(failure), Some(failure.clone()));
+        }
+        self
     }
 
     /// Returns the finding for this exit of `program`. `remark` precedes the program's reason.
