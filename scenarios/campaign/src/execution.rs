@@ -2,12 +2,12 @@
 
 use super::guide::Guide;
 use super::journal::Entry;
-use super::pool::{Job, Pool};
+use super::pool::Pool;
 use super::progress::{Goal, NewFailure, Progress, ResumePoint};
 use super::record::RunRecord;
 use super::seeds::{Intervals, Item, Items};
 use super::time_limit::cutoff_ms;
-use super::worker::Executed;
+use super::worker::{Executed, Job};
 use super::worker_process::WorkerConfig;
 use super::{Campaign, CampaignOptions, Stop};
 use std::collections::BTreeMap;

@@ -12,12 +12,12 @@
 //! Runs execute in campaign workers. Scheduling does not affect the result, because catches are
 //! ranked in a fixed order.
 
-use super::pool::{Job, Pool};
+use super::pool::Pool;
 use super::record::RunRecord;
 use super::seeds::Item;
 use super::spec::CampaignScenario;
 use super::stop::Stop;
-use super::worker::Executed;
+use super::worker::{Executed, Job};
 use super::worker_process::WorkerConfig;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

@@ -9,12 +9,11 @@ use super::files::is_saved;
 use super::record::{FailureRecord, RunRecord};
 use super::seeds::Item;
 use super::stop::Stop;
-use super::worker::{Executed, Guidance, Request, Response};
+use super::worker::{Executed, Job, Request, Response};
 use super::worker_process::{
     Outcome, POLL_INTERVAL, Worker, WorkerConfig, WorkerFailure, timeout_failure,
 };
 use crate::spec::parse_scenario;
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -24,19 +23,6 @@ use zabsim_driver::internal::Deadline;
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_support::clock;
-
-/// A run to execute.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Job {
-    /// The run's scenario index and seed.
-    pub(super) item: Item,
-    /// Whether to execute the run twice and compare the trace hashes.
-    pub(super) recheck: bool,
-    /// `None` unless the campaign guides this scenario.
-    pub(super) guidance: Option<Guidance>,
-    /// The bugs that the run need not confirm.
-    pub(super) confirmed_bugs: BTreeSet<String>,
-}
 
 /// A message from a supervisor thread to [`Pool::run_all`].
 enum SupervisorEvent {

@@ -9,11 +9,10 @@ mod subject;
 
 use super::findings::program_key;
 use super::header::Header;
-use super::pool::Job;
 use super::record::Derived;
 use super::seeds::Item;
 use super::spec::parse_scenario;
-use super::worker::{Executed, Guidance};
+use super::worker::{Executed, Guidance, Job};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use subject::{Run, Subject};
