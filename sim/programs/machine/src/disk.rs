@@ -20,6 +20,7 @@ mod mappings;
 pub use crash::Loss;
 pub use files::{Files, create_for_host};
 
+use crate::writeback::{WRITEBACK_US, commit_us};
 use cache::CachedFile;
 use journal::{Entry, Journal};
 use mappings::{Mappings, Store};
@@ -31,36 +32,11 @@ use zabsim_random::internal::{Stream, duplicate_stream};
 use zabsim_types::Time;
 use zabsim_types::internal::machine::FileSystem;
 
-/// The time after which background writeback has written a dirty page, in microseconds. It is the
-/// sum of Linux's defaults for `vm.dirty_expire_centisecs` and `vm.dirty_writeback_centisecs`.
-const WRITEBACK_US: u64 = 35_000_000;
-/// The interval between two commits of ext4's journal (`commit=5`), in microseconds.
-const EXT4_COMMIT_US: u64 = 5_000_000;
-/// The interval between two writes of XFS's log (`fs.xfs.xfssyncd_centisecs`), in microseconds.
-const XFS_COMMIT_US: u64 = 30_000_000;
-/// The time that a periodic commit can be late, in microseconds.
-const COMMIT_SLACK_US: u64 = 1_000_000;
 /// The time after which the disk has received the pages whose writeback has started, in
 /// microseconds.
 const TRANSFER_US: u64 = 50_000;
 /// The interval at which old records are discarded to save memory, in microseconds.
 const SWEEP_US: u64 = 5_000_000;
-
-/// Returns the time in which the journal commits a change, in microseconds. POSIX promises no
-/// periodic commit.
-fn commit_us(file_system: FileSystem) -> Option<u64> {
-    match file_system {
-        FileSystem::Ext4 => Some(EXT4_COMMIT_US + COMMIT_SLACK_US),
-        FileSystem::Xfs => Some(XFS_COMMIT_US + COMMIT_SLACK_US),
-        _ => None,
-    }
-}
-
-/// Returns the time after which data is durable without a sync, in microseconds, or `None` if it never
-/// is.
-pub fn unsynced_us_max(file_system: FileSystem) -> Option<u64> {
-    Some(WRITEBACK_US + commit_us(file_system)?)
-}
 
 /// A host's files and their unsynced changes.
 #[derive(Clone)]

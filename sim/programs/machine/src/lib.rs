@@ -16,6 +16,7 @@ mod disk;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod network;
 mod supervisor;
+mod writeback;
 
 /// The interface for zabsim's other crates. Any release can change it.
 #[doc(hidden)]
@@ -25,9 +26,10 @@ pub mod internal {
         pub use crate::supervisor::*;
     }
 
+    pub use crate::writeback::unsynced_us_max;
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     pub use crate::{
-        disk::{Disk, Files, Loss, create_for_host, renumber, unsynced_us_max},
+        disk::{Disk, Files, Loss, create_for_host, renumber},
         network::{
             Delivery, Flow, GatewayInput, GatewayOutput, HOSTS_MAX, HostId, Network, is_incoming,
         },
