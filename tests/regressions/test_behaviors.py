@@ -71,6 +71,25 @@ run(lambda zk, second: second in (0, 5) and offer(zk, second))
     assert text == "app created another node while its node /pool/* still existed"
 
 
+@pytest.mark.parametrize("keeps_second", [True, False])
+def test_a_node_is_forgotten_only_if_its_session_keeps_another(project, keeps_second):
+    source = f"""
+        zk = Session(server)
+        create(zk, '/queue', 0)
+        if name == 'app-1':
+            zk.send(CREATE, '/queue/n-', 0, OPEN_ACL, 3)
+            zk.detach(), time.sleep(1), zk.attach(server)
+        else:
+            time.sleep(3)
+        create(zk, '/queue/n-', 3)
+        if name == 'app-1' and not {keeps_second}:
+            zk.call(DELETE, '/queue/n-0000000001', -1)
+        while True:
+            zk.call(CHILDREN, '/queue', False), time.sleep(1)"""
+    text, _ = bug(project, app(source, expect=[{"prints": "^led", "every": "10s"}]))
+    assert text.startswith("app forgot the node /queue/*") == keeps_second
+
+
 def test_numbered_programs_share_their_behaviors(project):
     replicas = [app(REGISTERS_ONCE, copies=1, **MEMBER) | {"name": f"app-{n}"} for n in (1, 2)]
     text, _ = bug(project, *replicas, fault=[EXPIRE])
@@ -111,6 +130,22 @@ def test_a_declared_property_has_the_behavior_of_an_inferred_one(project):
     program = from_file(project, source, copies=1, expect=[{"prints": "^sent", "every": "10s"}])
     text, explanation = bug(project, program, fault=[EXPIRE_ALL])
     assert text == "app is blocked in `upload`" and "`prints:app` was violated" in explanation
+
+
+@pytest.mark.parametrize("faults, cause", [
+    ([], " after delete /gone got NoNode"),
+    ([EXPIRE_ALL], ""),
+])
+def test_an_error_before_a_lost_connection_is_a_coincidence(project, faults, cause):
+    source = """
+        import threading
+        def step(zk, second):
+            if fresh and second == 3:
+                zk.call(DELETE, '/gone', -1)
+                threading.Timer(3, print, ['wrong total']).start()
+        run(step)"""
+    program = app(source, copies=1, expect=[{"never_prints": "^wrong"}])
+    assert bug(project, program, fault=faults)[0] == "app printed 'wrong total'" + cause
 
 
 def test_the_stack_of_a_line_comes_from_another_execution(project):

@@ -12,7 +12,7 @@ use zabsim_types::internal::behavior::{Behavior, Site, Step};
 use zabsim_types::internal::run::Finding;
 use zabsim_types::internal::stack::Origin;
 use zabsim_types::internal::stack_traces::{exception_name, mentions_exception};
-use zabsim_types::{Op, Time};
+use zabsim_types::{Op, SessionChange, Time};
 
 /// The time before an exit in which an exception may be its reason, in microseconds.
 const SHUTDOWN_US: u64 = 10_000_000;
@@ -143,8 +143,8 @@ impl Examination<'_> {
     }
 
     /// Completes the `text` of a report at the time `at`. Several bugs can end in one message, so an
-    /// error that the host's last request has just begun to get is part of it. Without one, the
-    /// result is weak.
+    /// error that the host's last request has just begun to get is part of it, unless the host has lost
+    /// its connection since. Without one, the result is weak.
     fn report(&self, host: usize, at: Time, text: String, site: Option<Site>) -> Behavior {
         let is_answered = |call: &&Call<'_>| call.end.is_some_and(|end| end.time <= at);
         let last = self.calls_until(host, at).rfind(is_answered);
@@ -153,7 +153,18 @@ impl Examination<'_> {
                 |op: &Op| op.kind() == last.request.kind() && op.path() == last.request.path();
             let mut calls = self.calls_until(host, at);
             let first = calls.find(|call| Reply::of(call) == Reply::of(last) && same(call.request));
+            let later = self
+                .session_changes(host)
+                .filter(|(time, ..)| (last.at..at).contains(time));
+            // A program that gives up closes its session.
+            let is_overtaken = later
+                .map(|(_, _, change)| change)
+                .take_while(|change| **change != SessionChange::Closed)
+                .any(|change| {
+                    matches!(change, SessionChange::Disconnected | SessionChange::Expired)
+                });
             matches!(Reply::of(last), Reply::Error(_))
+                && !is_overtaken
                 && first.is_some_and(|first| at.since(first.at) <= REACTION_US)
         });
         match failed {

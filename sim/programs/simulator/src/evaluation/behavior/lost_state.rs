@@ -236,13 +236,12 @@ impl<'a> Examination<'a> {
                 .creation(node)
                 .filter(|call| Reply::of(call) == Reply::Missing)?;
             let lock = Lock::of(call.request).filter(|lock| lock.is_queue)?;
-            let is_retry = |other: &Call<'_>| {
-                other.session == call.session
-                    && other.at > call.at
-                    && Lock::of(other.request) == Some(lock)
-            };
             let mut queue = remaining.iter().filter(|other| lock.has(other));
             let is_first = queue.clone().all(|other| other.created >= node.created);
+            // A client that has found the node again keeps no other one.
+            let has_second = queue
+                .clone()
+                .any(|other| other.created > node.created && other.owner == node.owner);
             let is_waiting = |session: SessionId| {
                 let mut calls = self
                     .activity
@@ -269,7 +268,7 @@ impl<'a> Examination<'a> {
                 .unwrap_or(self.index.end)
                 .max(call.at)
                 .plus(REREAD_US);
-            (is_first && has_waiter && onset <= settled && self.activity.calls.iter().any(is_retry))
+            (is_first && has_second && has_waiter && onset <= settled)
                 .then(|| self.forgotten_node(node, &[]))?
         })
     }
