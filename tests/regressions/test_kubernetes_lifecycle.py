@@ -189,7 +189,8 @@ def test_post_install_hooks_run_by_weight(project):
 def test_a_pre_install_hook_lacks_the_charts_ordinary_secrets(project, event, code):
     secret = annotated(resource("Secret", "login", stringData={"key": "value"}), event, "-1")
     hook = annotated(job("migrate", ":"), "pre-install", "0")
-    hook["spec"]["template"]["spec"]["containers"][0]["envFrom"] = [{"secretRef": {"name": "login"}}]
+    first = hook["spec"]["template"]["spec"]["containers"][0]
+    first["envFrom"] = [{"secretRef": {"name": "login"}}]
     write(project, secret, hook)
     output = project.zabsim("run", "app.toml", code=code)
     assert ("needs the Secret `login`" in output) == bool(code)
@@ -197,7 +198,8 @@ def test_a_pre_install_hook_lacks_the_charts_ordinary_secrets(project, event, co
 
 def test_a_ports_name_must_exist_where_kubernetes_looks_for_it(project):
     app = container(f"{SERVE}; {IDLE}", ports=[{"name": "http", "containerPort": 80}])
-    write(project, workload("app", app), service("web", "app", ports=[{"port": 80, "targetPort": "htp"}]))
+    misspelled = [{"port": 80, "targetPort": "htp"}]
+    write(project, workload("app", app), service("web", "app", ports=misspelled))
     assert "the port `htp`, which none" in run_with_warnings(project, "run", "app.toml")
     other = container(IDLE, name="b", readinessProbe={"tcpSocket": {"port": "http"}})
     write(project, workload("app", app, other))
