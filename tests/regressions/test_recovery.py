@@ -211,12 +211,14 @@ def test_the_workers_of_a_campaign_share_one_control_run(project, real_directory
 def test_only_a_control_run_restarts_the_watchdog(project, faults):
     project.scenario(app("run(lambda *_: None)", copies=1), servers=1, fault=faults)
     subject = {"name": "app", "toml": (project.directory / "app.toml").read_text()}
-    request = {"scenario": 0, "seed": "0x1", "recheck": False, "may_use_checkpoint": False}
+    request = {"scenario": 0, "seed": "0x1", "recheck": False, "may_use_checkpoint": False,
+               "confirmed_bugs": []}
     with Popen([*project.command, "worker"], stdin=PIPE, stdout=PIPE, text=True) as worker:
         for line in [{"subject": subject}, {"run": request}]:
             print(json.dumps(line), file=worker.stdin, flush=True)
         responses = map(json.loads, worker.stdout)
         reports = list(takewhile(lambda it: "run" not in it, responses))
+    assert worker.returncode == 0
     assert reports == ["progress"] * len(reports)
     assert len(reports) >= 90 if faults else not reports
 
