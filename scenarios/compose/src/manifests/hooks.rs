@@ -84,7 +84,9 @@ pub fn order(pods: &[Pod], programs: &mut [Vec<Node>]) -> Result<()> {
         }
         if own.step == Step::Before && finishes(pod) {
             tables[0].set("ready", at.new_map([("exit", at.new_plain(true))]));
-            check_references(pod)?;
+            if !own.is_upgrade {
+                check_references(pod)?;
+            }
         }
     }
     Ok(())
@@ -95,8 +97,7 @@ fn check_references(pod: &Pod) -> Result<()> {
     let containers = pod.containers().into_iter().chain(pod.init_containers());
     let variables =
         containers.flat_map(|own| own.items_of("env").iter().chain(own.items_of("envFrom")));
-    let sources = variables.chain(pod.spec.items_of("volumes"));
-    for source in sources.filter(|_| !pod.objects.is_upgrade) {
+    for source in variables.chain(pod.spec.items_of("volumes")) {
         for (kind, path, key) in REFERENCES {
             let Some(reference) = source.find(path) else {
                 continue;

@@ -16,7 +16,7 @@ struct Flow {
     debits: i128,
 }
 
-/// What is known about one account at one event.
+/// The transfers of one account up to one event.
 #[derive(Clone, Copy, Default)]
 struct Account {
     /// The successful transfers that have been invoked.

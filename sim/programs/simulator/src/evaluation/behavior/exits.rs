@@ -148,6 +148,7 @@ impl Examination<'_> {
     fn report(&self, host: usize, at: Time, text: String, site: Option<Site>) -> Behavior {
         let is_answered = |call: &&Call<'_>| call.end.is_some_and(|end| end.time <= at);
         let last = self.calls_until(host, at).rfind(is_answered);
+        let last = last.filter(|last| matches!(Reply::of(last), Reply::Error(_)));
         let failed = last.filter(|last| {
             let same =
                 |op: &Op| op.kind() == last.request.kind() && op.path() == last.request.path();
@@ -163,9 +164,7 @@ impl Examination<'_> {
                 .any(|change| {
                     matches!(change, SessionChange::Disconnected | SessionChange::Expired)
                 });
-            matches!(Reply::of(last), Reply::Error(_))
-                && !is_overtaken
-                && first.is_some_and(|first| at.since(first.at) <= REACTION_US)
+            !is_overtaken && first.is_some_and(|first| at.since(first.at) <= REACTION_US)
         });
         match failed {
             Some(call) => Behavior {

@@ -43,9 +43,10 @@ impl Driver<'_> {
         }
         let copy = host.checked_sub(self.simulator.servers.len());
         if let (LIVENESS, None) = (probe, &failure) {
-            return copy
-                .into_iter()
-                .for_each(|copy| self.supervise(Input::Alive(copy)));
+            if let Some(copy) = copy {
+                self.supervise(Input::Alive(copy));
+            }
+            return;
         }
         self.hosts().set_pod_readiness(now, host, failure.is_none());
         let follows_pod =
