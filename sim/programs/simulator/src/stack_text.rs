@@ -3,7 +3,8 @@
 
 use zabsim_types::internal::stack::{Frame, Origin, Stack};
 use zabsim_types::internal::stack_traces::{
-    caused_by, failed_thread, frame_text, is_rust_panic, is_traceback, without_margin,
+    caused_by, exception_name, failed_thread, frame_text, is_jvm_exception, is_rust_panic,
+    is_traceback, without_margin,
 };
 use zabsim_types::text::short;
 
@@ -254,7 +255,7 @@ impl<'a> Reader<'a> {
             let message = failed_thread(heading)
                 .and_then(|_| Some(heading.split_once("\" ")?.1))
                 .unwrap_or(message);
-            self.current.stack.error = Some(error(message));
+            self.current.stack.error = Some(error(without_log_prefix(message)));
         }
     }
 
@@ -306,6 +307,15 @@ impl<'a> Reader<'a> {
 
 fn error(line: &str) -> String {
     short(line.into(), ERROR_CHARS_MAX)
+}
+
+/// Removes the time and the level that a logger has put before a JVM exception.
+fn without_log_prefix(error: &str) -> &str {
+    let mut rests = error.match_indices(' ').map(|(at, _)| &error[at + 1..]);
+    let logged = rests.find(|rest| is_jvm_exception(rest));
+    logged
+        .filter(|_| exception_name(error).is_none())
+        .unwrap_or(error)
 }
 
 /// Splits `FILE:LINE` or `FILE:LINE:COLUMN`. Returns no file without a line.

@@ -67,6 +67,17 @@ fn a_jvm_exception_ends_with_its_root_cause() {
 }
 
 #[test]
+fn a_jvm_exception_loses_only_the_prefix_of_a_logger() {
+    let error = "java.lang.IllegalStateException: no topic";
+    let wrapped = format!("java.lang.RuntimeException: {error}");
+    let logged = format!("[2026-01-01 00:04:03,542] ERROR {error}");
+    for (heading, expected) in [(&logged, error), (&wrapped, &*wrapped)] {
+        let found = read(&format!("{heading}\n\tat A.run(A.java:9)\n"));
+        assert_eq!(found, [format!("{expected} `A.run` (A.java:9)")]);
+    }
+}
+
+#[test]
 fn panics_and_node_errors_have_their_place() {
     let go = "panic: no owner\n\ngoroutine 1 [running]:\npanic({0x1})\n\t/go/src/runtime/panic.go:7\n\
         main.(*A).lead(0xc0)\n\t/src/a.go:5 +0x1\ncreated by main.main\n\t/src/a.go:9\n";

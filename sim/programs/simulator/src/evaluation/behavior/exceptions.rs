@@ -8,7 +8,7 @@ use zabsim_engine::internal::spec::lines::plain_line;
 use zabsim_types::Time;
 use zabsim_types::internal::behavior::{Behavior, Site, Step};
 use zabsim_types::internal::stack::{Origin, Stack};
-use zabsim_types::internal::stack_traces::{exception_name, is_jvm_exception};
+use zabsim_types::internal::stack_traces::exception_name;
 
 /// An exception or a panic that a host has printed with its stack.
 pub(super) struct Exception {
@@ -27,7 +27,7 @@ impl Exception {
     /// Names the exception and its function. The message counts only if the application wrote it,
     /// because it may then be all that tells two errors apart.
     pub(super) fn describe(&self) -> String {
-        let (error, location) = (without_log_prefix(self.error()), self.stack.location());
+        let (error, location) = (self.error(), self.stack.location());
         let is_own =
             (self.stack.frames.first()).is_some_and(|frame| frame.origin == Origin::Application);
         let (name, message) = match exception_name(error) {
@@ -54,15 +54,6 @@ impl Exception {
             place.unwrap_or_default()
         )
     }
-}
-
-/// Removes the time and the level that a logger has put before a JVM exception.
-fn without_log_prefix(error: &str) -> &str {
-    let mut rests = error.match_indices(' ').map(|(at, _)| &error[at + 1..]);
-    let logged = rests.find(|rest| is_jvm_exception(rest));
-    logged
-        .filter(|_| exception_name(error).is_none())
-        .unwrap_or(error)
 }
 
 impl Examination<'_> {
@@ -133,19 +124,5 @@ impl Examination<'_> {
         let mut all = self.exceptions(host, at, until).into_iter();
         let first = all.find(|exception| exception.is_unhandled && exception.at >= from)?;
         Some(self.failure_with(first))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::without_log_prefix;
-
-    #[test]
-    fn only_a_loggers_prefix_is_removed() {
-        let error = "java.lang.IllegalStateException: no topic";
-        let logged = format!("[2026-01-01 00:04:03,542] ERROR {error}");
-        assert_eq!(without_log_prefix(&logged), error);
-        let wrapped = format!("java.lang.RuntimeException: {error}");
-        assert_eq!(without_log_prefix(&wrapped), wrapped);
     }
 }
