@@ -4,7 +4,11 @@
 //! A handoff between two CPUs needs an interrupt and refills the caches, which costs more than the
 //! work between two handoffs. Programs do not see the restriction, because the shim emulates their
 //! CPU affinity.
+//!
+//! A thread that wakes the next one is about to block. Under the default scheduling policy, the woken
+//! thread would first preempt it, which costs another context switch. `SCHED_BATCH` prevents that.
 
+use crate::platform::set_batch_policy;
 use rustix::process::Pid;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 
@@ -14,11 +18,17 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity}
 /// callers in several processes spread over the idle ones. If the machine forbids the setting,
 /// `run` is called anyway.
 pub fn on_one_cpu<T>(run: impl FnOnce() -> T) -> T {
-    /// Restores the thread's previous CPUs when dropped, even if `run` panics.
-    struct Restore(CpuSet);
+    /// Restores the thread's previous CPUs and policy when dropped, even if `run` panics.
+    struct Restore {
+        allowed: CpuSet,
+        has_changed_policy: bool,
+    }
     impl Drop for Restore {
         fn drop(&mut self) {
-            let _ = sched_setaffinity(None, &self.0);
+            let _ = sched_setaffinity(None, &self.allowed);
+            if self.has_changed_policy {
+                set_batch_policy(false);
+            }
         }
     }
     let (allowed, cpu) = (sched_getaffinity(None), sched_getcpu());
@@ -29,7 +39,10 @@ pub fn on_one_cpu<T>(run: impl FnOnce() -> T) -> T {
             let mut current = CpuSet::new();
             current.set(cpu);
             let _ = sched_setaffinity(None, &current);
-            Restore(allowed)
+            Restore {
+                allowed,
+                has_changed_policy: set_batch_policy(true),
+            }
         });
     run()
 }

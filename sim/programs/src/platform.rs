@@ -58,6 +58,21 @@ mod linux {
     unsafe extern "C" {
         fn personality(persona: u64) -> i32;
         fn poll(entries: *mut PollFd, count: std::ffi::c_ulong, timeout_ms: i32) -> i32;
+        fn sched_getscheduler(thread: i32) -> i32;
+        fn sched_setscheduler(thread: i32, policy: i32, priority: *const i32) -> i32;
+    }
+
+    /// Switches the calling thread from Linux's default scheduling policy to `SCHED_BATCH`, or back.
+    /// Returns whether it had the other of those policies, and the change was allowed.
+    pub fn set_batch_policy(is_batch: bool) -> bool {
+        const SCHED_OTHER: i32 = 0;
+        const SCHED_BATCH: i32 = 3;
+        let (old, new) = match is_batch {
+            true => (SCHED_OTHER, SCHED_BATCH),
+            false => (SCHED_BATCH, SCHED_OTHER),
+        };
+        // SAFETY: Linux reads only the priority from a `struct sched_param`.
+        unsafe { sched_getscheduler(0) == old && sched_setscheduler(0, new, &0) == 0 }
     }
 
     /// Waits until `socket` is readable, or fails with `TimedOut`. A blocking read would cost more,

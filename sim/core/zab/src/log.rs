@@ -33,7 +33,8 @@
 
 use crate::api::membership::Configuration;
 use crate::{FileName, Txn, Zxid};
-use std::sync::Arc;
+use crc32fast::Hasher;
+use std::sync::{Arc, LazyLock};
 
 const SEGMENT_MAGIC: u32 = u32::from_le_bytes(*b"ZLOG");
 const RECORD_MAGIC: u32 = u32::from_le_bytes(*b"ZREC");
@@ -161,15 +162,23 @@ pub(crate) fn put_durability_mark(bytes: &mut Vec<u8>, offset: u64, durable: u64
     write_checksum(&mut bytes[from..]);
 }
 
+fn checksum(bytes: &[u8]) -> u32 {
+    // Creating a hasher detects the CPU's features, which takes a third of the time for a record.
+    static EMPTY: LazyLock<Hasher> = LazyLock::new(Hasher::new);
+    let mut hasher = EMPTY.clone();
+    hasher.update(bytes);
+    hasher.finalize()
+}
+
 /// Stores the checksum of `bytes[8..]` in `bytes[4..8]`.
 pub(crate) fn write_checksum(bytes: &mut [u8]) {
-    let sum = crc32fast::hash(&bytes[8..]);
+    let sum = checksum(&bytes[8..]);
     bytes[4..8].copy_from_slice(&sum.to_le_bytes());
 }
 
 /// Verifies the checksum written by [`write_checksum`]. The error describes the mismatch.
 pub(crate) fn verify_checksum(bytes: &[u8]) -> Result<(), String> {
-    let (found, sum) = (u32_at(bytes, 4), crc32fast::hash(&bytes[8..]));
+    let (found, sum) = (u32_at(bytes, 4), checksum(&bytes[8..]));
     if found == sum {
         return Ok(());
     }

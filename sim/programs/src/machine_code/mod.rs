@@ -11,6 +11,7 @@ mod spin_loops;
 use functions::Symbols;
 use lines::Lines;
 use object::{Object, ObjectSegment};
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use zabsim_shim::protocol::{CodeSite, CodeSites, PAGE_BYTES, SiteName};
@@ -47,6 +48,9 @@ struct Module {
     segments: Vec<(u64, u64, u64)>,
     symbols: Symbols,
     sites: Vec<CodeSite>,
+    pauses: Vec<u64>,
+    /// The names that have been requested, by address. Every run asks for them again.
+    names: Mutex<BTreeMap<u64, Option<SiteName>>>,
     /// The source locations, which are read when the first site is named.
     lines: OnceLock<Option<Lines>>,
 }
@@ -58,7 +62,10 @@ pub(crate) fn sites(path: &str, offset: u64) -> Option<CodeSites> {
 
 /// Names the site or the variable at a virtual address in a file.
 pub(crate) fn name(path: &str, address: u64) -> Option<SiteName> {
-    module(path)?.name(path, address)
+    let module = module(path)?;
+    let mut names = module.names.lock().unwrap_or_else(PoisonError::into_inner);
+    let name = names.entry(address);
+    name.or_insert_with(|| module.name(path, address)).clone()
 }
 
 /// Returns the analysis of the file at `path`, or `None` if the file gets no sites.
@@ -95,6 +102,8 @@ impl Module {
         Some(Self {
             segments: segments.collect(),
             sites: sites::find(&file, &symbols),
+            pauses: sites::find_pauses(&file, &symbols),
+            names: Mutex::default(),
             symbols,
             lines: OnceLock::new(),
         })
@@ -110,6 +119,7 @@ impl Module {
         is_mapped.then(|| CodeSites {
             start: address.wrapping_add(offset).wrapping_sub(start),
             sites: self.sites.clone(),
+            pauses: self.pauses.clone(),
         })
     }
 

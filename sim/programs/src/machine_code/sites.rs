@@ -69,12 +69,7 @@ const RELEASING: [&str; 5] = ["nlock", "_destroy", "_init", "::new", "::deref"];
 
 /// Returns the sites of a file, in order of address.
 pub(super) fn find(file: &File<'_>, symbols: &Symbols) -> Vec<CodeSite> {
-    let mut code = Code {
-        segments: Vec::from_iter(
-            (file.segments()).filter_map(|it| Some((it.address(), it.data().ok()?))),
-        ),
-        primitives: BTreeSet::new(),
-    };
+    let mut code = Code::of(file);
     let mut functions = Vec::new();
     for function in symbols.functions.values() {
         match classify(&function.name, symbols.is_go) {
@@ -89,6 +84,20 @@ pub(super) fn find(file: &File<'_>, symbols: &Symbols) -> Vec<CodeSite> {
     sites.sort_by_key(|site| (site.address, !site.may_spin));
     sites.dedup_by_key(|site| site.address);
     sites
+}
+
+/// Returns the addresses of the `pause` instructions in Go's spin loop. That loop waits for a thread
+/// that cannot run concurrently here, and one `pause` takes as long as a hundred other instructions.
+pub(super) fn find_pauses(file: &File<'_>, symbols: &Symbols) -> Vec<u64> {
+    let code = Code::of(file);
+    let functions = symbols.functions.values();
+    functions
+        .filter(|function| function.name.starts_with("runtime.procyield"))
+        .filter_map(|function| code.decoder(function.address, function.size))
+        .flatten()
+        .filter(|instruction| instruction.mnemonic() == Mnemonic::Pause && instruction.len() == 2)
+        .map(|pause| pause.ip())
+        .collect()
 }
 
 enum Role {
@@ -134,7 +143,17 @@ struct Code<'a> {
     primitives: BTreeSet<u64>,
 }
 
-impl Code<'_> {
+impl<'a> Code<'a> {
+    fn of(file: &File<'a>) -> Self {
+        let segments = file.segments();
+        let segments =
+            segments.filter_map(|segment| Some((segment.address(), segment.data().ok()?)));
+        Code {
+            segments: segments.collect(),
+            primitives: BTreeSet::new(),
+        }
+    }
+
     fn add_slots(&mut self, file: &File<'_>) {
         let symbols = file.dynamic_symbol_table();
         for (slot, relocation) in file.dynamic_relocations().into_iter().flatten() {

@@ -61,8 +61,10 @@ pub struct CodeSites {
     pub start: u64,
     /// The sites, in order of address.
     pub sites: Vec<CodeSite>,
+    /// The addresses of the `pause` instructions that only waste time.
+    pub pauses: Vec<u64>,
 }
-encode_struct!(CodeSites { start sites });
+encode_struct!(CodeSites { start sites pauses });
 
 /// An instruction that synchronizes with other threads. Execution continues after it.
 #[derive(Clone, Copy, Debug)]

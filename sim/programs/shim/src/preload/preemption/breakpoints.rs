@@ -16,6 +16,9 @@ use std::rc::Rc;
 
 pub(super) const HLT: u8 = 0xf4;
 
+/// The first byte that turns `pause` into a `nop` of the same length.
+const NOP_PREFIX: u8 = 0x66;
+
 impl Task {
     /// Notes that the running process has mapped code.
     pub fn on_code_mapped(&mut self) {
@@ -54,6 +57,10 @@ impl Task {
                 return self.warn_of_missing_sites("this machine forbids writable code");
             }
             let bias = range.start.wrapping_sub(code.start as usize);
+            let pauses = (code.pauses.iter()).map(|pause| bias.wrapping_add(*pause as usize));
+            for address in pauses.filter(|address| range.contains(address)) {
+                patch(address, NOP_PREFIX);
+            }
             let sites = code.sites.into_iter().filter_map(|site| {
                 let address = Some(bias.wrapping_add(site.address as usize));
                 let address = address.filter(|it| range.contains(it))?;
