@@ -244,11 +244,7 @@ pub fn run_as(
     context
         .confirmed_bugs
         .retain(|_| scenario.expect.verdict == Verdict::Pass);
-    context.claims = generated
-        .programs
-        .iter()
-        .flat_map(|program| program.claims.clone())
-        .collect();
+    context.programs = generated.programs[..].into();
     let resolved = resolved.as_ref().unwrap_or(&generated);
     let options = RunOptions {
         keep_trace,

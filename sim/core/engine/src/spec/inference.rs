@@ -229,7 +229,7 @@ impl Inference {
 pub struct Departure {
     /// The behavior of the host.
     pub kind: DepartureKind,
-    /// The functions, the error or the line, without anything that varies between runs.
+    /// The functions, the error, the path or the line, without anything that varies between runs.
     pub subject: String,
     /// The evidence.
     pub site: Site,
@@ -249,6 +249,8 @@ pub enum DepartureKind {
     KeepsFailing,
     /// Threads that sleep between their steps without faults wait for an event or a queue.
     StoppedPolling,
+    /// The watch on a path is missing.
+    LostWatch,
     /// Other threads wait for an event or a queue.
     Waits,
     /// A line is printed repeatedly.

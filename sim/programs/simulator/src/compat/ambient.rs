@@ -25,7 +25,7 @@ pub fn context() -> RunContext {
     RunContext {
         start_images: None,
         confirmed_bugs: Default::default(),
-        claims: Vec::new(),
+        programs: Default::default(),
         accepted: Vec::new(),
         secrets: None,
         machine_problem: None,

@@ -54,6 +54,8 @@ struct Habit {
     waiting: BTreeSet<String>,
     /// Its lines, and its requests that fail.
     steps: BTreeSet<String>,
+    /// The paths that every copy watches.
+    watches: BTreeSet<String>,
 }
 
 fn entry(stack: &Stack) -> Option<&Frame> {
@@ -161,15 +163,18 @@ impl Examination<'_> {
                 (frame.function.clone(), stack)
             });
             let own = BTreeMap::from_iter(outermost);
+            let watches = self.lasting_watches(host);
             let habit = habits
                 .entry(self.program(host).into())
                 .or_insert_with(|| Habit {
                     threads: own.clone(),
+                    watches: watches.clone(),
                     ..Habit::default()
                 });
             habit
                 .threads
                 .retain(|function, _| own.contains_key(function));
+            habit.watches.retain(|path| watches.contains(path));
             habit.waiting.extend(waiting);
             habit.places.extend(stacks.iter().map(place));
             // The lines of a startup are unusual if a host repeats them forever.
@@ -190,6 +195,13 @@ impl Examination<'_> {
                 found.extend(self.departures_of_threads(host, &threads, habit));
             }
             found.extend(self.repetitions(host, habit));
+            found.extend(habit.watches.iter().find_map(|path| {
+                Some(Departure {
+                    kind: DepartureKind::LostWatch,
+                    site: self.lost_watch(host, path)?.site?,
+                    subject: path.clone(),
+                })
+            }));
         }
         found
     }

@@ -7,6 +7,7 @@ use super::overlaps::Lock;
 use super::stable_text::stable_path;
 use crate::evaluation::index::activity::{Call, Node, path_shape};
 use crate::evaluation::index::watches::WatchChange;
+use std::collections::BTreeSet;
 use zabsim_types::internal::behavior::Behavior;
 use zabsim_types::internal::run::Finding;
 use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time};
@@ -131,6 +132,21 @@ impl<'a> Examination<'a> {
             remedy,
             ..self.omission(host, text, Some(call))
         })
+    }
+
+    /// Returns the paths with a fixed name on which `host` has set a watch, and has not lost it.
+    pub(super) fn lasting_watches(&self, host: usize) -> BTreeSet<String> {
+        let mut paths = BTreeSet::new();
+        let events = self.activity.history.iter();
+        for event in events.filter(|event| self.index.clients.get(&event.process) == Some(&host)) {
+            self.activity.watch_changes(&event.kind, |path, change| {
+                paths.extend(matches!(change, WatchChange::Set(_)).then_some(path));
+            });
+        }
+        paths.retain(|path| {
+            stable_path(path, &[]) == *path && self.lost_watch(host, path).is_none()
+        });
+        paths.into_iter().map(String::from).collect()
     }
 
     /// Describes why `host` lacks its watch on `path`, which may be a shape.

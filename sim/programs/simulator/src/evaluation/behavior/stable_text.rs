@@ -153,8 +153,23 @@ pub(super) fn stable_line(line: &str) -> String {
         out.extend([token, delimiter]);
     }
     let start = out.trim_start_matches(|c: char| !c.is_alphanumeric());
-    let text = Vec::from_iter(start.split_whitespace()).join(" ");
+    let text = Vec::from_iter(without_unmatched_brackets(start).split_whitespace()).join(" ");
     short(text, LINE_CHARS_MAX)
+}
+
+/// Removes each closing bracket whose opening one was removed with a varying token.
+fn without_unmatched_brackets(text: &str) -> String {
+    let mut depth = 0_usize;
+    let kept = text.chars().filter(|letter| {
+        let is_unmatched = ")]".contains(*letter) && depth == 0;
+        depth = match letter {
+            '(' | '[' => depth + 1,
+            ')' | ']' => depth.saturating_sub(1),
+            _ => depth,
+        };
+        !is_unmatched
+    });
+    kept.collect()
 }
 
 #[cfg(test)]
@@ -200,6 +215,7 @@ mod tests {
                 "FATAL cache is cold *",
             ),
             ("can't bill 'ann', and won't", "can't bill *, and won't"),
+            ("[Errno 2] No such file (a)", "Errno * No such file (a)"),
             ("état perdu", "état perdu"),
         ] {
             assert_eq!(stable_line(line), expected);

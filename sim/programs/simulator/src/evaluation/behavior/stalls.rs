@@ -56,6 +56,7 @@ impl Examination<'_> {
             .or(lost_state)
             .or_else(|| departure(DepartureKind::KeepsFailing))
             .or_else(|| departure(DepartureKind::StoppedPolling))
+            .or_else(|| departure(DepartureKind::LostWatch))
             .or_else(|| departure(DepartureKind::Waits))
             .or_else(|| departure(DepartureKind::KeepsPrinting))
             .or_else(|| self.first_disturbance(*hosts.first()?, onset, finding.at))
@@ -213,6 +214,7 @@ impl Examination<'_> {
             }
             DepartureKind::KeepsFailing => "keeps getting",
             DepartureKind::StoppedPolling => "stopped polling, and waits forever in",
+            DepartureKind::LostWatch => return self.lost_watch(host, subject),
             DepartureKind::Waits => "waits forever in",
             DepartureKind::KeepsPrinting => "stopped working, and keeps printing",
         };
