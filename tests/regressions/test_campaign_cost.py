@@ -1,4 +1,4 @@
-"""A campaign confirms a failure to recover once, and counts its repetitions as suspected.
+"""A campaign confirms a failure to recover or to start once, and does not pay for it again.
 
 Each execution of the program appends to a file outside its host, so the tests count executions
 instead of measuring time.
@@ -10,6 +10,7 @@ import re
 import pytest
 from images import fault
 from looping_app import EXPIRE_ALL, app
+from opens import count_opens
 
 COUNTS = "open({file!r}, 'a').write('.')\n"
 # After an expiry, the worker does `on_error`, and the main thread keeps the session alive.
@@ -29,10 +30,11 @@ run(lambda *_: None)
 """
 
 
-def write(project, on_error, faults=(EXPIRE_ALL,), prefix="", **keys):
+def write(project, on_error, faults=(EXPIRE_ALL,), prefix="", restart=None, **keys):
     source = COUNTS.format(file=str(project.directory / "starts")) + prefix
     source += WORKER.format(on_error=on_error)
-    project.scenario(app(source, copies=1), servers=1, fault=list(faults), **keys)
+    program = app(source, copies=1) | ({"restart": restart} if restart else {})
+    project.scenario(program, servers=1, fault=list(faults), **keys)
 
 
 def campaign(project, *options, code=1, seeds="1..10", out="out"):
@@ -106,3 +108,44 @@ signal.signal(signal.SIGALRM, lambda *_: threading.Thread(target=work).start())
     [minimal] = project.directory.glob("out/failures/*/minimal.toml")
     assert minimal.read_text().count("[[fault]]") == faults
     assert "lost its thread" in project.zabsim("run", minimal, code=1)
+
+
+@pytest.mark.parametrize("keys", [{}, {"ready": {"port": 80}, "start_timeout": "60s"}])
+@pytest.mark.parametrize(("writes", "trial"), [(False, range(5, 15)), (True, range(55, 100))])
+def test_a_program_that_cannot_start_keeps_restarting_in_only_one_run(project, keys, writes, trial):
+    marker = project.write("marker", "")
+    source = f"open({str(marker)!r}).close()\n{writes} and print(file=open('log', 'a'))\n"
+    program = app(source + "open('missing.conf')", copies=1, restart="1s", **keys)
+    project.scenario(program, servers=1, duration="60s")
+
+    def starts(seeds):
+        command = ["campaign", "app.toml", f"--seeds={seeds}", "--jobs=1", "--no-shrink"]
+        return count_opens(marker, lambda: project.zabsim(*command, f"--out={seeds}", code=5))
+
+    # The run, its repetition without images and the saved run have three starts each.
+    one = starts("1..1")
+    assert one - 9 in trial
+    assert starts("1..5") <= one + 4 * 3
+    [saved] = project.directory.glob("1..1/failures/*")
+    assert project.zabsim("replay", saved).startswith("same:")
+    assert "so it stays down" in project.zabsim("run", "app.toml", "-v", code=5)
+
+
+@pytest.mark.parametrize(
+    "is_early",
+    [
+        "time.monotonic() - float(open('first').read()) < 20",
+        "len(open('attempts').read()) < 20",
+    ],
+)
+def test_a_program_that_starts_late_keeps_its_restart_delay(project, is_early):
+    prefix = f"""
+import os
+os.path.exists('first') or print(time.monotonic(), file=open('first', 'w'))
+print(end='.', file=open('attempts', 'a'))
+assert not ({is_early}), 'too early'
+print('attempt', len(open('attempts').read()), flush=True)
+"""
+    write(project, "pass", faults=[], restart="1s", prefix=prefix, duration="30s")
+    assert re.search(r"attempt 2[01]\b", project.zabsim("run", "app.toml", "-v"))
+    assert campaign(project, code=0, seeds="1..3")[1] == {"pass": 3}

@@ -124,6 +124,8 @@ pub enum HostEvent {
     },
     /// The run aims its random faults. Without this event, they are generated from the seed alone.
     AimsFaults,
+    /// The program is not restarted again, because it cannot start without random faults either.
+    Abandoned,
     /// The run has failed, and ends before its programs have had all of their time.
     EndedEarly,
     /// The run chose a fault. If it has a site, this program has just reached it.

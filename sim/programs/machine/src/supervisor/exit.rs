@@ -106,6 +106,32 @@ impl Supervisor {
         }
     }
 
+    pub(super) fn abandon(&mut self, at: Progress, id: UnitId) {
+        let unit = &mut self.units[id];
+        let has_backoff = (unit.policy.restart).is_some_and(|restart| restart.backoff.is_some());
+        if has_backoff || !matches!(unit.phase, Phase::Backoff(_)) {
+            return;
+        }
+        (unit.phase, unit.ready_by) = (Phase::Exited, None);
+        self.exited += 1;
+        self.effects.push((id, Effect::Abandoned));
+        if !unit.has_been_ready {
+            self.then(at, id, Next::FailStartup);
+        }
+    }
+
+    pub(super) fn move_restart(&mut self, now: Time, id: UnitId, time: Time) {
+        let unit = &mut self.units[id];
+        let delay_us = unit.policy.restart.map_or(0, |restart| restart.delay_us);
+        let last_chance = (unit.ready_by).map(|limit| Time(limit.0.saturating_sub(delay_us)));
+        if let Phase::Backoff(due) = &mut unit.phase
+            && last_chance.is_none_or(|last| last > now)
+        {
+            *due = time.min(last_chance.unwrap_or(time));
+            self.effects.push((id, Effect::SetTimer));
+        }
+    }
+
     /// Returns each backoff to its initial delay, so that the recovery period does not depend on
     /// the length of the faults.
     pub(super) fn reset_backoffs(&mut self, now: Time) {

@@ -1,5 +1,6 @@
 //! The supervisor's inputs and effects.
 
+use std::collections::BTreeSet;
 use zabsim_types::Time;
 use zabsim_types::internal::machine::{ProgramEnd, Unsynced};
 
@@ -43,6 +44,10 @@ pub enum Input {
     Unready(UnitId),
     /// The unit's command has ended, or could not start.
     Exited(UnitId, ProgramEnd),
+    /// Cancels the restart of a unit that cannot start, unless its platform has a backoff.
+    Abandon(UnitId),
+    /// Moves the pending restart of a unit to this time, but not beyond its start timeout.
+    RestartAt(UnitId, Time),
     /// A fault kills the unit, which stays down until [`Input::Recover`].
     Crash(UnitId, Unsynced),
     /// The faults that crashed the unit have ended.
@@ -112,8 +117,22 @@ pub enum Effect {
     Stopped(ProgramEnd),
     /// The program has ended permanently.
     Ended(ProgramEnd),
+    /// The unit has stopped, and will not restart after all.
+    Abandoned,
     /// Respond with [`Input::Resume`].
     Resume(Continuation),
+}
+
+/// The treatment of the units that keep failing to start.
+#[derive(Clone, Debug, Default)]
+pub enum FailedStarts {
+    /// They restart as their policy requires.
+    #[default]
+    Restart,
+    /// These units get [`Input::Abandon`].
+    Abandon(BTreeSet<UnitId>),
+    /// A unit gets a later [`Input::RestartAt`] if its start had no effect.
+    Postpone,
 }
 
 /// The rest of a transition, which depends on the results of its earlier effects.

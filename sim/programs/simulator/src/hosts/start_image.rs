@@ -17,7 +17,7 @@
 //! host may never restart.
 
 use super::identity::REBOOT_UPTIME_NS;
-use super::step_report::StepReport;
+use super::step_report::{StepReport, changes_file};
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
@@ -269,9 +269,5 @@ fn is_paused(report: &StepReport) -> bool {
 
 /// Whether the process has paused without changing a file, which an image would not repeat.
 pub(super) fn is_reusable(report: &StepReport) -> bool {
-    use Event::{File, WroteOutside, WroteShared};
-    let mut events = report.events.iter();
-    is_paused(report)
-        && !events
-            .any(|(_, it)| matches!(it, File { .. } | WroteOutside { .. } | WroteShared { .. }))
+    is_paused(report) && !report.events.iter().any(|(_, event)| changes_file(event))
 }

@@ -11,6 +11,15 @@ pub(super) struct StepReport {
     pub(super) actions: Vec<Action>,
 }
 
+/// Whether `event` reports a change to a file, inside the host or outside.
+pub(super) fn changes_file(event: &Event) -> bool {
+    use Event::{File, WroteOutside, WroteShared};
+    matches!(
+        event,
+        File { .. } | WroteOutside { .. } | WroteShared { .. }
+    )
+}
+
 impl StepReport {
     /// Estimates the memory that a copy of the report takes.
     pub(super) fn memory_bytes(&self) -> u64 {

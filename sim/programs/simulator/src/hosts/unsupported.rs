@@ -130,6 +130,7 @@ impl Driver<'_> {
         None
     }
     pub(crate) fn supervise(&mut self, _: supervisor::Input) {}
+    pub(crate) fn set_failed_starts(&mut self, _: supervisor::FailedStarts) {}
     pub(crate) fn finish_programs(&mut self, _: bool) {}
 }
 

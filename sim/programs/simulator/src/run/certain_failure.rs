@@ -127,7 +127,9 @@ impl FailureWatch {
             ProgramEvent::Ends(end) if requirements.is_service || *end != ProgramEnd::Exited(0) => {
                 &mut self.program_failed_at
             }
-            ProgramEvent::Host(HostEvent::Deadlocked { .. }) => &mut self.program_failed_at,
+            ProgramEvent::Host(HostEvent::Deadlocked { .. } | HostEvent::Abandoned) => {
+                &mut self.program_failed_at
+            }
             ProgramEvent::Prints(line) if is_progress_report(line) => return,
             ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) if is_forbidden(line) => {
                 &mut self.property_failed_at

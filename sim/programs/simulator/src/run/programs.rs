@@ -15,7 +15,7 @@ use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::simulator::{Simulator, TURN_US_MAX};
 use zabsim_engine::internal::spec::{FaultSelection, Plan, RequiredHolder, TIMEOUT_US_MAX};
-use zabsim_machine::internal::supervisor::{Input, Supervisor};
+use zabsim_machine::internal::supervisor::{FailedStarts, Input, Supervisor};
 use zabsim_types::{HistoryKind, ProgramId, SessionChange, Time, Zxid};
 
 /// The latest virtual time at which programs start, in microseconds. They normally start as soon as
@@ -59,6 +59,7 @@ pub(crate) struct Monitor {
     pub(super) is_rehearsal: bool,
     /// The classes with which the JVMs start.
     pub(super) preloads: Preloads,
+    pub(super) failed_starts: FailedStarts,
     /// Is called after the recovery period, and may continue the run.
     pub(super) after_recovery: Box<dyn FnOnce(&mut Live<'_>) + Send>,
 }
@@ -91,9 +92,7 @@ pub(crate) fn run_with_programs(
         record_bytes_max: zabsim_engine::internal::spec::limits::RECORD_MIB_MAX << 20,
     };
     let recovery_us = recovery_us(&programs, held);
-    // A violation that the scenario accepts must not end the run. A lost item never does.
-    let mut accepted = options.context.accepted.iter();
-    let may_end_early = may_end_early && accepted.all(|it| !it.explained_by.is_empty());
+    let may_end_early = may_end_early && options.context.fails_at_every_violation();
     let is_extra = monitor.as_ref().is_some_and(|monitor| !monitor.is_complete);
     let on_progress = (options.context.extra_runs.on_progress.clone()).filter(|_| is_extra);
     let drive = move |simulator: &mut Simulator, resources| {
@@ -160,6 +159,10 @@ fn run_phases(
         && let Some(hosts) = Hosts::of_mut(live.simulator)
     {
         hosts.protect_outside_files();
+    }
+    if let Some(monitor) = &monitor {
+        live.hosts()
+            .set_failed_starts(monitor.failed_starts.clone());
     }
     if let Some(selection) = aimed {
         live.hosts().start_aiming(selection);

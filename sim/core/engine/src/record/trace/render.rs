@@ -96,6 +96,9 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Operation(text) => format!("adds to its history: {}", text.trim_end()),
         HostEvent::UnfinishedLine { text, .. } => format!("has printed without a newline: {text}"),
         HostEvent::Triggered(label) => format!("triggers the fault {label}"),
+        HostEvent::Abandoned => {
+            "cannot start without random faults either, so it stays down".into()
+        }
         HostEvent::EndedEarly => "the run ends early, because it has failed".into(),
         HostEvent::SharesMachine(_) => "shares the machine of another program".into(),
         HostEvent::Upgraded(true) => "is upgraded".into(),

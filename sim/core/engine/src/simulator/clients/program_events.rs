@@ -329,6 +329,10 @@ impl Simulator {
             | HostEvent::SetUp
             | HostEvent::Ready
             | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),
+            HostEvent::Abandoned => {
+                program.failures_since_heal = FAILURES_MAX;
+                self.log_text(Topic::Process, name, summary);
+            }
             HostEvent::EndedEarly => {
                 // A later restart might have succeeded.
                 for program in &mut self.clients.programs {

@@ -8,7 +8,7 @@ use zabsim_engine::internal::environment::host_event::{HostEvent, HostOrder, Net
 use zabsim_engine::internal::faults::aimed::Usage;
 use zabsim_engine::internal::spec::Unsynced;
 use zabsim_machine::internal::HostId;
-use zabsim_machine::internal::supervisor::{Effect, Input, Progress};
+use zabsim_machine::internal::supervisor::{Effect, FailedStarts, Input, Progress};
 use zabsim_programs::internal::machine_problem;
 
 impl Driver<'_> {
@@ -74,7 +74,11 @@ impl Driver<'_> {
                     }
                 }
                 Effect::ReleaseMachine => self.simulator.replace_pod(host),
-                Effect::Stopped(end) => self.report(host, ProgramEvent::Stops(end)),
+                Effect::Stopped(end) => {
+                    self.report(host, ProgramEvent::Stops(end));
+                    self.treat_failed_start(host, copy);
+                }
+                Effect::Abandoned => self.report(host, HostEvent::Abandoned),
                 Effect::Ended(end) => {
                     if self.hosts().supervised(host).is_absent() {
                         self.hosts().remove_container(now, host);
@@ -83,6 +87,29 @@ impl Driver<'_> {
                 }
                 Effect::Resume(next) => self.supervise(Input::Resume(copy, next)),
             }
+        }
+    }
+
+    pub(crate) fn set_failed_starts(&mut self, treatment: FailedStarts) {
+        self.hosts().programs.failed_starts = treatment;
+    }
+
+    /// Abandons a program that has just stopped, or doubles the time until its next start, if it keeps
+    /// failing to start.
+    fn treat_failed_start(&mut self, host: HostId, copy: usize) {
+        let has_left_traces = std::mem::take(&mut self.host(host).has_left_traces);
+        if !self.simulator.keeps_failing_to_start(copy) {
+            return;
+        }
+        let now = self.simulator.now;
+        match &self.hosts().programs.failed_starts {
+            FailedStarts::Abandon(copies) if copies.contains(&copy) => {
+                self.supervise(Input::Abandon(copy))
+            }
+            FailedStarts::Postpone if !has_left_traces => {
+                self.supervise(Input::RestartAt(copy, now.plus(now.0)))
+            }
+            _ => {}
         }
     }
 

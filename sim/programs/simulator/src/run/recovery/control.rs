@@ -16,12 +16,12 @@ use crate::run::extra_runs::ExtraRuns;
 use crate::run::preloading;
 use crate::spec::Expectation;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{Action, Plan, WarmUp};
+use zabsim_engine::internal::spec::{Action, Plan};
 use zabsim_types::internal::run::Verdict;
 
 /// The seeds of the short and the long control run. Neither has random preemptions. They differ, so
 /// that the long run does not confirm an accident of the short one.
-const SEEDS: [u64; 2] = [1, 5];
+pub(super) const SEEDS: [u64; 2] = [1, 5];
 
 /// The length of a control run before its recovery period, in microseconds.
 const DURATION_US: u64 = 60_000_000;
@@ -40,20 +40,12 @@ impl<'a> Control<'a> {
     /// Returns the control of the `executor`'s run. It lasts for `extension_us` longer than that
     /// run, or for a fixed time if that is zero.
     pub(super) fn new(executor: &'a Executor<'a>, mut extension_us: u64) -> Control<'a> {
-        let mut plan = executor.plan.clone();
+        let mut plan = executor.plan_without_random_faults();
         // The scripted operations of built-in clients may wait for a fault's label.
-        plan.faults.retain(|it| plan.clients > 0 && !it.generated);
+        plan.faults.retain(|_| plan.clients > 0);
         for fault in &mut plan.faults {
             (fault.action, fault.lasts_us) = (Action::Mark, None);
         }
-        // A campaign adds a warm-up if faults wait for programs, but omits it for some seeds.
-        let has_startup = executor.programs.iter().any(|it| it.host.delays_faults());
-        let mut warm_up = (plan.branching.warm_up).or(has_startup.then(WarmUp::default));
-        warm_up
-            .iter_mut()
-            .for_each(|warm_up| warm_up.seed = Some(0));
-        plan.branching.warm_up = warm_up;
-        plan.branching.points.clear();
         // Built-in clients stop at the end of the duration, which can change what programs do.
         if plan.clients == 0 {
             if extension_us > 0 {

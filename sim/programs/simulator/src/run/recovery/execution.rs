@@ -9,12 +9,16 @@ use crate::run::options::RunOptions;
 use crate::run::programs::{Monitor, ProgramRun, advance_while, run_with_programs};
 use crate::spec::programs::ProgramSpec;
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::mpsc;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_engine::internal::spec::{Continuation, FaultSelection, Plan, RequiredHolder, Signal};
+use zabsim_engine::internal::spec::{
+    Continuation, FaultSelection, Plan, RequiredHolder, Signal, WarmUp,
+};
+use zabsim_machine::internal::supervisor::FailedStarts;
 use zabsim_types::Time;
 
 /// The time before the second observation of a continued run, in microseconds. Each observation reads
@@ -47,8 +51,8 @@ impl Clients<'_> {
 /// How an execution differs from the ordinary run.
 #[derive(Clone)]
 pub(super) enum Schedule {
-    /// It does not.
-    Ordinary,
+    /// It does not. The copies in `unstartable` stay down if they keep failing to start.
+    Ordinary { unstartable: BTreeSet<usize> },
     /// It has no faults, and continues for `extension_us` after the recovery period.
     Control { extension_us: u64 },
     /// It continues until the suspected properties hold, but for at most `limit_us`.
@@ -68,11 +72,15 @@ impl Schedule {
                 _ => None,
             },
             is_rehearsal: false,
-            is_complete: matches!(self, Schedule::Ordinary),
+            is_complete: matches!(self, Schedule::Ordinary { .. }),
             preloads,
+            failed_starts: match &self {
+                Schedule::Ordinary { unstartable } => FailedStarts::Abandon(unstartable.clone()),
+                _ => FailedStarts::Restart,
+            },
             after_recovery: Box::new(move |live| {
                 let needs_goroutines = match &self {
-                    Schedule::Ordinary => live.simulator.faults.has_any_fired(),
+                    Schedule::Ordinary { .. } => live.simulator.faults.has_any_fired(),
                     Schedule::Control { .. } => true,
                     Schedule::Continuation { suspicion, .. } => suspicion.threads.is_some(),
                     Schedule::Replay(_) => false,
@@ -93,7 +101,7 @@ impl Schedule {
             Observation::of(live.simulator)
         };
         let (suspicion, limit_us) = match self {
-            Schedule::Ordinary => return observe_at(live, live.now()),
+            Schedule::Ordinary { .. } => return observe_at(live, live.now()),
             Schedule::Control { extension_us } => {
                 return observe_at(live, live.now().plus(extension_us));
             }
@@ -127,6 +135,8 @@ pub(super) struct Executor<'a> {
     pub(super) programs: Vec<ProgramSpec>,
     pub(super) held: &'a [RequiredHolder],
     pub(super) aimed: Option<FaultSelection>,
+    /// Whether the ordinary run ends soon after a failure.
+    pub(super) may_end_early: bool,
     pub(super) options: RunOptions,
     pub(super) clients: Clients<'a>,
     /// The classes with which the JVMs start, except in a control run.
@@ -146,6 +156,20 @@ impl Executor<'_> {
             context.secrets.is_some(),
             &context.accepted,
         )
+    }
+
+    /// Returns the part of the plan that all seeds share.
+    pub(super) fn plan_without_random_faults(&self) -> Plan {
+        let mut plan = self.plan.clone();
+        plan.faults.retain(|fault| !fault.generated);
+        // A campaign adds a warm-up if faults wait for programs, but omits it for some seeds.
+        let has_startup = (self.programs.iter()).any(|program| program.host.delays_faults());
+        plan.branching.warm_up = (plan.branching.warm_up).or(has_startup.then(WarmUp::default));
+        if let Some(warm_up) = &mut plan.branching.warm_up {
+            warm_up.seed = Some(0);
+        }
+        plan.branching.points.clear();
+        plan
     }
 
     /// Returns the outcome, and the last observation unless the run ended before it.
@@ -172,6 +196,7 @@ impl Executor<'_> {
                 is_rehearsal: true,
                 is_complete: false,
                 preloads: Preloads::default(),
+                failed_starts: FailedStarts::Restart,
                 after_recovery: Box::new(move |live| {
                     if let Some(hosts) = Hosts::of_mut(live.simulator) {
                         _ = sender.send(hosts.take_preloads());
@@ -183,7 +208,7 @@ impl Executor<'_> {
     }
 
     /// Returns the outcome, and the value that the monitor has sent, if any.
-    fn execute_monitored<T>(
+    pub(super) fn execute_monitored<T>(
         &self,
         plan: &Plan,
         seed: u64,
@@ -197,14 +222,14 @@ impl Executor<'_> {
                 (options.keep_trace, options.record) = (false, false);
                 options.context.capture = Capture::default();
             }
+            let (monitor, result) = new_monitor();
             let run = ProgramRun {
                 programs: self.programs.clone(),
                 held: if is_control { &[] } else { self.held },
                 aimed: self.aimed.clone().filter(|_| !is_control),
-                may_end_early: false,
+                may_end_early: self.may_end_early && monitor.is_complete,
             };
             let (clients, _guard) = (self.clients.create)(plan);
-            let (monitor, result) = new_monitor();
             let outcome = run_with_programs(plan, seed, clients, options, run, Some(monitor));
             (outcome, result.try_recv().ok())
         };

@@ -20,6 +20,7 @@ mod control;
 mod excuses;
 mod execution;
 mod extraction;
+mod failed_starts;
 mod final_threads;
 mod observation;
 mod rare_work;
@@ -43,6 +44,7 @@ use crate::run::preloading;
 use crate::run::programs::{ProgramRun, run_with_programs};
 use control::Control;
 use execution::{Executor, Schedule};
+use failed_starts::{Copies, Trial, abandoned};
 use serde::{Deserialize, Serialize};
 use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::environment::program::Program;
@@ -58,8 +60,9 @@ pub enum Basis {
     Control,
     /// From the run itself, which has no faults. They are only listed.
     Itself,
-    /// From the saved run that it replays. `None` if that run needed none.
-    Saved(Option<Box<Inference>>),
+    /// From the saved run that it replays, or `None` if that run needed none. The set has the copies
+    /// of programs that the run has abandoned.
+    Saved(Option<Box<Inference>>, Copies),
     /// Nowhere, because it replays a run of a release that inferred none.
     Nothing,
 }
@@ -68,7 +71,7 @@ impl Basis {
     /// Returns the basis for a replay of the run with these inputs.
     pub fn of_saved(inputs: &RecordedInputs) -> Basis {
         match inputs.infers() {
-            true => Basis::Saved(inputs.inference().cloned().map(Box::new)),
+            true => Basis::Saved(inputs.inference().cloned().map(Box::new), abandoned(inputs)),
             false => Basis::Nothing,
         }
     }
@@ -89,6 +92,7 @@ pub fn run_for_comparison<'a>(
         programs: run.programs.clone(),
         held: run.held,
         aimed: run.aimed.clone(),
+        may_end_early: run.may_end_early,
         options: options.for_another_execution(),
         clients: new_clients,
         preloads: Preloads::default(),
@@ -99,18 +103,36 @@ pub fn run_for_comparison<'a>(
             let outcome = run_with_programs(plan, seed, clients, options, run, None);
             return (outcome, None);
         }
-        Basis::Saved(Some(saved)) => saved.continuation.clone(),
+        Basis::Saved(Some(saved), _) => saved.continuation.clone(),
         _ => None,
     };
     run.may_end_early &= continuation.is_none();
     if !matches!(basis, Basis::Itself) && preloading::is_allowed(plan, seed, &run.programs) {
         executor.preloads = Control::new(&executor, 0).preloads();
     }
+    let context = &options.context;
+    let may_abandon = basis == Basis::Control
+        && run.may_end_early
+        && context.fails_at_every_violation()
+        && context.debugger.is_none();
+    let trial = may_abandon.then(|| Trial::new(&executor));
+    let unstartable = match &basis {
+        Basis::Saved(_, abandoned) => abandoned.clone(),
+        _ => trial.as_ref().map(Trial::suspects).unwrap_or_default(),
+    };
     let (monitor, observations) = continuation
-        .map_or(Schedule::Ordinary, Schedule::Replay)
+        .map_or(Schedule::Ordinary { unstartable }, Schedule::Replay)
         .monitor(executor.preloads.clone());
     let mut outcome = run_with_programs(plan, seed, clients, options, run, Some(monitor));
-    match (basis, observations.try_recv().ok()) {
+    let mut seen = observations.try_recv().ok();
+    let abandoned = outcome.inputs.as_ref().map(abandoned).unwrap_or_default();
+    let trial = trial.filter(|_| !abandoned.is_empty());
+    if let Some(unstartable) = trial.map(|trial| trial.unstartable())
+        && !abandoned.is_subset(&unstartable)
+    {
+        (outcome, seen) = executor.execute(plan, seed, Schedule::Ordinary { unstartable });
+    }
+    match (basis, seen) {
         (Basis::Control, Some(seen)) => {
             let comparison = Comparison {
                 executor,
@@ -126,7 +148,7 @@ pub fn run_for_comparison<'a>(
             };
             outcome.set_inference(found);
         }
-        (Basis::Saved(Some(mut saved)), Some(seen)) => {
+        (Basis::Saved(Some(mut saved), _), Some(seen)) => {
             // The programs may have been fixed since the run was saved.
             if saved.continuation.is_some() {
                 let properties = Vec::from_iter(saved.losses.iter().map(|it| it.property.clone()));
@@ -142,7 +164,7 @@ pub fn run_for_comparison<'a>(
             }
             outcome.set_inference(*saved);
         }
-        (Basis::Saved(Some(saved)), None)
+        (Basis::Saved(Some(saved), _), None)
             if saved.continuation.is_none() && saved.departures.is_some() =>
         {
             outcome.set_inference(*saved);

@@ -1,6 +1,6 @@
 //! Finds the failures of programs, and describes each with the program's own reason.
 
-use super::ProgramProcess;
+use super::{FAILURES_MAX, ProgramProcess};
 use crate::environment::end_reason::fingerprint_text;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
@@ -165,15 +165,38 @@ impl Simulator {
         })
     }
 
+    /// Returns the last failure of a program that has never reached a server or another host. Such a
+    /// program counts as failed although it still restarts.
+    fn failed_start(&self, index: usize) -> Option<&Exit> {
+        let program = &self.programs()[index];
+        (program.last_failure.as_ref()).filter(|exit| {
+            exit.how != ProgramEnd::Exited(0)
+                && !program.has_peers
+                && self.clients_of(index).is_empty()
+        })
+    }
+
+    /// Whether the latest starts of a program have failed with the same error, and it has never reached
+    /// a server or another host.
+    pub fn keeps_failing_to_start(&self, index: usize) -> bool {
+        let crash_loop = self.programs()[index].crash_loop.as_ref();
+        crash_loop.is_some_and(|failures| failures.count >= FAILURES_MAX)
+            && self.failed_start(index).is_some()
+    }
+
+    /// Whether a program keeps failing to start after the faults have ended, or until its start timeout.
+    pub fn cannot_start(&self, index: usize) -> bool {
+        let program = &self.programs()[index];
+        let is_late = matches!(program.unmet_requirement, Some((_, HostEvent::NeverReady)));
+        (is_late || program.failures_since_heal >= FAILURES_MAX)
+            && self.keeps_failing_to_start(index)
+    }
+
     /// Returns a finding for each program that failed, in order of time.
     fn failed_programs(&self) -> impl Iterator<Item = Finding> {
         let programs = self.programs();
         let ended = programs.iter().enumerate().filter_map(|(index, program)| {
-            // A program that still restarts after failures counts as failed if it never reached a
-            // server or another host.
-            let unrecovered = (program.last_failure.as_ref())
-                .filter(|_| !program.has_peers && self.clients_of(index).is_empty());
-            let exit = program.end.as_ref().or(unrecovered)?;
+            let exit = program.end.as_ref().or(self.failed_start(index))?;
             (exit.how != ProgramEnd::Exited(0)).then_some((program, exit))
         });
         let mut ended = Vec::from_iter(ended);
