@@ -396,7 +396,11 @@ impl Programs {
         let servers = plan.ensemble.real_servers.as_ref();
         context.secrets = Some(Secrets::default().into_mask(&self.specs, servers));
         context.accepted.clone_from(&self.accepted);
-        context.programs = self.specs[..].into();
+        context.claims = self
+            .specs
+            .iter()
+            .flat_map(|spec| spec.claims.clone())
+            .collect();
         context.extra_runs = self.extra_runs.clone();
         let options = RunOptions {
             context,

@@ -244,7 +244,11 @@ pub fn run_as(
     context
         .confirmed_bugs
         .retain(|_| scenario.expect.verdict == Verdict::Pass);
-    context.programs = generated.programs[..].into();
+    context.claims = generated
+        .programs
+        .iter()
+        .flat_map(|program| program.claims.clone())
+        .collect();
     let resolved = resolved.as_ref().unwrap_or(&generated);
     let options = RunOptions {
         keep_trace,

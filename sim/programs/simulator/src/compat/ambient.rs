@@ -25,7 +25,7 @@ pub fn context() -> RunContext {
     RunContext {
         start_images: None,
         confirmed_bugs: Default::default(),
-        programs: Default::default(),
+        claims: Vec::new(),
         accepted: Vec::new(),
         secrets: None,
         machine_problem: None,

@@ -18,7 +18,7 @@ pub(crate) mod unclaimed;
 
 pub use accept::remove_accepted;
 
-use crate::spec::programs::ProgramSpec;
+use crate::spec::programs::ClaimSpec;
 use check::{Check, Requirements, Run, Warning};
 use circumstances::RunCircumstances;
 use final_state::{Examiner, FinalProcesses};
@@ -34,8 +34,8 @@ use zabsim_types::timeline::TimelineEvent;
 pub(crate) struct Evaluation {
     pub(crate) index: Index,
     pub(crate) circumstances: Arc<RunCircumstances>,
-    /// The programs as the scenario declares them.
-    pub(crate) programs: Arc<[ProgramSpec]>,
+    /// The claims that the programs declare.
+    pub(crate) claims: Vec<ClaimSpec>,
     pub(crate) processes: FinalProcesses,
 }
 

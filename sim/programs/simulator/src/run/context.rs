@@ -4,10 +4,9 @@ use super::extra_runs::ExtraRuns;
 use crate::checkpoints::Checkpoints;
 use crate::debugger::Debugger;
 use crate::hosts::StartImages;
-use crate::spec::programs::ProgramSpec;
+use crate::spec::programs::ClaimSpec;
 use crate::spec::secrets::Mask;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use zabsim_engine::internal::environment::starting_tree::StartingTree;
 use zabsim_engine::internal::spec::limits::Capture;
 use zabsim_types::internal::circumstances::Acceptance;
@@ -27,8 +26,8 @@ pub struct RunContext {
     pub machine_problem: Option<String>,
     /// The violations that do not fail a run with programs.
     pub accepted: Vec<Acceptance>,
-    /// The programs as the scenario declares them, which a replay needs to describe their behaviors.
-    pub programs: Arc<[ProgramSpec]>,
+    /// The claims that the programs declare, which a replay needs too.
+    pub claims: Vec<ClaimSpec>,
     /// The cache of the set to which the run belongs. With a new one, the run repeats its controls.
     pub extra_runs: ExtraRuns,
     /// The behaviors whose failures to recover need no continuation. A run with one of them is only
@@ -47,11 +46,6 @@ impl RunContext {
         let cached = self.checkpoints.as_ref().map(Checkpoints::start_images);
         let images = cached.or_else(|| self.start_images.clone());
         images.filter(|_| !self.capture.keeps_host_directories)
-    }
-
-    /// Whether the scenario accepts no violation that could end a run early. A lost item never does.
-    pub(super) fn fails_at_every_violation(&self) -> bool {
-        (self.accepted.iter()).all(|entry| !entry.explained_by.is_empty())
     }
 
     /// Sets the capture.

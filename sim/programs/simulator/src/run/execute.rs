@@ -111,7 +111,7 @@ fn with_extension(
         secrets: context.secrets,
         machine_problem: context.machine_problem,
         accepted: context.accepted,
-        programs: context.programs,
+        claims: context.claims,
         keeps_hosts: context.capture.keeps_host_directories,
         train: |plan, program| _ = run(plan, 1, vec![program], RunOptions::default()),
     };

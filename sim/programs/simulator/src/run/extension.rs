@@ -8,7 +8,7 @@ use crate::evaluation::final_state::{Examiner, FinalProcesses};
 use crate::evaluation::index::Index;
 use crate::evaluation::{Evaluation, add_findings, apply, checks};
 use crate::hosts::{Driver, HostResources, Hosts};
-use crate::spec::programs::ProgramSpec;
+use crate::spec::programs::ClaimSpec;
 use crate::spec::secrets::Mask;
 use crate::wire::WireCodec;
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ pub(super) struct HostExtension {
     pub(super) machine_problem: Option<String>,
     /// The violations that do not fail the run.
     pub(super) accepted: Vec<Acceptance>,
-    pub(super) programs: Arc<[ProgramSpec]>,
+    pub(super) claims: Vec<ClaimSpec>,
     /// Whether the caller receives the directories and processes of the hosts.
     pub(super) keeps_hosts: bool,
     /// Executes a training run. The classes that it loads form the JVM's class data sharing
@@ -116,7 +116,7 @@ impl Extension for HostExtension {
             outcome.evaluation = Some(Arc::new(Evaluation {
                 index,
                 circumstances,
-                programs: self.programs.clone(),
+                claims: self.claims.clone(),
                 processes: FinalProcesses::new(hosts, self.secrets.clone().unwrap_or_default()),
             }));
         }

@@ -26,7 +26,7 @@ impl RunOptions {
             secrets: self.context.secrets.clone(),
             machine_problem: self.context.machine_problem.clone(),
             accepted: self.context.accepted.clone(),
-            programs: self.context.programs.clone(),
+            claims: self.context.claims.clone(),
             extra_runs: self.context.extra_runs.clone(),
             confirmed_bugs: self.context.confirmed_bugs.clone(),
             checkpoints: None,

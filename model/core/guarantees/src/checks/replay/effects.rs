@@ -26,6 +26,14 @@ pub(crate) fn is_failure(result: &OpResult) -> bool {
 /// reports no error.
 pub(crate) fn same_error(result: &OpResult, what: &TxnKind) -> bool {
     match (result, what) {
+        // ZooKeeper refuses this request, but still passes it to the leader, which logs that it has
+        // no such global session.
+        (
+            Err(ErrorCode::EphemeralOnLocalSession),
+            TxnKind::Error {
+                code: ErrorCode::SessionExpired,
+            },
+        ) => true,
         (Err(expected), TxnKind::Error { code }) => expected == code,
         (Ok(Reply::MultiFailed { errors }), TxnKind::Error { code }) => {
             errors.iter().find(|error| **error != ErrorCode::Ok) == Some(code)
@@ -129,4 +137,17 @@ pub(crate) fn as_requested(what: &TxnKind, original: &Op) -> Op {
         _ => {}
     }
     request
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_refused_ephemeral_node_may_be_logged_as_an_expiry() {
+        let code = ErrorCode::SessionExpired;
+        let is_logged = |error| same_error(&Err(error), &TxnKind::Error { code });
+        assert!(is_logged(ErrorCode::EphemeralOnLocalSession));
+        assert!(!is_logged(ErrorCode::NoNode));
+    }
 }

@@ -5,7 +5,7 @@ use crate::evaluation::Evaluation;
 use crate::evaluation::circumstances::RunCircumstances;
 use crate::evaluation::index::activity::{Activity, Call};
 use crate::evaluation::index::{Host, Index};
-use crate::spec::programs::{ClaimSpec, ProgramSpec, regex};
+use crate::spec::programs::{ClaimSpec, regex};
 use std::sync::LazyLock;
 use zabsim_engine::internal::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
 use zabsim_engine::internal::environment::host_event::HostEvent;
@@ -31,8 +31,8 @@ pub(crate) struct Examination<'a> {
     pub(super) circumstances: &'a RunCircumstances,
     pub(crate) departures: &'a [Departure],
     pub(super) index: &'a Index,
-    pub(super) programs: &'a [ProgramSpec],
     inputs: &'a [(Time, ExternalInput)],
+    claims: &'a [ClaimSpec],
 }
 
 /// The result of a request, as its host has seen it.
@@ -100,7 +100,7 @@ impl<'a> Examination<'a> {
             departures: departures.unwrap_or_default(),
             index,
             inputs: outcome.inputs.as_ref().map_or(&[], |inputs| &inputs.inputs),
-            programs: &evaluation.programs,
+            claims: &evaluation.claims,
         }
     }
 
@@ -145,9 +145,11 @@ impl<'a> Examination<'a> {
     /// Returns the words for a claim in a behavior, and whether they omit its name. All claims that one
     /// pattern captures have the same words.
     pub(super) fn claim_label(&self, what: &str) -> (String, bool) {
-        let mut claims = self.programs.iter().flat_map(|program| &program.claims);
-        let capturing = Vec::from_iter(claims.clone().filter(|claim| claim.what.is_none()));
-        let is_fixed = claims.any(|claim| claim.what.as_deref() == Some(what));
+        let capturing = Vec::from_iter(self.claims.iter().filter(|claim| claim.what.is_none()));
+        let is_fixed = self
+            .claims
+            .iter()
+            .any(|claim| claim.what.as_deref() == Some(what));
         let line = self
             .activity
             .history

@@ -11,7 +11,6 @@ mod exits;
 mod items;
 mod lost_state;
 mod overlaps;
-mod replicas;
 mod stable_text;
 mod stalls;
 
@@ -113,12 +112,28 @@ impl Examination<'_> {
             _ => None,
         };
         let mut behavior = found.unwrap_or_else(|| self.symptom(finding, kind));
-        behavior.text = self.for_all_replicas(&behavior);
+        behavior.text = self.without_replica_number(behavior.text);
         behavior.is_stall = is_stall;
         behavior.trigger = self
             .circumstances
             .trigger(&finding.check, finding.at, cause);
         Some(behavior)
+    }
+
+    /// Gives numbered programs, such as the pods `web-0` and `web-1`, one name at the start of `text`.
+    fn without_replica_number(&self, text: String) -> String {
+        fn stem(program: &str) -> &str {
+            program.trim_end_matches(|letter: char| letter.is_ascii_digit())
+        }
+        let (own, rest) = text.split_once(' ').unwrap_or_default();
+        let mut others = self.hosts.iter().filter(|host| host.program != own);
+        let is_numbered = |program: &str| stem(program) != program;
+        match is_numbered(own)
+            && others.any(|host| is_numbered(&host.program) && stem(&host.program) == stem(own))
+        {
+            true => format!("{}* {rest}", stem(own)),
+            false => text,
+        }
     }
 
     /// Describes a violation by its own fields.
