@@ -24,6 +24,10 @@ use zabsim_types::text::{quoted, short};
 /// The maximum length of a probe's quoted output, in characters.
 const OUTPUT_CHARS_MAX: usize = 200;
 
+/// The number of consecutive failures on a serving server that show a wrong probe. The earlier ones can
+/// fall into the server's startup, and a single one can overlap its end.
+const HEALTHY_FAILURES_MIN: u32 = 2;
+
 impl Driver<'_> {
     /// Handles `Event::Probed`.
     pub(super) fn probe_changed(&mut self, host: HostId, probe: u32, failure: Option<String>) {
@@ -126,7 +130,7 @@ impl Driver<'_> {
             let failures = std::mem::take(&mut container.healthy_failures);
             let probes = [&container.settings.liveness, &container.settings.startup];
             let own = probes[usize::from(!container.has_started)].as_ref();
-            own.is_some_and(|probe| failures >= probe.failures)
+            own.is_some_and(|probe| failures >= probe.failures.min(HEALTHY_FAILURES_MIN))
         });
         let output = quoted(output);
         let found = match (is_healthy, is_ensemble && !serves) {
