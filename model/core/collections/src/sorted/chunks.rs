@@ -1,9 +1,14 @@
 //! The storage of a sorted map: its entries in key order, divided into chunks.
 
 use std::borrow::Borrow;
+use std::cmp::Ordering;
 
 /// The maximum number of entries in a chunk.
 pub(super) const CHUNK_MAX: usize = 64;
+
+/// The number of entries up to which a scan is faster than a binary search. Most maps have one entry
+/// for each server or client.
+const SCANNED_MAX: usize = 8;
 
 /// The location of an entry, or the place at which one can be inserted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -34,8 +39,20 @@ impl<K, V> Chunks<K, V> {
     where
         K: Borrow<Q>,
     {
-        let [_, later @ ..] = &self.list[..] else {
-            return Err(Position::default());
+        let later = match &self.list[..] {
+            [] => return Err(Position::default()),
+            [only] if only.len() <= SCANNED_MAX => {
+                let at = |index| Position { chunk: 0, index };
+                for (index, (other, _)) in only.iter().enumerate() {
+                    match other.borrow().cmp(key) {
+                        Ordering::Less => {}
+                        Ordering::Equal => return Ok(at(index)),
+                        Ordering::Greater => return Err(at(index)),
+                    }
+                }
+                return Err(at(only.len()));
+            }
+            [_, later @ ..] => later,
         };
         let chunk = later.partition_point(|chunk| chunk[0].0.borrow() <= key);
         match self.list[chunk].binary_search_by(|(other, _)| other.borrow().cmp(key)) {
