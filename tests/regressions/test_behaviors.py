@@ -96,31 +96,23 @@ def test_numbered_programs_share_their_behaviors(project):
     assert text == "app-* did not create /members/* again in its new session"
 
 
-@pytest.mark.parametrize("argument, subject, node", [
-    ("orders", "billing or orders", "*"),
-    ("other-mode", "orders", "orders"),
+@pytest.mark.parametrize("notifies, expected", [
+    (True, "app did not watch /config again in its new session"),
+    (False, "app did not continue its work in its new session"),
 ])
-def test_programs_with_one_command_share_their_behaviors(project, argument, subject, node):
-    orders = app(REGISTERS_ONCE, copies=1, **MEMBER) | {"name": "orders"}
-    billing = orders | {"name": "billing", "run": [*orders["run"], argument]}
-    orders["run"].append("billing")
-    text, _ = bug(project, orders, billing, fault=[fault({"client_expire": ["orders"]}, at=5)])
-    assert text == f"{subject} did not create /members/{node} again in its new session"
-
-
-def test_missing_output_is_named_by_the_watch_that_it_needs(project):
-    source = """
+def test_missing_output_is_named_by_a_watch_only_if_that_fires(project, notifies, expected):
+    source = f"""
 def follow(zk, second):
-    if fresh and second == 0:
-        zk.call(EXISTS, '/config', True)
     if fresh:
+        create(zk, '/config', 0)
+        {notifies} and zk.call(SET, '/config', 0, -1)
+        zk.call(EXISTS, '/config', True)
         print('following', flush=True)
 run(follow)
 """
     program = app(source, copies=1, expect=[{"prints": "^following", "every": "10s"}])
     text, explanation = bug(project, program, fault=[EXPIRE_ALL])
-    assert text == "app did not watch /config again in its new session"
-    assert "`prints:app` was violated" in explanation
+    assert text == expected and "`prints:app` was violated" in explanation
 
 
 @pytest.mark.parametrize("keys", [MEMBER, {}])

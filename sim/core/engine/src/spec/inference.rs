@@ -247,10 +247,10 @@ pub enum DepartureKind {
     LibraryThreadEnded,
     /// A request gets the same error repeatedly.
     KeepsFailing,
-    /// Threads that sleep between their steps without faults wait for an event or a queue.
-    StoppedPolling,
     /// The watch on a path is missing.
     LostWatch,
+    /// Threads that sleep between their steps without faults wait for an event or a queue.
+    StoppedPolling,
     /// Other threads wait for an event or a queue.
     Waits,
     /// A line is printed repeatedly.

@@ -54,7 +54,7 @@ struct Habit {
     waiting: BTreeSet<String>,
     /// Its lines, and its requests that fail.
     steps: BTreeSet<String>,
-    /// The paths that every copy watches.
+    /// The paths on which every copy keeps getting notifications. Its work needs no other watch.
     watches: BTreeSet<String>,
 }
 
@@ -148,6 +148,8 @@ impl Examination<'_> {
     /// Describes this run, which has no faults.
     pub(crate) fn habits(&self, dumps: &Dumps) -> Habits {
         let mut habits = BTreeMap::<String, Habit>::new();
+        // The steps of a startup are unusual if a host repeats them forever.
+        let steady = Time(self.index.end.0 / 3);
         for host in 0..self.hosts.len() {
             let threads = self.threads(host, dumps).unwrap_or_default();
             let waiting = threads.iter().filter(|thread| thread.is_waiting);
@@ -163,7 +165,7 @@ impl Examination<'_> {
                 (frame.function.clone(), stack)
             });
             let own = BTreeMap::from_iter(outermost);
-            let watches = self.lasting_watches(host);
+            let watches = self.active_watches(host, steady);
             let habit = habits
                 .entry(self.program(host).into())
                 .or_insert_with(|| Habit {
@@ -177,8 +179,7 @@ impl Examination<'_> {
             habit.watches.retain(|path| watches.contains(path));
             habit.waiting.extend(waiting);
             habit.places.extend(stacks.iter().map(place));
-            // The lines of a startup are unusual if a host repeats them forever.
-            let steps = self.steps(host, Time(self.index.end.0 / 3)).into_keys();
+            let steps = self.steps(host, steady).into_keys();
             habit
                 .steps
                 .extend(steps.map(|(_, text)| text).take(STEPS_MAX));

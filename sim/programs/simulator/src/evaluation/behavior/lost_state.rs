@@ -134,13 +134,14 @@ impl<'a> Examination<'a> {
         })
     }
 
-    /// Returns the paths with a fixed name on which `host` has set a watch, and has not lost it.
-    pub(super) fn lasting_watches(&self, host: usize) -> BTreeSet<String> {
+    /// Returns the paths with a fixed name on which `host` has been notified since the time `from`, and
+    /// still has a watch.
+    pub(super) fn active_watches(&self, host: usize, from: Time) -> BTreeSet<String> {
         let mut paths = BTreeSet::new();
-        let events = self.activity.history.iter();
+        let events = (self.activity.history.iter()).filter(|event| event.time >= from);
         for event in events.filter(|event| self.index.clients.get(&event.process) == Some(&host)) {
             self.activity.watch_changes(&event.kind, |path, change| {
-                paths.extend(matches!(change, WatchChange::Set(_)).then_some(path));
+                paths.extend(matches!(change, WatchChange::Fired(_)).then_some(path));
             });
         }
         paths.retain(|path| {

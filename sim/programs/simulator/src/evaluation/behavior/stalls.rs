@@ -55,8 +55,8 @@ impl Examination<'_> {
             .or_else(|| hosts.iter().find_map(|host| self.lost_session(*host)))
             .or(lost_state)
             .or_else(|| departure(DepartureKind::KeepsFailing))
-            .or_else(|| departure(DepartureKind::StoppedPolling))
             .or_else(|| departure(DepartureKind::LostWatch))
+            .or_else(|| departure(DepartureKind::StoppedPolling))
             .or_else(|| departure(DepartureKind::Waits))
             .or_else(|| departure(DepartureKind::KeepsPrinting))
             .or_else(|| self.first_disturbance(*hosts.first()?, onset, finding.at))
@@ -219,7 +219,8 @@ impl Examination<'_> {
             DepartureKind::KeepsPrinting => "stopped working, and keeps printing",
         };
         Some(Behavior {
-            is_weak: kind >= DepartureKind::Waits,
+            // A correct consumer waits too, if its producer has stopped.
+            is_weak: kind >= DepartureKind::StoppedPolling,
             site: Some(site.clone()),
             ..Behavior::new(format!("{} {predicate} {subject}", self.program(host)))
         })
