@@ -149,3 +149,38 @@ print('attempt', len(open('attempts').read()), flush=True)
     write(project, "pass", faults=[], restart="1s", prefix=prefix, duration="30s")
     assert re.search(r"attempt 2[01]\b", project.zabsim("run", "app.toml", "-v"))
     assert campaign(project, code=0, seeds="1..3")[1] == {"pass": 3}
+
+
+def shell(name, source, **keys):
+    return {"name": name, "run": ["sh", "-c", source], "volumes": ["data"]} | keys
+
+
+def waits_for(name, file, then, **keys):
+    source = f"test -e data/{file} || {{ echo no {file} >&2; exit 1; }}; {then}"
+    return shell(name, source, restart="1s", **keys)
+
+
+def test_a_postponed_start_blames_no_dependent_program(project):
+    project.scenario(
+        shell("disk", "sleep 21; touch data/disk; sleep 999"),
+        waits_for("store", "disk", "touch data/store; sleep 999"),
+        shell("init", "sleep 25; test -e data/store && touch data/schema; sleep 999"),
+        waits_for("web", "schema", "sleep 999"),
+        servers=0,
+        duration="60s",
+    )
+    project.zabsim("run", "app.toml")
+
+
+def test_a_harmless_first_error_does_not_hide_a_later_one(project):
+    disk = shell("disk", "sleep 6; touch data/disk; sleep 999")
+    project.scenario(disk, waits_for("web", "disk", "echo bad key >&2; exit 1"), servers=0)
+    assert "another host: bad key" in project.zabsim("run", "app.toml", code=5)
+
+
+def test_an_abandoned_program_blames_no_other(project):
+    disk = shell("disk", "sleep 6; touch data/disk; sleep 999")
+    store = waits_for("store", "disk", "sleep 999") | {"restart": "4s"}
+    web = waits_for("web", "schema", "sleep 999", ready={"port": 80})
+    project.scenario(disk, store, web, servers=0)
+    assert "another host: no schema" in project.zabsim("run", "app.toml", code=5)

@@ -23,7 +23,7 @@ pub(super) struct Confirmations(BTreeMap<usize, BTreeMap<String, Runs>>);
 impl Confirmations {
     pub(super) fn add(&mut self, run: &RunRecord) {
         let behavior = (run.failure.as_ref()).and_then(|failure| failure.behavior.as_ref());
-        let confirmed = behavior.filter(|behavior| !behavior.is_weak);
+        let confirmed = behavior.filter(|behavior| behavior.is_stall && !behavior.is_weak);
         if let Some(bug) = confirmed
             .map(|behavior| &behavior.text)
             .or(run.suspected.as_ref())
@@ -60,6 +60,7 @@ mod tests {
             let (mut run, is_skipped) = (RunRecord::default(), all.skippable(0).contains(&text));
             let behavior = Some(Behavior {
                 is_weak,
+                is_stall: true,
                 ..Behavior::new(text.clone())
             });
             match is_skipped {

@@ -131,8 +131,8 @@ pub enum FailedStarts {
     Restart,
     /// These units get [`Input::Abandon`].
     Abandon(BTreeSet<UnitId>),
-    /// A unit gets a later [`Input::RestartAt`] if its start had no effect.
-    Postpone,
+    /// A unit gets a later [`Input::RestartAt`] if its start had no effect. These have got one so far.
+    Postpone(BTreeSet<UnitId>),
 }
 
 /// The rest of a transition, which depends on the results of its earlier effects.

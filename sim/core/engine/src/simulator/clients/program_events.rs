@@ -331,13 +331,12 @@ impl Simulator {
             | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),
             HostEvent::Abandoned => {
                 program.failures_since_heal = FAILURES_MAX;
+                // The run ends now if its faults wait for this program.
+                self.forget_unconfirmed_failures();
                 self.log_text(Topic::Process, name, summary);
             }
             HostEvent::EndedEarly => {
-                // A later restart might have succeeded.
-                for program in &mut self.clients.programs {
-                    (program.last_failure).take_if(|_| program.failures_since_heal < FAILURES_MAX);
-                }
+                self.forget_unconfirmed_failures();
                 self.log_text(Topic::Phase, "", summary);
             }
             HostEvent::AllReady => {

@@ -11,6 +11,9 @@ use zabsim_machine::internal::HostId;
 use zabsim_machine::internal::supervisor::{Effect, FailedStarts, Input, Progress};
 use zabsim_programs::internal::machine_problem;
 
+/// The longest time for which a failed start postpones the next one, in microseconds.
+const POSTPONEMENT_US_MAX: u64 = 60_000_000;
+
 impl Driver<'_> {
     /// Passes an input to the supervisor, and performs its effects.
     pub(crate) fn supervise(&mut self, input: Input) {
@@ -90,8 +93,9 @@ impl Driver<'_> {
         }
     }
 
-    pub(crate) fn set_failed_starts(&mut self, treatment: FailedStarts) {
-        self.hosts().programs.failed_starts = treatment;
+    /// Sets the treatment of the programs that keep failing to start, and returns the previous one.
+    pub(crate) fn set_failed_starts(&mut self, treatment: FailedStarts) -> FailedStarts {
+        std::mem::replace(&mut self.hosts().programs.failed_starts, treatment)
     }
 
     /// Abandons a program that has just stopped, or doubles the time until its next start, if it keeps
@@ -102,12 +106,14 @@ impl Driver<'_> {
             return;
         }
         let now = self.simulator.now;
-        match &self.hosts().programs.failed_starts {
+        match &mut self.hosts().programs.failed_starts {
             FailedStarts::Abandon(copies) if copies.contains(&copy) => {
                 self.supervise(Input::Abandon(copy))
             }
-            FailedStarts::Postpone if !has_left_traces => {
-                self.supervise(Input::RestartAt(copy, now.plus(now.0)))
+            FailedStarts::Postpone(copies) if !has_left_traces => {
+                copies.insert(copy);
+                let later = now.plus(now.0.min(POSTPONEMENT_US_MAX));
+                self.supervise(Input::RestartAt(copy, later))
             }
             _ => {}
         }

@@ -83,7 +83,7 @@ impl<'a> Trial<'a> {
             is_rehearsal: false,
             is_complete: false,
             preloads: Default::default(),
-            failed_starts: FailedStarts::Postpone,
+            failed_starts: FailedStarts::Postpone(Copies::new()),
             after_recovery: Box::new(move |live| _ = sender.send(try_last_starts(live))),
         };
         (monitor, receiver)
@@ -97,7 +97,7 @@ fn try_last_starts(live: &mut Live<'_>) -> Copies {
         Copies::from_iter(0..live.supervisor().units().len()),
     );
     failing.retain(|copy| live.simulator.keeps_failing_to_start(*copy));
-    live.hosts().set_failed_starts(FailedStarts::Restart);
+    let treatment = live.hosts().set_failed_starts(FailedStarts::Restart);
     for copy in &failing {
         live.hosts().supervise(Input::RestartAt(*copy, now));
     }
@@ -107,5 +107,9 @@ fn try_last_starts(live: &mut Live<'_>) -> Copies {
             .all(|copy| live.simulator.cannot_start(*copy))
     });
     failing.retain(|copy| live.simulator.cannot_start(*copy));
-    failing
+    match treatment {
+        // The others may have failed only because a postponed copy started late.
+        FailedStarts::Postpone(postponed) if !postponed.is_subset(&failing) => Copies::new(),
+        _ => failing,
+    }
 }

@@ -111,6 +111,10 @@ pub fn run_for_comparison<'a>(
         executor.preloads = Control::new(&executor, 0).preloads();
     }
     let context = &options.context;
+    if basis == Basis::Control && !context.confirmed_bugs.is_empty() {
+        // The recognition of those bugs needs it while the run still has its processes.
+        _ = Control::new(&executor, 0).steady_state();
+    }
     let may_abandon = basis == Basis::Control
         && run.may_end_early
         && context.fails_at_every_violation()

@@ -64,20 +64,26 @@ pub(super) struct CrashLoop {
     first: Exit,
     latest_at: Time,
     count: u32,
+    /// Whether the program has never failed in another way.
+    is_only: bool,
 }
 
 impl CrashLoop {
     /// Returns the crash loop that ends with `exit`.
     pub(super) fn with(previous: Option<CrashLoop>, exit: &Exit) -> CrashLoop {
-        let previous = previous.filter(|it| {
-            (&it.first.how, &it.first.error) == (&exit.how, &exit.error)
-                && exit.at.since(it.latest_at) <= CRASH_LOOP_GAP_US
+        let is_same = |earlier: &CrashLoop| {
+            (&earlier.first.how, &earlier.first.error) == (&exit.how, &exit.error)
+        };
+        let is_only = (previous.as_ref()).is_none_or(|earlier| earlier.is_only && is_same(earlier));
+        let previous = previous.filter(|earlier| {
+            is_same(earlier) && exit.at.since(earlier.latest_at) <= CRASH_LOOP_GAP_US
         });
         let (first, count) = previous.map_or((exit.clone(), 1), |it| (it.first, it.count + 1));
         CrashLoop {
             first,
             latest_at: exit.at,
             count,
+            is_only,
         }
     }
 }
@@ -176,11 +182,11 @@ impl Simulator {
         })
     }
 
-    /// Whether the latest starts of a program have failed with the same error, and it has never reached
-    /// a server or another host.
+    /// Whether a program has failed repeatedly, always with the same error, and has never reached a
+    /// server or another host.
     pub fn keeps_failing_to_start(&self, index: usize) -> bool {
         let crash_loop = self.programs()[index].crash_loop.as_ref();
-        crash_loop.is_some_and(|failures| failures.count >= FAILURES_MAX)
+        crash_loop.is_some_and(|failures| failures.is_only && failures.count >= FAILURES_MAX)
             && self.failed_start(index).is_some()
     }
 
@@ -190,6 +196,13 @@ impl Simulator {
         let is_late = matches!(program.unmet_requirement, Some((_, HostEvent::NeverReady)));
         (is_late || program.failures_since_heal >= FAILURES_MAX)
             && self.keeps_failing_to_start(index)
+    }
+
+    /// Forgets the failures after which a later restart might have succeeded.
+    pub(super) fn forget_unconfirmed_failures(&mut self) {
+        for program in &mut self.clients.programs {
+            (program.last_failure).take_if(|_| program.failures_since_heal < FAILURES_MAX);
+        }
     }
 
     /// Returns a finding for each program that failed, in order of time.
