@@ -90,6 +90,19 @@ def test_a_node_is_forgotten_only_if_its_session_keeps_another(project, keeps_se
     assert text.startswith("app forgot the node /queue/*") == keeps_second
 
 
+def test_a_second_registration_does_not_explain_a_stall(project):
+    source = """
+        zk = Session(server)
+        create(zk, '/members', 0)
+        zk.send(CREATE, '/members/n-', 0, OPEN_ACL, 3)
+        zk.detach(), time.sleep(1), zk.attach(server)
+        zk.call(CHILDREN, '/members', False), create(zk, '/members/n-', 3)
+        while True:
+            zk.call(EXISTS, '/members/n-0000000001', True), time.sleep(1)"""
+    text, _ = bug(project, app(source, copies=1, expect=[{"prints": "^led", "every": "10s"}]))
+    assert text.startswith("app did not continue its work")
+
+
 def test_numbered_programs_share_their_behaviors(project):
     replicas = [app(REGISTERS_ONCE, copies=1, **MEMBER) | {"name": f"app-{n}"} for n in (1, 2)]
     text, _ = bug(project, *replicas, fault=[EXPIRE])

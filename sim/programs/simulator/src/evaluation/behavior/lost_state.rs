@@ -259,26 +259,9 @@ impl<'a> Examination<'a> {
             let has_second = queue
                 .clone()
                 .any(|other| other.created > node.created && other.owner == node.owner);
-            let is_waiting = |session: SessionId| {
-                let mut calls = self
-                    .activity
-                    .calls
-                    .iter()
-                    .filter(|call| call.session == session);
-                self.owner(session)
-                    .is_some_and(|host| hosts.contains(&host))
-                    && calls.any(|read| {
-                        matches!(
-                            read.request,
-                            Op::Exists { .. } | Op::GetData { .. } | Op::GetChildren { .. }
-                        ) && read.at > call.at
-                            && read.request.path().is_some_and(|path| {
-                                path.starts_with(lock.path.trim_end_matches('/'))
-                            })
-                    })
-            };
-            let has_waiter = queue
-                .any(|other| other.created > node.created && other.owner.is_some_and(is_waiting));
+            let has_waiter = queue.any(|other| {
+                other.created > node.created && self.waits_in_queue(other, lock, hosts, call.at)
+            });
             let settled = self
                 .index
                 .healed
@@ -288,6 +271,24 @@ impl<'a> Examination<'a> {
             (is_first && has_second && has_waiter && onset <= settled)
                 .then(|| self.forgotten_node(node, &[]))?
         })
+    }
+
+    /// Whether the owner of `node` is one of `hosts`, and has looked at the other nodes of `lock` since
+    /// the time `from`. A registration watches only its own node.
+    fn waits_in_queue(&self, node: &Node<'_>, lock: Lock<'_>, hosts: &[usize], from: Time) -> bool {
+        let reads = self.activity.calls.iter().filter(|call| {
+            Some(call.session) == node.owner
+                && call.at > from
+                && matches!(
+                    call.request,
+                    Op::Exists { .. } | Op::GetData { .. } | Op::GetChildren { .. }
+                )
+        });
+        let mut paths = reads.filter_map(|read| read.request.path());
+        let last = paths.rfind(|path| path.starts_with(lock.path.trim_end_matches('/')));
+        let owner = node.owner.and_then(|session| self.owner(session));
+        owner.is_some_and(|host| hosts.contains(&host))
+            && last.is_some_and(|path| **path != *node.path)
     }
 
     /// Recognizes the host that has created several of the children that `finding` counts. It has
