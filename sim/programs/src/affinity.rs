@@ -5,8 +5,9 @@
 //! work between two handoffs. Programs do not see the restriction, because the shim emulates their
 //! CPU affinity.
 //!
-//! A thread that wakes the next one is about to block. Under the default scheduling policy, the woken
-//! thread would first preempt it, which costs another context switch. `SCHED_BATCH` prevents that.
+//! A thread that wakes the next one is about to block. Under the default scheduling policy, the
+//! woken thread would first preempt it, which costs another context switch. `SCHED_BATCH` prevents
+//! that.
 
 use crate::platform::set_batch_policy;
 use rustix::process::Pid;

@@ -62,8 +62,8 @@ mod linux {
         fn sched_setscheduler(thread: i32, policy: i32, priority: *const i32) -> i32;
     }
 
-    /// Switches the calling thread from Linux's default scheduling policy to `SCHED_BATCH`, or back.
-    /// Returns whether it had the other of those policies, and the change was allowed.
+    /// Switches the calling thread from Linux's default scheduling policy to `SCHED_BATCH`, or
+    /// back. Returns whether it had the other of those policies, and the change was allowed.
     pub fn set_batch_policy(is_batch: bool) -> bool {
         const SCHED_OTHER: i32 = 0;
         const SCHED_BATCH: i32 = 3;

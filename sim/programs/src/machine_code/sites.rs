@@ -86,8 +86,9 @@ pub(super) fn find(file: &File<'_>, symbols: &Symbols) -> Vec<CodeSite> {
     sites
 }
 
-/// Returns the addresses of the `pause` instructions in Go's spin loop. That loop waits for a thread
-/// that cannot run concurrently here, and one `pause` takes as long as a hundred other instructions.
+/// Returns the addresses of the `pause` instructions in Go's spin loop. That loop waits for a
+/// thread that cannot run concurrently here, and one `pause` takes as long as a hundred other
+/// instructions.
 pub(super) fn find_pauses(file: &File<'_>, symbols: &Symbols) -> Vec<u64> {
     let code = Code::of(file);
     let functions = symbols.functions.values();

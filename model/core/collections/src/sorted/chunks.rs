@@ -6,8 +6,8 @@ use std::cmp::Ordering;
 /// The maximum number of entries in a chunk.
 pub(super) const CHUNK_MAX: usize = 64;
 
-/// The number of entries up to which a scan is faster than a binary search. Most maps have one entry
-/// for each server or client.
+/// The number of entries up to which a scan is faster than a binary search. Most maps have one
+/// entry for each server or client.
 const SCANNED_MAX: usize = 8;
 
 /// The location of an entry, or the place at which one can be inserted.

@@ -131,7 +131,8 @@ pub enum FailedStarts {
     Restart,
     /// These units get [`Input::Abandon`].
     Abandon(BTreeSet<UnitId>),
-    /// A unit gets a later [`Input::RestartAt`] if its start had no effect. These have got one so far.
+    /// A unit gets a later [`Input::RestartAt`] if its start had no effect. These have got one so
+    /// far.
     Postpone(BTreeSet<UnitId>),
 }
 

@@ -48,7 +48,8 @@ impl RunContext {
         images.filter(|_| !self.capture.keeps_host_directories)
     }
 
-    /// Whether the scenario accepts no violation that could end a run early. A lost item never does.
+    /// Whether the scenario accepts no violation that could end a run early. A lost item never
+    /// does.
     pub(super) fn fails_at_every_violation(&self) -> bool {
         (self.accepted.iter()).all(|entry| !entry.explained_by.is_empty())
     }

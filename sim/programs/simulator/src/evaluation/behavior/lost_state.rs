@@ -134,8 +134,8 @@ impl<'a> Examination<'a> {
         })
     }
 
-    /// Returns the paths with a fixed name on which `host` has been notified since the time `from`, and
-    /// still has a watch.
+    /// Returns the paths with a fixed name on which `host` has been notified since the time `from`,
+    /// and still has a watch.
     pub(super) fn active_watches(&self, host: usize, from: Time) -> BTreeSet<String> {
         let mut paths = BTreeSet::new();
         let events = (self.activity.history.iter()).filter(|event| event.time >= from);
@@ -273,8 +273,8 @@ impl<'a> Examination<'a> {
         })
     }
 
-    /// Whether the owner of `node` is one of `hosts`, and has looked at the other nodes of `lock` since
-    /// the time `from`. A registration watches only its own node.
+    /// Whether the owner of `node` is one of `hosts`, and has looked at the other nodes of `lock`
+    /// since the time `from`. A registration watches only its own node.
     fn waits_in_queue(&self, node: &Node<'_>, lock: Lock<'_>, hosts: &[usize], from: Time) -> bool {
         let reads = self.activity.calls.iter().filter(|call| {
             Some(call.session) == node.owner

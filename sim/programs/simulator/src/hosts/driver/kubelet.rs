@@ -24,8 +24,8 @@ use zabsim_types::text::{quoted, short};
 /// The maximum length of a probe's quoted output, in characters.
 const OUTPUT_CHARS_MAX: usize = 200;
 
-/// The number of consecutive failures on a serving server that show a wrong probe. The earlier ones can
-/// fall into the server's startup, and a single one can overlap its end.
+/// The number of consecutive failures on a serving server that show a wrong probe. The earlier ones
+/// can fall into the server's startup, and a single one can overlap its end.
 const HEALTHY_FAILURES_MIN: u32 = 2;
 
 impl Driver<'_> {

@@ -98,8 +98,8 @@ impl Driver<'_> {
         std::mem::replace(&mut self.hosts().programs.failed_starts, treatment)
     }
 
-    /// Abandons a program that has just stopped, or doubles the time until its next start, if it keeps
-    /// failing to start.
+    /// Abandons a program that has just stopped, or doubles the time until its next start, if it
+    /// keeps failing to start.
     fn treat_failed_start(&mut self, host: HostId, copy: usize) {
         let has_left_traces = std::mem::take(&mut self.host(host).has_left_traces);
         if !self.simulator.keeps_failing_to_start(copy) {

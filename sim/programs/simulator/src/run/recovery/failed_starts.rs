@@ -1,12 +1,12 @@
 //! Stops restarting a program that cannot start.
 //!
-//! Its failures look like those of a program that waits for a dependency. A run therefore *abandons*
-//! a program only if it also fails to start in a *trial*, which is the scenario without its random
-//! faults. The restart delay grows in the trial, unless a start changes a file or uses the network.
-//! Such a program may count its attempts, or need a peer that is only up for a while.
+//! Its failures look like those of a program that waits for a dependency. A run therefore
+//! *abandons* a program only if it also fails to start in a *trial*, which is the scenario without
+//! its random faults. The restart delay grows in the trial, unless a start changes a file or uses
+//! the network. Such a program may count its attempts, or need a peer that is only up for a while.
 //!
-//! Most scenarios never need the trial. While its result is unknown, a run abandons any program that
-//! keeps failing to start, and is executed again if the trial then disagrees.
+//! Most scenarios never need the trial. While its result is unknown, a run abandons any program
+//! that keeps failing to start, and is executed again if the trial then disagrees.
 
 use super::control::SEEDS;
 use super::execution::Executor;

@@ -60,8 +60,8 @@ pub enum Basis {
     Control,
     /// From the run itself, which has no faults. They are only listed.
     Itself,
-    /// From the saved run that it replays, or `None` if that run needed none. The set has the copies
-    /// of programs that the run has abandoned.
+    /// From the saved run that it replays, or `None` if that run needed none. The set has the
+    /// copies of programs that the run has abandoned.
     Saved(Option<Box<Inference>>, Copies),
     /// Nowhere, because it replays a run of a release that inferred none.
     Nothing,

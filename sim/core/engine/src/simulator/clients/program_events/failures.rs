@@ -171,8 +171,8 @@ impl Simulator {
         })
     }
 
-    /// Returns the last failure of a program that has never reached a server or another host. Such a
-    /// program counts as failed although it still restarts.
+    /// Returns the last failure of a program that has never reached a server or another host. Such
+    /// a program counts as failed although it still restarts.
     fn failed_start(&self, index: usize) -> Option<&Exit> {
         let program = &self.programs()[index];
         (program.last_failure.as_ref()).filter(|exit| {
@@ -190,7 +190,8 @@ impl Simulator {
             && self.failed_start(index).is_some()
     }
 
-    /// Whether a program keeps failing to start after the faults have ended, or until its start timeout.
+    /// Whether a program keeps failing to start after the faults have ended, or until its start
+    /// timeout.
     pub fn cannot_start(&self, index: usize) -> bool {
         let program = &self.programs()[index];
         let is_late = matches!(program.unmet_requirement, Some((_, HostEvent::NeverReady)));
