@@ -14,6 +14,7 @@ use object::{Object, ObjectSegment};
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use zabsim_shim::protocol::internal::Analysis;
 use zabsim_shim::protocol::{CodeSite, CodeSites, PAGE_BYTES, SiteName};
 
 /// The starts of the names of the files that get no sites. The C and C++ runtimes implement the
@@ -56,8 +57,12 @@ struct Module {
 }
 
 /// Returns the sites of the code that is mapped from `offset` in a file, if it has any.
-pub(crate) fn sites(path: &str, offset: u64) -> Option<CodeSites> {
-    module(path)?.sites_at(offset)
+pub(crate) fn sites(path: &str, offset: u64) -> Option<Analysis> {
+    let module = module(path)?;
+    Some(Analysis {
+        code: module.sites_at(offset)?,
+        pauses: module.pauses.clone(),
+    })
 }
 
 /// Names the site or the variable at a virtual address in a file.
@@ -119,7 +124,6 @@ impl Module {
         is_mapped.then(|| CodeSites {
             start: address.wrapping_add(offset).wrapping_sub(start),
             sites: self.sites.clone(),
-            pauses: self.pauses.clone(),
         })
     }
 

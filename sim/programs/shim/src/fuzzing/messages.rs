@@ -17,7 +17,7 @@ const TYPES: [fn(&[u8]) -> bool; 15] = [
     round_trip::<protocol::Event>,
     round_trip::<protocol::FileEvent>,
     round_trip::<protocol::Query>,
-    round_trip::<protocol::CodeSites>,
+    round_trip::<protocol::internal::Analysis>,
     round_trip::<protocol::SiteName>,
     round_trip::<protocol::Freezing>,
     round_trip::<protocol::Restore>,

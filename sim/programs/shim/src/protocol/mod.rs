@@ -49,6 +49,7 @@ pub mod internal {
     pub use super::container::Container;
     pub use super::frames::{Report, Request, Resume, Setup};
     pub use super::pod::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
+    pub use super::preemption::Analysis;
     pub use super::standby::{AGENT_CLASS, Invocation, Standby};
     pub use super::threads::ThreadState;
 

@@ -61,10 +61,18 @@ pub struct CodeSites {
     pub start: u64,
     /// The sites, in order of address.
     pub sites: Vec<CodeSite>,
-    /// The addresses of the `pause` instructions that only waste time.
+}
+encode_struct!(CodeSites { start sites });
+
+/// The response to [`Query::Sites`].
+#[derive(Clone, Debug, Default)]
+pub struct Analysis {
+    /// The sites.
+    pub code: CodeSites,
+    /// The virtual addresses of the `pause` instructions that only waste time.
     pub pauses: Vec<u64>,
 }
-encode_struct!(CodeSites { start sites pauses });
+encode_struct!(Analysis { code pauses });
 
 /// An instruction that synchronizes with other threads. Execution continues after it.
 #[derive(Clone, Copy, Debug)]

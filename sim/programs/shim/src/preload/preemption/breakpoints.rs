@@ -10,7 +10,8 @@ use crate::preload::kernel::preemption::sites::{Place, SiteIndex, Weight};
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Context;
 use crate::preload::sys::{PAGE, fs};
-use crate::protocol::{CodeSites, Query, SiteName};
+use crate::protocol::internal::Analysis;
+use crate::protocol::{Query, SiteName};
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -46,7 +47,7 @@ impl Task {
         let mappings = fs::read_text("/proc/thread-self/maps").unwrap_or_default();
         // Code that already has breakpoints is writable, so it is skipped.
         for (range, offset, path) in mappings.lines().filter_map(parse_code_mapping) {
-            let code: CodeSites = self.ask(Query::Sites {
+            let Analysis { code, pauses } = self.ask(Query::Sites {
                 path: path.into(),
                 offset,
             });
@@ -57,7 +58,9 @@ impl Task {
                 return self.warn_of_missing_sites("this machine forbids writable code");
             }
             let bias = range.start.wrapping_sub(code.start as usize);
-            let pauses = (code.pauses.iter()).map(|pause| bias.wrapping_add(*pause as usize));
+            let pauses = pauses
+                .iter()
+                .map(|pause| bias.wrapping_add(*pause as usize));
             for address in pauses.filter(|address| range.contains(address)) {
                 patch(address, NOP_PREFIX);
             }
@@ -161,7 +164,7 @@ impl Task {
         let mut code = mappings.lines().rev().filter_map(parse_code_mapping);
         let (range, offset, path) = code.find(|(range, ..)| range.start <= address)?;
         let path = path.to_string();
-        let code: CodeSites = self.ask(Query::Sites {
+        let Analysis { code, .. } = self.ask(Query::Sites {
             path: path.clone(),
             offset,
         });
