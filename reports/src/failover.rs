@@ -6,7 +6,7 @@
 use crate::leader_terms::{Term, terms};
 use crate::server_status::StateCursor;
 use crate::visible;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 use zabsim_types::recording::{Lane, Message, OperationOutcome, Recording};
 use zabsim_types::{ServerId, Time};
@@ -322,7 +322,7 @@ impl<'a> Diagram<'a> {
         TOP_MARGIN + LANE_HEIGHT * (index.unwrap_or(0) as f64 + 0.5)
     }
 
-    fn svg(&self) -> Markup {
+    fn svg(&self) -> Html {
         let positions = self.positions();
         let height = TOP_MARGIN + LANE_HEIGHT * self.lanes.len() as f64;
         let x = |at: Time| {
@@ -330,15 +330,15 @@ impl<'a> Diagram<'a> {
             previous.map_or(LEFT_MARGIN, |(_, x)| *x)
         };
         let mut labels = Vec::new();
-        let lanes: Vec<Markup> = (self.lanes.iter())
+        let lanes: Vec<Html> = (self.lanes.iter())
             .map(|lane| self.render_lane(*lane, &positions, &mut labels))
             .collect();
-        let arrows: Vec<Markup> = (self.arrows.iter())
+        let arrows: Vec<Html> = (self.arrows.iter())
             .map(|arrow| self.render_arrow(arrow, &x, &mut labels))
             .collect();
         html! {
             svg xmlns="http://www.w3.org/2000/svg" viewBox=(format!("0 0 {WIDTH} {height}")) role="img" {
-                style { (PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
                 rect.sheet x="0" y="0" width=(WIDTH) height=(height) rx="6" {}
                 (self.render_time_axis(&positions, height))
                 @for (lane, rendered_lane) in self.lanes.iter().zip(&lanes) {
@@ -351,7 +351,7 @@ impl<'a> Diagram<'a> {
     }
 
     /// Renders the time axis, skipping labels that would overlap.
-    fn render_time_axis(&self, positions: &BTreeMap<Time, f64>, height: f64) -> Markup {
+    fn render_time_axis(&self, positions: &BTreeMap<Time, f64>, height: f64) -> Html {
         let (mut next_free_x, mut last) = (0.0, String::new());
         let shown = positions.iter().filter_map(|(at, x)| {
             let text = at.to_string();
@@ -377,7 +377,7 @@ impl<'a> Diagram<'a> {
         lane: Lane,
         positions: &BTreeMap<Time, f64>,
         labels: &mut Vec<LabelBox>,
-    ) -> Markup {
+    ) -> Html {
         let (y, end) = (self.lane_y(lane), WIDTH - RIGHT_MARGIN);
         let Lane::Server(server) = lane else {
             return html! { line.client x1=(coordinate(LEFT_MARGIN)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {} };
@@ -456,7 +456,7 @@ impl<'a> Diagram<'a> {
         arrow: &Arrow<'_>,
         x: &dyn Fn(Time) -> f64,
         labels: &mut Vec<LabelBox>,
-    ) -> Markup {
+    ) -> Html {
         let message = arrow.message;
         let (from, to) = (self.lane_y(message.from), self.lane_y(message.to));
         let direction = (to - from).signum();

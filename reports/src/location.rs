@@ -1,7 +1,7 @@
 //! Renders an application's bug with its code, as text and as HTML.
 
 use crate::visible;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zabsim_types::internal::behavior::{Behavior, Location, title};
 use zabsim_types::internal::stack::{Frame, Stack};
 
@@ -87,7 +87,7 @@ pub fn describe_bug(behavior: Option<&Behavior>, location: Option<&Location>) ->
 }
 
 /// Renders the source around the location of each stack, and the stack next to it.
-pub(crate) fn code_section(location: &Location) -> Markup {
+pub(crate) fn code_section(location: &Location) -> Html {
     html! {
         p.soft.theirs.step { (visible(&location.step)) }
         div.stacks { @for stack in &location.stacks { div.stack {
@@ -112,7 +112,7 @@ pub(crate) fn code_section(location: &Location) -> Markup {
 }
 
 /// Renders a title, with its names of functions as code.
-pub(crate) fn title_markup(title: &str) -> Markup {
+pub(crate) fn title_markup(title: &str) -> Html {
     html! {
         @for (index, part) in visible(title).split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
@@ -121,7 +121,7 @@ pub(crate) fn title_markup(title: &str) -> Markup {
 }
 
 /// Renders the bug for the top of a run's report.
-pub(crate) fn bug_section(behavior: Option<&Behavior>, location: Option<&Location>) -> Markup {
+pub(crate) fn bug_section(behavior: Option<&Behavior>, location: Option<&Location>) -> Html {
     html! {
         @if behavior.is_some() || location.is_some() { section #bug aria-label="Bug" {
             @if let Some(behavior) = behavior {

@@ -134,10 +134,7 @@ impl<'a> Mutator<'a> {
             return None;
         };
         let mut bytes = data.as_deref().unwrap_or_default().to_vec();
-        match bytes.last_mut() {
-            Some(last) => *last ^= 1,
-            None => return None,
-        }
+        *bytes.last_mut()? ^= 1;
         let written = self
             .updates
             .binary_search_by_key(&stat.mzxid, |(zxid, _)| *zxid)

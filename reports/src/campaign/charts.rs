@@ -1,7 +1,7 @@
 //! Inline SVG charts for a campaign's HTML report. Exact values appear as labels or tooltips.
 
 use crate::numbers::grouped;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zabsim_types::campaign::Spread;
 
 /// The unit of a chart's values.
@@ -54,7 +54,7 @@ const WIDTH: f64 = 420.0;
 const HEIGHT: f64 = 110.0;
 
 /// Renders a histogram with a marker at the median.
-pub(super) fn histogram(spread: &Spread, unit: Unit) -> Markup {
+pub(super) fn histogram(spread: &Spread, unit: Unit) -> Html {
     let (Some((first, _)), Some((last, _))) =
         (spread.0.first_key_value(), spread.0.last_key_value())
     else {
@@ -128,7 +128,7 @@ impl Scale {
     }
 
     /// Renders the axis labels, one per power of ten.
-    pub(super) fn axis(self) -> Markup {
+    pub(super) fn axis(self) -> Html {
         let ticks = (0..=6).map(|power| 10_u64.pow(power));
         html! {
             svg viewBox=(format!("0 0 {BAND_WIDTH} 14")) aria-hidden="true" {
@@ -142,7 +142,7 @@ impl Scale {
     }
 
     /// Renders the median and the band from the 10th to the 90th percentile.
-    pub(super) fn percentile_band(self, spread: &Spread) -> Markup {
+    pub(super) fn percentile_band(self, spread: &Spread) -> Html {
         let at = |percent| coordinate(self.position(spread.percentile(percent).unwrap_or(0)));
         html! {
             svg viewBox=(format!("0 0 {BAND_WIDTH} 16")) role="img" aria-label=(describe(spread, Unit::Ms)) {
@@ -156,7 +156,7 @@ impl Scale {
 }
 
 /// Renders a sparkline across campaigns, with a dot on the last value. Skips missing values.
-pub(super) fn trend(values: &[Option<f64>]) -> Markup {
+pub(super) fn trend(values: &[Option<f64>]) -> Html {
     let (width, height) = (110.0, 28.0);
     let known = values.iter().flatten();
     let max_value = known.clone().copied().fold(f64::MIN, f64::max);

@@ -1,7 +1,7 @@
 //! The section of a campaign's HTML report that shows sites against faults.
 
 use crate::visible;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::internal::fault_coverage::{FaultCoverage, SiteCoverage, Trial};
 
@@ -9,7 +9,7 @@ use zabsim_types::internal::fault_coverage::{FaultCoverage, SiteCoverage, Trial}
 const EXPANDED_SITES_MAX: usize = 30;
 
 /// Renders one table for each program, and one for the servers' disk steps.
-pub(super) fn section(coverage: &FaultCoverage) -> Markup {
+pub(super) fn section(coverage: &FaultCoverage) -> Html {
     html! {
         @if let Some(summary) = coverage.summary() {
             h2 { "Sites and faults" }
@@ -32,7 +32,7 @@ pub(super) fn section(coverage: &FaultCoverage) -> Markup {
     }
 }
 
-fn table(sites: &BTreeMap<String, SiteCoverage>) -> Markup {
+fn table(sites: &BTreeMap<String, SiteCoverage>) -> Html {
     let kinds = BTreeSet::from_iter(sites.values().flat_map(|site| site.faults.keys()));
     html! {
         table.trials {

@@ -3,7 +3,7 @@
 use super::charts::{Unit, histogram};
 use crate::numbers::{counted, grouped};
 use crate::visible;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zabsim_types::campaign::Spread;
 use zabsim_types::internal::downtime::Subject;
 use zabsim_types::internal::insights::Insights;
@@ -79,7 +79,7 @@ fn search_lines(insights: &Insights) -> Vec<(&'static str, String)> {
 }
 
 /// Renders the sections of the HTML report, if there is data for them.
-pub(super) fn sections(insights: &Insights) -> Markup {
+pub(super) fn sections(insights: &Insights) -> Html {
     let (downtime, search) = (downtime_lines(insights), search_lines(insights));
     html! {
         @if !downtime.is_empty() {

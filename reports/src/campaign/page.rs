@@ -10,7 +10,7 @@ use crate::location::{code_section, title_markup};
 use crate::reproduce::{seed, typed};
 use crate::violation::format_message;
 use crate::visible;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::campaign::{Failure, Spread, Summary};
 use zabsim_types::internal::insights::Insights;
@@ -80,7 +80,7 @@ fn headline(summary: &Summary) -> String {
 }
 
 /// Renders the report's header: the outcome and the scenarios.
-fn heading(page: &CampaignPage<'_>) -> Markup {
+fn heading(page: &CampaignPage<'_>) -> Html {
     let summary = page.summary;
     let tone = if summary.failures.is_empty() {
         "good"
@@ -106,7 +106,7 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
     }
 }
 
-fn totals_section(summary: &Summary) -> Markup {
+fn totals_section(summary: &Summary) -> Html {
     let reached = summary.probes.len() - summary.never_reached.len();
     let (rate, unit) = run_rate(summary);
     let rate_label = format!("runs per {unit}");
@@ -129,7 +129,7 @@ fn totals_section(summary: &Summary) -> Markup {
 /// The number of warnings that are shown without a click.
 const OPEN_WARNINGS_MAX: usize = 5;
 
-fn warnings_section(warnings: &[String]) -> Markup {
+fn warnings_section(warnings: &[String]) -> Html {
     let list = |warnings: &[String]| {
         html! {
             @for warning in warnings {
@@ -145,7 +145,7 @@ fn warnings_section(warnings: &[String]) -> Markup {
 }
 
 /// Renders a stacked bar of the number of runs per verdict, with its legend.
-fn verdict_bar(summary: &Summary) -> Markup {
+fn verdict_bar(summary: &Summary) -> Html {
     html! {
         div.verdicts aria-hidden="true" {
             @for (verdict_name, count) in &summary.verdicts { i class=(verdict_class(verdict_name)) style=(format!("flex: {count}")) {} }
@@ -165,7 +165,7 @@ fn verdict_class(verdict: &str) -> &'static str {
         .unwrap_or("undecided")
 }
 
-fn failures_section(page: &CampaignPage<'_>, insights: &Insights) -> Markup {
+fn failures_section(page: &CampaignPage<'_>, insights: &Insights) -> Html {
     let summary = page.summary;
     html! {
         @if !summary.failures.is_empty() {
@@ -177,7 +177,7 @@ fn failures_section(page: &CampaignPage<'_>, insights: &Insights) -> Markup {
 }
 
 /// Renders one failure with the commands that reproduce it and, if available, its shrunk scenario.
-fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights) -> Markup {
+fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights) -> Html {
     let minimal = page.minimal.get(&failure.fingerprint);
     let runs = match failure.runs {
         1 => "one run".to_string(),
@@ -238,7 +238,7 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
 }
 
 /// Renders the distributions of time without a leader, throughput and recovery time.
-fn availability_section(summary: &Summary) -> Markup {
+fn availability_section(summary: &Summary) -> Html {
     let spreads = &summary.recovery_ms;
     let scale = Scale::covering(spreads.values());
     // Sort by median recovery time, longest first.
@@ -284,7 +284,7 @@ fn availability_section(summary: &Summary) -> Markup {
 }
 
 /// Lists the coverage marks that no run reached, and the counts of the others.
-fn coverage_section(summary: &Summary) -> Markup {
+fn coverage_section(summary: &Summary) -> Html {
     let mut reached: Vec<_> = summary
         .probes
         .iter()
@@ -311,7 +311,7 @@ fn coverage_section(summary: &Summary) -> Markup {
     }
 }
 
-fn slowest_seeds_section(summary: &Summary) -> Markup {
+fn slowest_seeds_section(summary: &Summary) -> Html {
     html! {
         @if !summary.slowest.is_empty() {
             h2 { "Slowest seeds" }
@@ -388,7 +388,7 @@ fn injected_bugs(summary: &Summary) -> Option<String> {
 
 /// Renders a table of [`METRICS`] with one row per campaign, newest first. Renders nothing if there
 /// are no earlier campaigns.
-fn campaign_comparison(page: &CampaignPage<'_>) -> Markup {
+fn campaign_comparison(page: &CampaignPage<'_>) -> Html {
     let earlier = page
         .earlier
         .iter()

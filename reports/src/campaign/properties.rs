@@ -3,7 +3,7 @@
 use super::promises::promise;
 use crate::numbers::grouped;
 use crate::visible;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zabsim_types::internal::circumstances::describe_use;
 use zabsim_types::internal::insights::{Insights, PropertyCounts, PropertyStatus};
 use zabsim_types::internal::run::{CheckId, CheckKind};
@@ -149,7 +149,7 @@ pub(super) fn brief_text(insights: &Insights) -> String {
 }
 
 /// Renders the same as HTML. Only the first rows are open.
-pub(super) fn section(insights: &Insights) -> Markup {
+pub(super) fn section(insights: &Insights) -> Html {
     let rows = rows(insights);
     let (open, rest) = rows.split_at(rows.len().min(OPEN_ROWS_MAX));
     html! {
@@ -163,7 +163,7 @@ pub(super) fn section(insights: &Insights) -> Markup {
     }
 }
 
-fn table(rows: &[Row<'_>]) -> Markup {
+fn table(rows: &[Row<'_>]) -> Html {
     html! {
         div.wide { table.properties {
             thead { tr {

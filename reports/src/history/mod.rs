@@ -3,7 +3,7 @@
 
 use crate::html_head::head;
 use crate::visible;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use std::collections::BTreeSet;
 use zabsim_types::Time;
 use zabsim_types::presentation::ShownOperation;
@@ -122,7 +122,7 @@ pub(crate) fn embedded_diagram(operations: &[ShownOperation]) -> Option<(String,
 }
 
 /// Lists the conflicting operations, numbered as in the diagram.
-fn conflict_list(bars: &[Bar]) -> Markup {
+fn conflict_list(bars: &[Bar]) -> Html {
     html! {
         @if bars.iter().any(|bar| bar.is_marked) {
             ol.marked {
@@ -179,7 +179,7 @@ const LAYOUTS: [Layout; 2] = [
 ];
 
 /// Renders the diagram once per screen size. `hidden` is the number of omitted operations.
-fn diagrams(bars: &[Bar], hidden: usize) -> Markup {
+fn diagrams(bars: &[Bar], hidden: usize) -> Html {
     html! {
         @if !bars.is_empty() {
             figure {
@@ -278,7 +278,7 @@ impl Scale {
 }
 
 /// Renders one lane per client, with time running from left to right.
-fn diagram(bars: &[Bar], layout: &Layout) -> Markup {
+fn diagram(bars: &[Bar], layout: &Layout) -> Html {
     let left = layout.names_width;
     let scale = Scale::new(bars, layout);
     let mut clients: Vec<&str> = Vec::new();

@@ -36,7 +36,7 @@ impl Translator<'_> {
     fn program(&self, pod: &Pod, container: &Node, is_first: bool) -> Result<Node> {
         let at = container;
         let own_name = container.require("name")?.str()?;
-        let name = pod.program_of(Some(own_name).filter(|_| !is_first));
+        let name = pod.program_of((!is_first).then_some(own_name));
         let mut program = at.new_map([("name", at.new_text(name))]);
         let environment = self.environment(pod, container)?;
         program.merge(self.container(pod, container, &environment)?);

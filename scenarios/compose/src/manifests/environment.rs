@@ -116,7 +116,7 @@ impl Translator<'_> {
         let has_links = pod.spec.flag("enableServiceLinks")? != Some(false);
         let links = self
             .services
-            .links(Some(namespace).filter(|_| has_links))
+            .links(has_links.then_some(namespace))
             .into_iter();
         all.extend(links.map(|(name, value)| (name, pod.objects.root.new_text(value))));
         let data = |kind, reference| {

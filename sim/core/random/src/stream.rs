@@ -55,7 +55,7 @@ impl Stream {
     /// Creates the stream keyed by `(seed, purpose, index)`.
     pub fn new(seed: u64, purpose: &'static str, index: u64) -> Stream {
         let mut key = [0u8; 32];
-        for (half, salt) in key.chunks_exact_mut(16).zip([0u64, 1]) {
+        for (half, salt) in key.as_chunks_mut::<16>().0.iter_mut().zip([0u64, 1]) {
             let mut name = Vec::with_capacity(purpose.len() + 24);
             name.extend_from_slice(&seed.to_le_bytes());
             name.extend_from_slice(&index.to_le_bytes());

@@ -115,14 +115,11 @@ impl Fnv {
 
 impl Hasher for Fnv {
     fn write(&mut self, bytes: &[u8]) {
-        let mut words = bytes.chunks_exact(8);
-        for word in &mut words {
-            self.mix(u64::from_le_bytes(
-                word.try_into().expect("the chunk has eight bytes"),
-            ));
+        let (words, rest) = bytes.as_chunks::<8>();
+        for word in words {
+            self.mix(u64::from_le_bytes(*word));
         }
         let mut last = [0; 8];
-        let rest = words.remainder();
         last[..rest.len()].copy_from_slice(rest);
         self.mix(u64::from_le_bytes(last));
     }

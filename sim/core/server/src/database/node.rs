@@ -123,8 +123,8 @@ impl Node {
             owner_word,
         ];
         let mut bytes = [0; 80];
-        for (chunk, word) in bytes.chunks_exact_mut(8).zip(words) {
-            chunk.copy_from_slice(&word.to_le_bytes());
+        for (chunk, word) in bytes.as_chunks_mut().0.iter_mut().zip(words) {
+            *chunk = word.to_le_bytes();
         }
         self.digest = xxh3_64(&bytes);
     }

@@ -28,7 +28,7 @@ fn txn(body: TxnBody) -> Txn {
         cxid: Xid(5),
         time_ms: 9,
         body,
-        counts: vec![("/q".into(), Some([b'1'].as_slice().into()))],
+        counts: vec![("/q".into(), Some(b"1".as_slice().into()))],
     }
 }
 

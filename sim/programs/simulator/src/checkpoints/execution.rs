@@ -77,7 +77,7 @@ impl Execution {
         };
         let is_refused = cache.refused.contains(&key.up_to(first));
         let required =
-            Some(first).filter(|_| !branching.is_empty() && !is_refused && candidates.is_empty());
+            (!branching.is_empty() && !is_refused && candidates.is_empty()).then_some(first);
         let shared_until = match cache.run.is_repeated {
             _ if is_refused || !has_budget || cache.refused.contains(&key) => Position::WarmUpEnd,
             true => last_branch.max(Position::At(plan.safety_us)),

@@ -121,7 +121,7 @@ impl Hosts {
             Effect::Output(Output::Send { connection, bytes }) => {
                 let other = copy_on(self.network.flow(host, *connection)?.peer)?;
                 self.observe_usage(host, |usage, copy| usage.observe_peers(copy, other));
-                let request = Some(&bytes[..]).filter(|_| !is_incoming(*connection));
+                let request = (!is_incoming(*connection)).then_some(&bytes[..]);
                 Some(Site::of_send(other, self.program_of(other), request))
             }
             Effect::Event(

@@ -40,7 +40,7 @@ impl Limitations {
     pub(super) fn observe(&mut self, at_ns: u64, event: &Event) {
         match event {
             Event::LimitReached { limit } if limit == MEMORY_LIMIT => {
-                self.refused_allocation_ns = Some(at_ns).filter(|_| !self.has_chosen_memory);
+                self.refused_allocation_ns = (!self.has_chosen_memory).then_some(at_ns);
             }
             Event::LimitReached { limit } => self.reached_limit = Some(limit.clone()),
             Event::Suspected { call } => {

@@ -110,7 +110,7 @@ impl Hosts {
         let owner = container.owner;
         let (address, is_ready) = (self.network.address(owner), self.is_pod_ready(owner));
         if let Some(pod) = self.pods.get_mut(&owner) {
-            let address = Some(address).filter(|_| pod.exists);
+            let address = pod.exists.then_some(address);
             pod.history.push((now, Endpoint { address, is_ready }));
         }
     }
@@ -126,7 +126,7 @@ impl Hosts {
                     && self.is_server(**id) == self.is_server(host)
             })
         {
-            found = Some(pod).filter(|_| !self.is_pod_ready(*id)).or(found);
+            found = (!self.is_pod_ready(*id)).then_some(pod).or(found);
             current = (*id, pod);
         }
         found

@@ -303,7 +303,7 @@ impl<'a> UnawareSpans<'a> {
         let mut at = from;
         while at < until {
             let excuses = holders.iter().flat_map(|(holder, may_be_stale)| {
-                let who = Some(&*holder.claim.who).filter(|_| *may_be_stale);
+                let who = may_be_stale.then_some(&*holder.claim.who);
                 [who, None].map(|who| self.excused_until(who, at, holder.grace_us()))
             });
             match excuses.flatten().max() {

@@ -42,9 +42,8 @@ fn slot_index(bytes: &[u8]) -> usize {
     const HASHED_PREFIX_LEN: usize = 32;
     /// The multiplier for Fibonacci hashing: 2^64 divided by the golden ratio.
     const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
-    let words = bytes[..bytes.len().min(HASHED_PREFIX_LEN)].chunks_exact(8);
-    let words =
-        words.map(|word| u64::from_le_bytes(word.try_into().expect("the slice has eight bytes")));
+    let (words, _) = bytes[..bytes.len().min(HASHED_PREFIX_LEN)].as_chunks();
+    let words = words.iter().copied().map(u64::from_le_bytes);
     let mixed = words.fold(0_u64, |mixed, word| {
         (mixed.rotate_left(23) ^ word).wrapping_mul(MIX)
     });

@@ -68,7 +68,7 @@ fn repeat(task: &mut Task, probe: &Probe) -> ! {
             true => END_OF_FAILED_CHECK,
             false => END_OF_PROBE,
         };
-        bytes.extend(end.bytes().chain([b'\n']));
+        bytes.extend(end.bytes().chain(*b"\n"));
         task.queue_output(Output::Text {
             stream: probe.stream,
             bytes,

@@ -203,8 +203,7 @@ impl RunCircumstances {
         // The facts also cover the run's other violations, which an entry must not depend on.
         let own = cause.presentation();
         let program = (cause.fields.get("program").map(String::as_str)).or(check.subject());
-        let holders =
-            Some(&facts_of(cause).hosts).filter(|_| own.hosts.is_empty() && program.is_none());
+        let holders = (own.hosts.is_empty() && program.is_none()).then(|| &facts_of(cause).hosts);
         let named = own.hosts.iter().chain(holders.into_iter().flatten());
         let named = Vec::from_iter(named.chain(cause.context.get("process")));
         let is_named = |host: usize| {
