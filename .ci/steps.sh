@@ -21,23 +21,6 @@ apt_install() {
     "${sudo[@]}" apt-get install --yes --quiet --no-install-recommends "$@"
 }
 
-# Debian 12's Go is too old for etcd, the Antithesis SDK and the list of known test failures. Go's
-# releases are also modules, so any Go can download one.
-use_current_go() {
-    local release=go1.26.8 root
-    printf '%s\n' go1.21 "$(go env GOVERSION)" | sort --version-sort --check=quiet && return
-    if [[ ! -x $target/$release/bin/go ]]; then
-        root=$(go mod download -json "golang.org/toolchain@v0.0.1-$release.linux-amd64" |
-            jq --exit-status --raw-output .Dir)
-        mkdir -p "$target"
-        cp -rT --no-preserve=mode "$root" "$target/$release"
-        # A module has neither nested go.mod files nor executable bits.
-        find "$target/$release" -name _go.mod -exec sh -c 'cp "$0" "${0%_go.mod}go.mod"' {} \;
-        chmod -R +x "$target/$release"/{pkg/tool,bin}
-    fi
-    export GOROOT=$target/$release PATH=$target/$release/bin:$PATH
-}
-
 # Ends the current step, and shows it in the summary as skipped for the reason $1.
 skip() {
     echo "$1" >"$logs/$current_step.skipped"

@@ -12,10 +12,7 @@ jobs:
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4
-      # tests/data/instructions.json must have a count for this compiler.
-      - uses: dtolnay/rust-toolchain@1.95.0
-        with:
-          components: rustfmt, clippy
+      - uses: ./.github/actions/toolchains
       # The action would keep only parts of the tools that the steps install below target/.
       - uses: Swatinem/rust-cache@v2
         with:
@@ -36,7 +33,7 @@ jobs:
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4
-      - uses: dtolnay/rust-toolchain@stable
+      - uses: ./.github/actions/toolchains
       - uses: Swatinem/rust-cache@v2
         with:
           cache-targets: false

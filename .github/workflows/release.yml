@@ -28,6 +28,9 @@ jobs:
       - uses: dtolnay/rust-toolchain@stable
         with:
           components: llvm-tools
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
       # `cargo xtask portable` installs glibc 2.28 with micromamba.
       - if: matrix.arch == 'x86_64'
         uses: mamba-org/setup-micromamba@v2

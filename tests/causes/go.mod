@@ -1,6 +1,6 @@
 module zabsim/tests/causes
 
-go 1.24.0
+go 1.27
 
 require (
 	github.com/go-zookeeper/zk v1.0.4

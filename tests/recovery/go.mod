@@ -1,5 +1,5 @@
 module zabsim/tests/recovery
 
-go 1.24.0
+go 1.27
 
 require github.com/go-zookeeper/zk v1.0.4

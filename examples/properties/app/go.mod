@@ -1,6 +1,6 @@
 module zabsim/examples/properties
 
-go 1.24.0
+go 1.27
 
 require (
 	github.com/antithesishq/antithesis-sdk-go v0.9.0

@@ -1,6 +1,6 @@
 module zabsim/tests/platforms/kubelet
 
-go 1.24.0
+go 1.27
 
 require (
 	k8s.io/api v0.34.1

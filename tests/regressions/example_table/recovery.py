@@ -36,6 +36,6 @@ def group(*parts: str, required: int, seeds: int, java_seeds: int) -> list[Row]:
 GENERAL = group("tuning", "held-out", required=16, seeds=100, java_seeds=30)
 PARTIAL = group("partial-tuning", "partial-held-out", required=14, seeds=50, java_seeds=15)
 RECOVERY = Suite(
-    "Find applications that do not recover from faults. Needs Go 1.24, a JDK and Curator, and "
+    "Find applications that do not recover from faults. Needs Go 1.27, a JDK and Curator, and "
     "libzookeeper-mt-dev for `partial`.",
     GENERAL + PARTIAL)

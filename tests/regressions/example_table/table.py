@@ -77,7 +77,7 @@ def paused_sdk(language: str, file: str) -> Row:
                FailsWith(evidence.late_renewal(language, file)), Fixed(1))
 
 
-PROPERTIES = Suite("Run the examples of properties. Needs Go 1.21, and Maven for `sdk`.", [
+PROPERTIES = Suite("Run the examples of properties. Needs Go 1.27, and Maven for `sdk`.", [
     *property_twins("ledger", "app", violates("assertions")),
     *property_twins("register", "app", violates("history:register")),
     *property_twins("provider", "app", violates("znode:provider"),
@@ -166,7 +166,7 @@ def application(name: str) -> list[Row]:
                 expect.CampaignPasses(), Seeds(200))]
 
 
-APPLICATIONS = Suite("Measure how many flawed applications random faults expose. Needs Go 1.24.", [
+APPLICATIONS = Suite("Measure how many flawed applications random faults expose. Needs Go 1.27.", [
     row for file in sorted(ROOT.glob("tests/applications/*.toml")) for row in application(file.stem)
 ])
 
@@ -179,7 +179,7 @@ def unsafe(scenario: Scenario, setup: str = "") -> Row:
     return Row(scenario.path.stem, scenario, setup, FailsWith(evidence.damage), Search(100))
 
 
-DATABASES = Suite("Run databases through power losses. Needs PostgreSQL, Redis and Go 1.21.", [
+DATABASES = Suite("Run databases through power losses. Needs PostgreSQL, Redis and Go 1.27.", [
     durable(database("sqlite-wal-full", "Sqlite wal full")),
     unsafe(database("sqlite-wal-off", "Sqlite wal off")),
     durable(database("sqlite-delete-extra", "Sqlite delete extra")),

@@ -46,7 +46,7 @@ pub fn run(mut arguments: impl Iterator<Item = OsString>) -> ExitCode {
         }
         Err(error) => {
             eprintln!("error: cannot run {}: {error}", script.display());
-            eprintln!("hint: tasks need bash and Python 3.11 or newer on the PATH");
+            eprintln!("hint: tasks need bash and Python 3.15 or newer on the PATH");
             ExitCode::from(USAGE)
         }
     }

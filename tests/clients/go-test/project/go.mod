@@ -1,6 +1,6 @@
 module project
 
-go 1.21
+go 1.27
 
 require zabsim v0.0.0
 
