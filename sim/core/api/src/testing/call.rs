@@ -44,11 +44,11 @@ pub(super) fn thread_name() -> Option<String> {
     std::thread::current().name().map(String::from)
 }
 
-/// Begins a call at `location`. It counts as failed unless [`end`] follows.
+/// Begins a call at `location`. It counts as failed unless `end` follows.
 pub fn begin(location: &'static Location<'static>) -> TestCall {
     let program = std::env::current_exe().unwrap_or_default();
     let stem = program.file_stem().unwrap_or_default().to_string_lossy();
-    let (target, hash) = stem.rsplit_once('-').unwrap_or_default();
+    let (target, _) = stem.rsplit_once('-').unwrap_or_default();
     let package = env_var("CARGO_PKG_NAME").unwrap_or_default();
     let output = output_directory().unwrap_or_default();
     CALLS.with_borrow_mut(|calls| {
@@ -56,7 +56,7 @@ pub fn begin(location: &'static Location<'static>) -> TestCall {
             calls.locations.push(location);
         }
         let call = TestCall {
-            features: features(&output.join(format!(".fingerprint/{package}-{hash}"))),
+            features: features(&program),
             package,
             target: target.into(),
             name: thread_name().filter(|it| it != "main").unwrap_or_default(),
@@ -108,18 +108,16 @@ pub(super) fn replace_failure(call: &TestCall, failure: SavedFailure) -> Option<
 /// doctest.
 pub(super) fn output_directory() -> Option<PathBuf> {
     let program = std::env::current_exe().ok()?;
-    Some(
-        program
-            .parent()
-            .filter(|it| it.ends_with("deps"))?
-            .parent()?
-            .into(),
-    )
+    // The executable is in `build/PACKAGE/HASH/out`.
+    let build = program.ancestors().nth(4)?;
+    let is_cargos = program.parent()?.ends_with("out") && build.ends_with("build");
+    build.parent().filter(|_| is_cargos).map(PathBuf::from)
 }
 
 /// Reads the test's features from Cargo's notes on its build, because no variable has them. Cargo
 /// may change those files, and a rerun then has the default features.
-fn features(notes: &Path) -> Option<Vec<String>> {
+fn features(program: &Path) -> Option<Vec<String>> {
+    let notes = program.parent()?.with_file_name("fingerprint");
     let mut files = fs::read_dir(notes).ok()?.flatten().map(|it| it.path());
     let file = files.find(|it| it.extension().is_some_and(|it| it == "json"))?;
     let notes: serde_json::Value = fs::read_to_string(file).ok()?.parse().ok()?;
