@@ -170,6 +170,16 @@ impl Configuration {
     }
 }
 
+/// Whether two texts of the configuration node differ at most in the order of their lines.
+pub(super) fn have_same_lines(one: &[u8], other: &[u8]) -> bool {
+    let [one, other] = [one, other].map(|text| {
+        let mut lines = Vec::from_iter(text.split(|byte| *byte == b'\n'));
+        lines.sort_unstable();
+        lines
+    });
+    one == other
+}
+
 /// Parses a full configuration from its properties.
 fn parse_configuration(lines: SortedMap<&str, &str>) -> Result<Configuration, ConfigError> {
     let is_hierarchy_key = |key: &str| key.starts_with("group") || key.starts_with("weight");

@@ -82,6 +82,8 @@ pub struct Model {
     pub(super) undo: Vec<Undo>,
     /// The entries that undo earlier transactions, or `None` if journaling is off.
     pub(super) journal: Option<Vec<Undo>>,
+    /// The latest text that the log has for the configuration node.
+    pub(super) logged_configuration: Data,
 }
 
 /// A position in the journal to which the model can roll back.
@@ -197,6 +199,7 @@ impl Model {
             access: AccessControl::default(),
             undo: Vec::new(),
             journal: None,
+            logged_configuration: None,
         }
     }
 

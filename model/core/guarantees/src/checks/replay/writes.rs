@@ -9,7 +9,7 @@ use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{AccessContext, Model, Stamp};
 use zabsim_types::internal::facts::Facts;
 use zabsim_types::text::{self, contrast, differences};
-use zabsim_types::{Id, Op, OpResult, SessionId, Xid, Zxid};
+use zabsim_types::{CONFIG_NODE, Id, Op, OpResult, SessionId, Xid, Zxid};
 
 impl<'a> Replay<'a> {
     /// Applies the transaction at `position` in the log. Fails if it contradicts the model.
@@ -31,6 +31,11 @@ impl<'a> Replay<'a> {
             // The log has no createSession for a local session that was never upgraded, so register
             // the session with the model here.
             model.register_local_session(txn.session);
+        }
+        if let TxnKind::SetData { path, data } = &txn.what
+            && &**path == CONFIG_NODE
+        {
+            model.order_members_like(data);
         }
         match (&txn.what, self.origins[position]) {
             (_, TxnOrigin::Call(at)) => self.write_replied(history, model, at, txn, stamp),
