@@ -168,7 +168,7 @@ fn a_deadlock_names_its_threads_and_locks() {
         (
             "threads.py",
             "deadlock",
-            "thread 2 waits for the lock at 0x",
+            "thread Thread-1 waits for the lock at 0x",
         ),
     ];
     for cases in cases.chunk_by(|a, b| a.0 == b.0) {

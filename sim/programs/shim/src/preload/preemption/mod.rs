@@ -205,7 +205,14 @@ impl Task {
     fn thread_label(&self, tid: Pid) -> String {
         let thread = &self.threads[&tid];
         match thread.is_named {
-            true => String::from_utf8_lossy(&thread.name).into_owned(),
+            true => {
+                let name = String::from_utf8_lossy(&thread.name);
+                // Linux cuts a name such as Python's "Thread-1 (worker)" after 15 bytes.
+                let cut = name
+                    .rsplit_once(" (")
+                    .filter(|(_, rest)| !rest.contains(')'));
+                cut.map_or(&*name, |(start, _)| start).into()
+            }
             false => tid.to_string(),
         }
     }

@@ -5,8 +5,8 @@
 //! atomic. It preempts a thread by releasing the GIL for the duration.
 //!
 //! Profiling slows the interpreter, so the agent stops after a number of calls. To start again, it
-//! needs a thread that holds the GIL. A *hook*, which is a breakpoint on a function that releases
-//! the GIL, provides one.
+//! needs a thread that holds the GIL. A *hook*, which is a breakpoint on a function that is called
+//! with the GIL or that takes it, provides one.
 #![allow(unsafe_code, reason = "calls into CPython")]
 
 use super::breakpoints::{HLT, make_writable, patch};
@@ -46,18 +46,70 @@ pub fn is_present(api: Reentry<'_>) -> bool {
     api.save_thread.is_some()
 }
 
-/// Returns the functions that get a hook.
-fn hooked_functions(api: Reentry<'_>) -> [Option<unsafe extern "C" fn(Object) -> Object>; 2] {
-    [api.save_thread, api.release_thread]
+/// Whether this is CPython 3.13 or newer. Its locks release the GIL in code into which an optimized
+/// build inlines `PyEval_SaveThread`, so a breakpoint on that function may never be reached.
+fn has_inlined_locks(api: Reentry<'_>) -> bool {
+    api.lock_mutex.is_some()
 }
 
-/// Starts profiling, and then calls the hooked function with the index `HOOK`.
-unsafe extern "C" fn on_hook<const HOOK: usize>(argument: Object) -> Object {
-    // SAFETY: the caller is CPython.
+/// Returns the address of each function that gets a hook, and the function that it diverts to.
+fn hooks(api: Reentry<'_>) -> impl Iterator<Item = (usize, usize)> + use<> {
+    macro_rules! hook {
+        ($function:ident, $handler:ident) => {
+            api.$function
+                .map(|function| (function as usize, $handler as *const () as usize))
+        };
+    }
+    let all = [
+        hook!(save_thread, on_save_thread),
+        hook!(release_thread, on_release_thread),
+        hook!(acquire_thread, on_acquire_thread),
+        hook!(evaluate, on_evaluate),
+    ];
+    // More hooks would start the agent earlier, and so change the saved runs of older versions.
+    let count = if has_inlined_locks(api) { all.len() } else { 2 };
+    all.into_iter().take(count).flatten()
+}
+
+/// Starts profiling in a handler of a hook, whose thread has the GIL.
+///
+/// # Safety
+/// The caller must have been called by CPython.
+unsafe fn start_at_hook<'a>() -> Reentry<'a> {
+    // SAFETY: the program's code has no reference into the kernel.
     let api = unsafe { Reentry::new() };
     start_profiling(api);
-    // SAFETY: CPython was about to call this function with this argument.
-    hooked_functions(api)[HOOK].map_or(0, |function| unsafe { function(argument) })
+    api
+}
+
+unsafe extern "C" fn on_save_thread() -> Object {
+    // SAFETY: the caller is CPython.
+    let api = unsafe { start_at_hook() };
+    api.save_thread().map_or(0, |save| save(0))
+}
+
+unsafe extern "C" fn on_release_thread(thread: Object) -> Object {
+    // SAFETY: the caller is CPython.
+    let api = unsafe { start_at_hook() };
+    api.release_thread().map_or(0, |release| release(thread))
+}
+
+/// A thread calls this when it wakes from a wait for a lock.
+unsafe extern "C" fn on_acquire_thread(thread: Object) {
+    // SAFETY: the caller is CPython.
+    let api = unsafe { Reentry::new() };
+    if let Some(acquire) = api.acquire_thread() {
+        acquire(thread);
+        start_profiling(api);
+    }
+}
+
+/// Every new thread calls this function, and it is too large to be inlined.
+unsafe extern "C" fn on_evaluate(thread: Object, frame: Object, throws: i32) -> Object {
+    // SAFETY: the caller is CPython.
+    let api = unsafe { start_at_hook() };
+    api.evaluate()
+        .map_or(0, |evaluate| evaluate(thread, frame, throws))
 }
 
 fn start_profiling(api: Reentry<'_>) -> Option<()> {
@@ -112,7 +164,7 @@ fn threads(api: Reentry<'_>) -> Option<impl Iterator<Item = Object>> {
 /// agent's, which shows where this version of CPython stores it.
 fn has_other_profiler(api: Reentry<'_>) -> Option<bool> {
     /// The function is among this many first words of a thread's state.
-    const WORDS: usize = 20;
+    const WORDS: usize = 32;
     // SAFETY: a thread's state is longer than that, and the GIL keeps it alive.
     let word = |thread: Object, index| unsafe { *(thread as *const usize).add(index) };
     let (own, agent) = (api.own_thread()?(), on_event as *const () as usize);
@@ -201,13 +253,12 @@ fn text_of(api: Reentry<'_>, code: Object, name: &CStr) -> Option<usize> {
 }
 
 impl Task {
-    /// Makes the next thread that releases the GIL start the agent.
+    /// Makes the next thread that reaches a hook start the agent.
     pub(super) fn hook_python(&mut self) {
         if self.reentry().caller.is_none() {
             return self.warn_of_missing_sites("the agent needs Python 3.9 or newer");
         }
-        for (hook, function) in hooked_functions(self.reentry()).into_iter().enumerate() {
-            let address = function.map_or(0, |function| function as usize);
+        for (hook, (address, _)) in hooks(self.reentry()).enumerate() {
             let page = address & !(PAGE - 1);
             if self.instrumentation().python_hooks[hook].is_some() {
                 continue;
@@ -223,16 +274,15 @@ impl Task {
 
     /// If the thread is at a hook, removes all hooks, diverts the thread and returns `true`.
     pub(super) fn enter_python_hook(&mut self, context: &mut Context) -> bool {
-        let addresses =
-            hooked_functions(self.reentry()).map(|it| it.map_or(0, |function| function as usize));
-        let Some(hook) = addresses.iter().position(|it| *it == context.registers.rip) else {
+        let found = hooks(self.reentry()).find(|(address, _)| *address == context.registers.rip);
+        let Some((_, handler)) = found else {
             return false;
         };
         let originals = std::mem::take(&mut self.instrumentation().python_hooks);
-        for (address, original) in addresses.into_iter().zip(originals) {
+        for ((address, _), original) in hooks(self.reentry()).zip(originals) {
             original.inspect(|original| patch(address, *original));
         }
-        context.registers.rip = [on_hook::<0>, on_hook::<1>][hook] as usize;
+        context.registers.rip = handler;
         true
     }
 

@@ -48,6 +48,9 @@ imports! {
         fn(id: *mut usize, attributes: usize, start: ThreadStart, argument: usize) -> i32;
     save_thread "PyEval_SaveThread": fn(object: Object) -> Object;
     release_thread "PyEval_ReleaseThread": fn(object: Object) -> Object;
+    acquire_thread "PyEval_AcquireThread": fn(thread: Object);
+    evaluate "_PyEval_EvalFrameDefault": fn(thread: Object, frame: Object, throws: i32) -> Object;
+    lock_mutex "PyMutex_Lock": fn();
     restore_thread "PyEval_RestoreThread": fn(object: Object);
     has_gil "PyGILState_Check": fn() -> i32;
     audit "PySys_Audit": fn(event: *const c_char, format: *const c_char) -> i32;

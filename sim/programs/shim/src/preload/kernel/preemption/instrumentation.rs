@@ -90,4 +90,4 @@ pub struct Pass {
 }
 
 /// The original first byte of each hooked function, or `None` if it has no breakpoint.
-pub type Hooks = [Option<u8>; 2];
+pub type Hooks = [Option<u8>; 4];
