@@ -75,4 +75,7 @@ def rewrite_on_import(test_file: str, patterns: Sequence[str]) -> None:
             return spec
 
     names = [PurePath(pattern).name for pattern in (test_file, *patterns)]
+    # Python 3.15 imports modules for the first match, which would enter the finder again.
+    for pattern in (*names, *patterns):
+        PurePath(test_file).match(pattern)
     sys.meta_path.insert(sys.meta_path.index(PathFinder), Finder())
