@@ -8,6 +8,7 @@ returns `impl Future`.
 
 import ast
 import json
+import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
@@ -22,6 +23,11 @@ TYPE_KINDS = {"struct", "enum", "trait", "type_alias"}
 # Stable Rust cannot name these traits.
 UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
 FUTURE = ["core", "future", "future", "Future"]
+
+
+def public_io_paths(text: str) -> str:
+    """Name I/O types as `std::io` exports them. Rust 1.100 defines some in `core` and `alloc`."""
+    return re.sub(r"\b(?:core|alloc|std)::io::(?:[a-z_]+::)*", "std::io::", text)
 
 
 class Api:
@@ -107,7 +113,7 @@ class Describer:
 
     def render_path(self, crate: Json, path: Json, owner: str) -> str:
         parts = crate["paths"].get(str(path["id"]), {}).get("path", [path["path"]])
-        name = parts[-1] if parts[0] in self.api.crates else "::".join(parts)
+        name = parts[-1] if parts[0] in self.api.crates else public_io_paths("::".join(parts))
         if found := self.api.find(crate, path["id"]):
             alias = found[1]["inner"].get("type_alias")
             if alias and not path["args"]:
