@@ -342,8 +342,8 @@ const fn row(number: u8, blank: fn() -> Action) -> Row<Action> {
 }
 
 impl Action {
-    /// Returns the action's kind, one of [`FAULT_KINDS`](crate::FAULT_KINDS).
-    /// [`Fault::kind`](crate::plan::Fault::kind) also considers the trigger.
+    /// Returns the action's kind, one of `FAULT_KINDS`.
+    /// `Fault::kind` also considers the trigger.
     pub fn kind(&self) -> &'static str {
         self.to_engine().kind()
     }

@@ -89,7 +89,7 @@ impl Plan {
 /// Runs a test to its verdict, on the runtime for tests.
 ///
 /// # Panics
-/// Panics if [`validate`](crate::validate) rejects the plan.
+/// Panics if `validate` rejects the plan.
 pub fn run_test(
     code: TestCode<'_>,
     plan: &Plan,

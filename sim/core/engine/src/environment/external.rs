@@ -2,7 +2,7 @@
 //!
 //! Everything that enters a run (an opened or closed connection, a frame, a control command) is an
 //! *input*, recorded with its virtual time. A run is a function of the source code, scenario, seed
-//! and recorded inputs, so [`run_recorded`](crate::run_recorded) reproduces the run from them.
+//! and recorded inputs, so `run_recorded` reproduces the run from them.
 //!
 //! An external client is one session, on any number of connections. Its requests, responses and
 //! watch events are in the history, so all history checks apply. Its connections use the simulated
@@ -11,7 +11,7 @@
 //! This module uses no sockets, threads or wall clock. A *driver* supplies the inputs.
 //! `zabsim serve` reads them from sockets in real time. Unmodified programs produce them in virtual
 //! time, including their output and exit status ([`ProgramEvent`]). Between inputs, the driver
-//! calls [`Live::advance`](crate::Live::advance). The size of these steps does not affect the run.
+//! calls `Live::advance`. The size of these steps does not affect the run.
 
 use super::host_event::{HostEvent, HostOrder};
 use crate::spec::{Action, Aim, Inference, Lapse};

@@ -1,6 +1,6 @@
 //! Names of the random streams of a run. **Changing a name changes every run.**
 //!
-//! A [`Stream`](crate::Stream) is keyed by its name, so these strings are data and must not be
+//! A `Stream` is keyed by its name, so these strings are data and must not be
 //! reworded. The names of random faults (`KINDS` in `faults/generate/templates.rs`) and fault
 //! labels are hashed into stream indexes, so they are frozen too. `zabsim-machine` names two more
 //! streams, `branch` and `host path`.

@@ -91,7 +91,7 @@ pub struct Call<'a> {
     pub done: At,
     /// The client's index in `History::clients`.
     pub client: u32,
-    /// The session's index in [`History::sessions`].
+    /// The session's index in `History::sessions`.
     pub session_index: u32,
     /// The number of the connection on which the reply arrived, or zero without a reply. Each
     /// client numbers its own connections.

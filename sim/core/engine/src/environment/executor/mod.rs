@@ -3,11 +3,11 @@
 //!
 //! The simulator is synchronous. When an event concerns a program (a reply or a timer), the
 //! simulator delivers it to the program's *port*, the channel between a program and the simulator.
-//! The delivery wakes the program's task. The simulator then calls [`Executor::run_until_idle`] and
+//! The delivery wakes the program's task. The simulator then calls `Executor::run_until_idle` and
 //! collects the commands from the ports in process order.
 //!
 //! Both executors run tasks in the order in which they were woken, so a plan has the same trace on
-//! [`Bare`] and on `Madsim` unless its programs use madsim's time, randomness or tasks. madsim is
+//! `Bare` and on `Madsim` unless its programs use madsim's time, randomness or tasks. madsim is
 //! available only with `--cfg madsim`.
 
 mod bare;

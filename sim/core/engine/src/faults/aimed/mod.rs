@@ -7,7 +7,7 @@
 //! handling that this reveals, follows Filibuster (Meiklejohn et al., SoCC 2021). A lasting fault can
 //! end at a site too (`ending.rs`), and an expiry or a restart has a follow-up (`follow_up.rs`).
 //!
-//! Episodes start within the scenario's duration or [`TIMEOUTS_PER_RUN`], and the last one may
+//! Episodes start within the scenario's duration or `TIMEOUTS_PER_RUN`, and the last one may
 //! outlast both.
 //!
 //! Each choice is an [`Aim`], which the run records as an input. A saved run therefore replays

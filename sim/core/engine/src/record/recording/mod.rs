@@ -1,6 +1,6 @@
 //! Builds the recording of a run ([`zabsim_types::recording`]), from which its diagram is rendered.
 //! Each process has a *lane* in the diagram, and a *step* is a process's handling of one input.
-//! Recording is optional. A run without a [`Recorder`] pays only one branch per event.
+//! Recording is optional. A run without a `Recorder` pays only one branch per event.
 //!
 //! The recorder receives the same entries as the trace. For each input, it infers which sent
 //! message has arrived and which step sent it. A connection is FIFO and loses only its tail, so an
