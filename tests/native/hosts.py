@@ -117,7 +117,7 @@ class Server(Host):
         self.number = number
         self.client_port, self.quorum_port, self.election_port = ports
 
-    def configure(self, scenario: Scenario, ensemble: list["Server"], jars: Path) -> None:
+    def configure(self, scenario: Scenario, ensemble: list[Server], jars: Path) -> None:
         lines = [f"tickTime={round(scenario.tick_s * 1000)}", "initLimit=10", "syncLimit=5",
                  f"dataDir={self.directory}", "maxClientCnxns=0", "admin.enableServer=false",
                  f"clientPort={self.client_port}", f"clientPortAddress={LOOPBACK}"]

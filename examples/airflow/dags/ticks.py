@@ -11,7 +11,7 @@ from airflow.sdk import DAG, task  # type: ignore[import-not-found]
 
 
 # Without Airflow's package, the type checker sees an untyped decorator.
-@task(retries=10, retry_delay=timedelta(seconds=1))  # type: ignore[misc]
+@task(retries=10, retry_delay=timedelta(seconds=1))  # type: ignore[untyped-decorator]
 def record(ds: str) -> None:
     with closing(psycopg2.connect(host="database", dbname="postgres")) as connection:
         with connection, connection.cursor() as cursor:

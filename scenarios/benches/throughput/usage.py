@@ -38,7 +38,7 @@ class Usage:
     # The largest sampled sum of proportional set sizes. It excludes unmapped files in a tmpfs.
     peak_mib: float
 
-    def per_run(self, runs: int) -> "Usage":
+    def per_run(self, runs: int) -> Usage:
         return Usage(self.cpu_s / runs, self.wall_s / runs, self.peak_mib)
 
     def __str__(self) -> str:
