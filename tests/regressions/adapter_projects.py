@@ -25,7 +25,8 @@ class Project:
         shutil.copytree(integrations / self.language, self.adapter, ignore=ignored)
         shutil.copytree(HERE / "adapters" / self.language, self.directory, ignore=ignored)
         self.variables = {k: v for k, v in os.environ.items() if not k.startswith("ZABSIM_")}
-        if integrations != INTEGRATIONS:
+        self.is_released = integrations != INTEGRATIONS
+        if self.is_released:
             for file in self.directory.rglob("*[Aa]bilities*"):
                 file.unlink()
         self.install()
@@ -52,7 +53,9 @@ class Python(Project):
 
     def install(self):
         venv = self.home / "venv"
-        self.run(sys.executable, "-m", "venv", "--without-pip", venv)
+        # The released packages predate Python 3.15, whose lazy imports break their import hook.
+        python = "/usr/bin/python3" if self.is_released else sys.executable
+        self.run(python, "-m", "venv", "--without-pip", venv)
         (packages,) = venv.glob("lib/*/site-packages")
         installed = [path for path in sys.path if path.endswith("-packages")]
         (packages / "more.pth").write_text("\n".join([str(self.adapter), *installed]))

@@ -59,7 +59,9 @@ def archive(entries):
 def libraries(executable):
     """Return the layer entries for a glibc program's loader and libraries."""
     listing = subprocess.check_output(["ldd", executable], text=True)
-    return {path: Path(path) for path in re.findall(r"/\S+", listing)}
+    # An image has no ld.so.cache, so its loader searches only the default directories.
+    found = re.findall(r"(?:(\S+) => )?(/\S+)", listing)
+    return {f"/lib/x86_64-linux-gnu/{name}" if name else path: Path(path) for name, path in found}
 
 
 def toml(value):

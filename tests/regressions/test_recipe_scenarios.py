@@ -4,6 +4,7 @@ Only the nightly campaign runs these scenarios under faults.
 """
 
 import re
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -26,7 +27,7 @@ def jar(tmp_path_factory):
 @pytest.mark.parametrize("file", WITH_CLAIMS, ids=lambda it: it.stem)
 def test_every_claim_pattern_matches_a_line(file, jar, project):
     [program] = tomllib.loads(file.read_text())["program"]
-    installed = {"java": "/usr/bin/java", "{here}/target/examples/recipes.jar": jar,
+    installed = {"java": shutil.which("java"), "{here}/target/examples/recipes.jar": jar,
                  "target/examples/python/bin/python": sys.executable}
     command = [installed.get(it, it).replace("{here}", str(ROOT)) for it in program["run"]]
     lines = project.run(program | {"run": command, "copies": 1}, servers=1)
