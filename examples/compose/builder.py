@@ -100,7 +100,7 @@ class Image:
 def download_jars(pom: str, directory: Path, *options: str,
                   goal: str = "copy-dependencies") -> None:
     run("mvn", "--batch-mode", "--quiet", "--file", pom, f"-DoutputDirectory={directory}", *options,
-        f"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:{goal}")
+        f"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:{goal}")
 
 
 def install_launchers(directory: Path, suffix: str, classes: Path) -> None:

@@ -14,7 +14,7 @@ from pathlib import Path
 from .catalog import ROOT, CheckError, Release
 
 INSTALLED = ROOT / "target/examples/bugs"
-COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
+COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
 
 
 def execute(*command: str | Path, cwd: str | Path = ROOT) -> None:

@@ -137,7 +137,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
         let trait_name = item
             .trait_
             .as_ref()
-            .and_then(|(_, path, _)| path.segments.last());
+            .and_then(|(path, _)| path.segments.last());
         if !trait_name.is_some_and(|trait_name| {
             FORMATTING_TRAITS.contains(&trait_name.ident.to_string().as_str())
         }) {
