@@ -27,7 +27,9 @@ use std::ops::Bound::{Excluded, Unbounded};
 use unchanged::UnchangedSpans;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_guarantees::internal::history::History;
-use zabsim_guarantees::internal::{Fnv, Mark, backtracking, could_return, write_with_permissions};
+use zabsim_guarantees::internal::{
+    Fnv, Mark, backtracking, could_return, is_result, write_with_permissions,
+};
 use zabsim_guarantees::{CommittedTxn, TxnKind};
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 
@@ -648,7 +650,7 @@ impl<'h, 'a> Search<'h, 'a> {
         let zxid = state.at;
         let stamp = self.stamp(call.session, zxid);
         let observed = call.observed().expect("the call has a response");
-        let matches_reply = |result: &OpResult| result.as_ref().map_err(|code| *code) == observed;
+        let matches_reply = |result: &OpResult| is_result(observed, result);
         let result =
             write_with_permissions(&mut self.model, self.history, call, stamp, matches_reply);
         let is_match = matches_reply(&result);

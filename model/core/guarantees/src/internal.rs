@@ -4,6 +4,7 @@ pub use crate::checks::reconstruction::{
     accepts, allows_release_3_4, diagnose, name_changes, without_cause,
 };
 pub use crate::checks::replay::call::stat_of;
+pub use crate::checks::replay::effects::is_result;
 pub use crate::checks::replay::permissions::{could_return, write_with_permissions};
 pub use crate::checks::service::linearizable_writes::describe_call;
 pub use crate::checks::{all_overlaps, diagnose_run, first_overlap};

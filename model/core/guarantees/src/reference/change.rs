@@ -15,7 +15,7 @@
 mod tree_edits;
 
 use super::acl::{AccessContext, normalize_acl};
-use super::config::{Change, ConfigError, Configuration, have_same_lines};
+use super::config::{Change, ConfigError, Configuration};
 use super::model::{Mark, Model, Stamp, Undo, WatchList};
 use super::rewind::rewinds_to;
 use super::tree::{Life, Node};
@@ -99,12 +99,6 @@ impl Model {
         if self.local.remove(&session) {
             self.sessions.remove(&session);
         }
-    }
-
-    /// Makes a reconfig list its members in the order of `logged`, if it has the same ones.
-    /// ZooKeeper uses the order of a hash table, which depends on the version of Java.
-    pub(crate) fn order_members_like(&mut self, logged: &Data) {
-        self.logged_configuration = logged.clone();
     }
 
     /// Consumes a zxid without any effect, for a request that failed for a reason outside the tree.
@@ -499,11 +493,7 @@ impl Model {
         }
         self.check_permission(self.node(&path)?, Perms::WRITE, rights)?;
         let next = next.or(Err(ErrorCode::BadArguments))?;
-        let text = next.to_node(stamp.zxid);
-        let logged = self.logged_configuration.clone();
-        let data: Data = logged
-            .filter(|logged| have_same_lines(logged, &text))
-            .or(Some(text));
+        let data: Data = Some(next.to_node(stamp.zxid));
         // ZooKeeper sets the node's data version to −1. The configuration's own version is part of
         // its text.
         let stat = self.replace_data(&path, &data, -1, stamp);

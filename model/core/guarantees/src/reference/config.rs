@@ -171,11 +171,13 @@ impl Configuration {
 }
 
 /// Whether two texts of the configuration node differ at most in the order of their lines.
-pub(super) fn have_same_lines(one: &[u8], other: &[u8]) -> bool {
-    let [one, other] = [one, other].map(|text| {
-        let mut lines = Vec::from_iter(text.split(|byte| *byte == b'\n'));
+/// ZooKeeper prints a hash table, whose order depends on the version of Java and on how a server
+/// obtained the configuration.
+pub(crate) fn is_same_configuration(one: &Data, other: &Data) -> bool {
+    let [one, other] = [one, other].map(|data| {
+        let mut lines = Vec::from_iter(data.as_deref()?.split(|byte| *byte == b'\n'));
         lines.sort_unstable();
-        lines
+        Some(lines)
     });
     one == other
 }

@@ -27,6 +27,7 @@ pub(crate) mod watches;
 
 pub use acl::{AccessContext, digest};
 pub(crate) use acl::{grants, missing_provider, needed_providers};
+pub(crate) use config::is_same_configuration;
 pub use initial_tree::{InitialNode, InitialTree, InvalidTree};
 pub use model::{Model, Stamp, Trigger, WatchList};
 pub use rewind::rewind_acl;

@@ -3,7 +3,7 @@
 //! Most reads check only that the node exists and that its ACL allows them.
 
 use super::acl::{self, AccessContext, grants};
-use super::config::Configuration;
+use super::config::{Configuration, is_same_configuration};
 use super::settings::Settings;
 use super::tree::{Life, Node, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,8 +82,6 @@ pub struct Model {
     pub(super) undo: Vec<Undo>,
     /// The entries that undo earlier transactions, or `None` if journaling is off.
     pub(super) journal: Option<Vec<Undo>>,
-    /// The latest text that the log has for the configuration node.
-    pub(super) logged_configuration: Data,
 }
 
 /// A position in the journal to which the model can roll back.
@@ -199,7 +197,6 @@ impl Model {
             access: AccessControl::default(),
             undo: Vec::new(),
             journal: None,
-            logged_configuration: None,
         }
     }
 
@@ -489,16 +486,21 @@ impl Model {
         }
         let adjusted = observed
             .ok()
-            .and_then(|reply| self.with_model_mtime(op, reply));
+            .and_then(|reply| self.like_config_node(op, reply));
         adjusted.is_some_and(|reply| self.matches_read_result(op, session, rights, Ok(&reply)))
     }
 
-    /// For a read of the configuration node, a copy of `reply` with the model's `mtime`, and
-    /// otherwise `None`. The observed `mtime` is unpredictable, because each ZooKeeper server
-    /// rewrites the node with its own clock whenever it finds a leader.
-    fn with_model_mtime(&self, op: &Op, reply: &Reply) -> Option<Reply> {
+    /// For a read of the configuration node, a copy of `reply` with the model's `mtime` and order
+    /// of lines, and otherwise `None`. Both are unpredictable, because each ZooKeeper server
+    /// rewrites the node whenever it finds a leader.
+    fn like_config_node(&self, op: &Op, reply: &Reply) -> Option<Reply> {
         let mtime = self.mtime(op.path().filter(|path| &***path == CONFIG_NODE)?)?;
         let mut reply = reply.clone();
+        if let (Reply::Data { data, .. }, Ok(node)) = (&mut reply, self.node(CONFIG_NODE))
+            && is_same_configuration(data, &node.data)
+        {
+            data.clone_from(&node.data);
+        }
         match &mut reply {
             Reply::Data { stat, .. }
             | Reply::Exists { stat }

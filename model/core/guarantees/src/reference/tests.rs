@@ -529,42 +529,33 @@ fn reconfig_checks_the_version_and_permissions() {
 }
 
 #[test]
-fn a_reconfig_takes_only_the_order_of_its_members_from_the_log() {
+fn the_config_node_may_list_its_members_in_any_order() {
     let (a, b) = ("server.1=a:1:2:participant", "server.2=b:1:2:participant");
-    let reordered = format!("{b}\n{a}\nversion=1");
-    let sorted = format!("{a}\n{b}\nversion=1");
-    for (logged, expected) in [
-        (reordered.clone(), &reordered),
-        (reordered.replace("=b", "=c"), &sorted),
-        (format!("{b}\n{reordered}"), &sorted),
+    let model = Model::with(Settings {
+        first_configuration: Some(format!("{a}\n{b}\nversion=1").into()),
+        ..Settings::default()
+    });
+    let read = Op::GetData {
+        path: CONFIG_NODE.into(),
+        watch: false,
+    };
+    let Ok(Reply::Data { stat, .. }) = model.read(&read) else {
+        panic!("the node exists");
+    };
+    for (observed, is_accepted) in [
+        (format!("{b}\n{a}\nversion=1"), true),
+        (format!("{b}\n{a}\nversion=2"), false),
+        (format!("{a}\n{a}\nversion=1"), false),
     ] {
-        let mut model = Model::with(Settings {
-            reconfig_enabled: true,
-            first_configuration: Some("version=0".into()),
-            ..Settings::default()
-        });
-        model.open_local(ME);
-        model.order_members_like(&text(&logged));
-        let op = Op::Reconfig {
-            joining: None,
-            leaving: None,
-            new_members: Some(format!("{a},{b}").into()),
-            from_config: -1,
+        let reply = Reply::Data {
+            data: text(&observed),
+            stat,
         };
-        let stamp = Stamp {
-            session: ME,
-            zxid: Zxid(1),
-            time_ms: 0,
-        };
-        let rights = AccessContext {
-            ids: &[Id::new("super", "")],
-            as_of: None,
-        };
-        let result = model.write_as(&op, stamp, rights);
-        let Ok(Reply::Reconfigured { data, .. }) = result else {
-            panic!("{result:?}");
-        };
-        assert_eq!(data, text(expected));
+        assert_eq!(
+            model.read_matches(&read, Ok(&reply)),
+            is_accepted,
+            "{observed}"
+        );
     }
 }
 

@@ -3,6 +3,7 @@
 
 use crate::committed_log::TxnKind;
 use crate::reference::Life;
+use crate::reference::is_same_configuration;
 use zabsim_types::{Acl, CreateMode, ErrorCode, Op, OpResult, Reply};
 
 /// Whether a transaction records an error that is unrelated to the tree: the session expired or
@@ -20,6 +21,20 @@ pub(crate) fn is_rejected(what: &TxnKind) -> bool {
 /// Whether `result` is an error or a failed multi.
 pub(crate) fn is_failure(result: &OpResult) -> bool {
     matches!(result, Err(_) | Ok(Reply::MultiFailed { .. }))
+}
+
+/// Whether a client has `observed` the model's `result` of an update.
+pub fn is_result(observed: Result<&Reply, ErrorCode>, result: &OpResult) -> bool {
+    match (observed, result) {
+        (
+            Ok(Reply::Reconfigured { data, stat }),
+            Ok(Reply::Reconfigured {
+                data: expected_data,
+                stat: expected_stat,
+            }),
+        ) => stat == expected_stat && is_same_configuration(data, expected_data),
+        _ => observed == result.as_ref().map_err(|code| *code),
+    }
 }
 
 /// Whether the model and the log have the same error code. Also returns true if either of them

@@ -1,7 +1,9 @@
 //! Applies one committed transaction to the reference model, and matches the transaction to the
 //! request that caused it.
 
-use super::effects::{as_request, as_requested, has_effect, is_failure, is_rejected, same_error};
+use super::effects::{
+    as_request, as_requested, has_effect, is_failure, is_rejected, is_result, same_error,
+};
 use super::history::{Call, History, Outcome};
 use super::permissions::{Mismatch, choose_rights, sweep, write_with_permissions};
 use super::{Cursor, Replay, TxnOrigin, Unanswered, UnmatchedCause, permissions};
@@ -9,7 +11,7 @@ use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{AccessContext, Model, Stamp};
 use zabsim_types::internal::facts::Facts;
 use zabsim_types::text::{self, contrast, differences};
-use zabsim_types::{CONFIG_NODE, Id, Op, OpResult, SessionId, Xid, Zxid};
+use zabsim_types::{Id, Op, OpResult, SessionId, Xid, Zxid};
 
 impl<'a> Replay<'a> {
     /// Applies the transaction at `position` in the log. Fails if it contradicts the model.
@@ -31,11 +33,6 @@ impl<'a> Replay<'a> {
             // The log has no createSession for a local session that was never upgraded, so register
             // the session with the model here.
             model.register_local_session(txn.session);
-        }
-        if let TxnKind::SetData { path, data } = &txn.what
-            && &**path == CONFIG_NODE
-        {
-            model.order_members_like(data);
         }
         match (&txn.what, self.origins[position]) {
             (_, TxnOrigin::Call(at)) => self.write_replied(history, model, at, txn, stamp),
@@ -77,7 +74,7 @@ impl<'a> Replay<'a> {
             .observed()
             .expect("a reply was matched to the transaction");
         let result = write_with_permissions(model, history, call, stamp, |result| {
-            observed == result.as_ref().map_err(|code| *code)
+            is_result(observed, result)
         });
         let mismatch = |kinds, facts, expected, observed| Mismatch {
             kinds,
@@ -87,7 +84,7 @@ impl<'a> Replay<'a> {
             expected,
             observed,
         };
-        if observed != result.as_ref().map_err(|code| *code) {
+        if !is_result(observed, &result) {
             let kinds = permissions::result_kinds(&result, observed);
             let facts = permissions::differing_facts(&result, observed);
             let (observed, expected) = contrast(&differences(observed, &result));
