@@ -89,6 +89,9 @@ def _watch_futures(module: Any) -> None:
     before(module.Future, "cancel", on_cancel)
     after(module.Future, "result", on_read)
     after(module.Future, "exception", on_inspect)
+    # Since Python 3.15, asyncio copies the outcome of a wrapped future with this method.
+    if hasattr(module.Future, "_get_snapshot"):
+        after(module.Future, "_get_snapshot", on_read)
 
 
 def _watch_pools(module: Any) -> None:
