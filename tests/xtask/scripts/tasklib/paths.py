@@ -10,6 +10,9 @@ ROOT = Path(__file__).resolve().parents[4]
 TARGET = (ROOT / os.environ.get("CARGO_TARGET_DIR", "target")).resolve()
 # Simulated programs inherit PATH, so a run that must not depend on the caller uses this one.
 SYSTEM_PATH = "/usr/local/bin:/usr/bin:/bin"
+# An older `java` could not run the classes that the caller's `javac` compiles.
+if (_javac := shutil.which("javac")) and _javac != shutil.which("javac", path=SYSTEM_PATH):
+    SYSTEM_PATH = f"{Path(_javac).parent}:{SYSTEM_PATH}"
 ZABSIM_HELP = "use this binary (default: $ZABSIM, or else build a release binary)"
 
 
