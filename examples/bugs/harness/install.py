@@ -5,7 +5,6 @@ import os
 import shlex
 import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -43,8 +42,9 @@ def find_python(release: Release) -> str | Path:
 
 def install_python(release: Release, directory: Path) -> None:
     """Creates a virtual environment with the package that the project is named after."""
-    execute(find_python(release), "-m", "venv", "--without-pip", directory)
-    execute(sys.executable, "-m", "pip", "--python", directory, "install", "--quiet", "--no-deps",
+    execute(find_python(release), "-m", "venv", directory)
+    # The current pip does not support the oldest interpreters.
+    execute(directory / "bin/python", "-m", "pip", "install", "--quiet", "--no-deps",
             f"{release.project}=={release.version}", "-r", release.sources / "requirements.txt")
 
 
