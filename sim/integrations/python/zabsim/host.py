@@ -120,7 +120,8 @@ def _import(name: str, file: str, patterns: list[str]) -> ModuleType:
             return importlib.import_module(name)
     loader = assertions.Loader(name, file) if patterns else None
     # The type stubs still ask for `load_module`, which Python 3.15 has removed.
-    spec = importlib.util.spec_from_file_location(name, file, loader=loader)  # type: ignore[arg-type]
+    spec = importlib.util.spec_from_file_location(
+        name, file, loader=loader)  # type: ignore[arg-type]
     if spec is None or spec.loader is None:
         raise ImportError(f"cannot import {file}")
     module = sys.modules[name] = importlib.util.module_from_spec(spec)
