@@ -14,6 +14,7 @@ from example_table.rows import Row, Search, Seeds, Suite
 from example_table.runner import ExampleError, Scenario, require
 from example_table.table import HINTS, REPRODUCE, SUITES
 from tasklib.paths import ROOT, TARGET, ZABSIM_HELP, find_zabsim
+from tasklib.rotation import share
 
 OUT = TARGET / "example-table"
 PYTEST_VERSION = "9.2.0"
@@ -101,6 +102,13 @@ def select(options: argparse.Namespace) -> list[Row]:
     return rows
 
 
+def rotate(rows: list[Row]) -> tuple[list[Row], list[Row]]:
+    """Return this seed's share and the other rows. Rows with one name share their setup."""
+    names = share(list(dict.fromkeys(row.name for row in rows)))
+    return ([row for row in rows if row.name in names],
+            [row for row in rows if row.name not in names])
+
+
 def install_pytest() -> None:
     """Make pytest importable. An active virtual environment would change the programs' runs."""
     if PYTEST_VERSION not in [found.version for found in metadata.distributions(name="pytest")]:
@@ -115,7 +123,8 @@ def main() -> int:
         script = ROOT / "tests/races/fray_comparison.py"
         os.execv(sys.executable, [sys.executable, str(script), *sys.argv[3:]])
     options = make_parser().parse_args()
-    rows = select(options)
+    # Other tasks use the results of --build, so it ignores the rotation.
+    rows, spare_rows = (select(options), []) if options.build else rotate(select(options))
     if options.list:
         for row in rows:
             budget = f"{type(row.budget).__name__}({row.budget.count})"
@@ -131,7 +140,8 @@ def main() -> int:
         return 0
     from example_table.session import Session
 
-    return Session(rows, find_zabsim(options.zabsim), OUT / options.title.replace(" ", "-")).run()
+    out = OUT / options.title.replace(" ", "-")
+    return Session(rows, find_zabsim(options.zabsim), out, spare_rows).run()
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ directory of PostgreSQL's executables.
 
 import argparse
 import json
+import math
 import signal
 import subprocess
 import sys
@@ -23,6 +24,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from tasklib.paths import find_zabsim
+from tasklib.rotation import needs_more_trials, share
 
 from .campaign import Campaign
 from .catalog import Bug, CheckError, Release, load_bugs
@@ -118,20 +120,49 @@ def run_nights(releases: dict[Release, list[Trial]], out: Path, scale: float) ->
     return bool(found) and 100 * sum(found) >= QUIET_PERCENT * len(found)
 
 
-def run_benchmark(releases: dict[Release, list[Trial]], out: Path, first_seed: int) -> bool:
-    zabsim = find_zabsim()
+def next_spare(trials: list[Trial], spares: list[Bug]) -> Bug | None:
+    """Returns a bug outside the rotation's share that a part needs after a miss, if any."""
+    for held_out in PARTS.values():
+        tried = [each for each in trials
+                 if (each.bug.held_out, each.side) == (held_out, "affected")]
+        untried = [bug for bug in spares if bug.held_out == held_out]
+        total = len(tried) + len(untried)
+        tolerated = total - math.ceil(total * TARGET_PERCENT / 100)
+        missed = sum(trial.outcome == "missed" for trial in tried)
+        if needs_more_trials(missed, len(tried), tolerated, total):
+            return untried[0]
+    return None
+
+
+def run_releases(zabsim: Path, releases: dict[Release, list[Trial]], out: Path,
+                 first_seed: int) -> list[Trial]:
     for release, trials in releases.items():
         try:
             measure(zabsim, release, trials, out, first_seed)
         except SETUP_ERRORS as error:
             print(f"error: {release}: {error}", file=sys.stderr)
+    return [trial for trials in releases.values() for trial in trials]
+
+
+def run_benchmark(releases: dict[Release, list[Trial]], spares: list[Bug], out: Path,
+                  first_seed: int, scale: float) -> bool:
+    zabsim = find_zabsim()
+    trials = run_releases(zabsim, releases, out, first_seed)
+    while bug := next_spare(trials, spares):
+        print(f"after a miss, also running {bug.name}", flush=True)
+        spares = [other for other in spares if other != bug]
+        # Its release may already have a campaign in `out`.
+        directory = out / "spares" / bug.name
+        directory.mkdir(parents=True)
+        trials += run_releases(zabsim, plan([bug], ("affected",), scale), directory, first_seed)
     print(f"\nThe campaigns are in {out}")
-    return summarize([trial for trials in releases.values() for trial in trials])
+    return summarize(trials)
 
 
 def run_command() -> int:
     arguments = parse_arguments()
-    bugs = select(arguments.names, arguments.skip, arguments.part)
+    selected = select(arguments.names, arguments.skip, arguments.part)
+    bugs = selected if arguments.nights else share(selected)
     side: Side | None = "affected" if arguments.nights else arguments.side
     releases = plan(bugs, (side,) if side else SIDES, arguments.scale)
     if arguments.list:
@@ -152,7 +183,8 @@ def run_command() -> int:
     out.mkdir(parents=True)
     if arguments.nights:
         return 0 if run_nights(releases, out, arguments.scale) else 1
-    return 0 if run_benchmark(releases, out, arguments.first_seed) else 1
+    spares = [bug for bug in selected if bug not in bugs]
+    return 0 if run_benchmark(releases, spares, out, arguments.first_seed, arguments.scale) else 1
 
 
 def main() -> None:
