@@ -109,6 +109,7 @@ run_steps() {
     done
     echo
     cat "${results[@]}"
-    printf '%-18s %5d s wall\n' total "$SECONDS"
+    printf '%-18s %5d s wall %5d s CPU\n' total "$SECONDS" \
+        "$(awk '{ cpu_s += $5 } END { print cpu_s }' "${results[@]}")"
     exit "$failed"
 }
