@@ -108,6 +108,15 @@ mod tests {
     use std::collections::BTreeSet;
     use std::os::unix::fs::PermissionsExt;
 
+    /// Scripts that need no task, because `clients NAME` or the setup of an example runs them.
+    const SUBTASKS: [&str; 5] = [
+        "examples/jar",
+        "tests/clients/junit",
+        "tests/clients/latch",
+        "tests/clients/pytest",
+        "tests/clients/security",
+    ];
+
     /// Adds the executable files below `directory` to `found`, as paths relative to the root.
     fn executables(directory: &Path, found: &mut BTreeSet<PathBuf>) {
         for entry in std::fs::read_dir(root().join(directory)).unwrap() {
@@ -131,7 +140,8 @@ mod tests {
         for directory in ".ci docs examples model reports scenarios sim tests".split(' ') {
             executables(Path::new(directory), &mut found);
         }
-        let listed: BTreeSet<PathBuf> = tasks().map(|task| task.script.into()).collect();
+        let scripts = tasks().map(|task| task.script).chain(SUBTASKS);
+        let listed: BTreeSet<PathBuf> = scripts.map(PathBuf::from).collect();
         let unmatched: Vec<_> = found.symmetric_difference(&listed).collect();
         assert!(unmatched.is_empty(), "update tasks.rs: {unmatched:?}");
     }

@@ -1,4 +1,4 @@
-//! The table of tasks. A test checks that it lists every script in the repository.
+//! The table of tasks. A test checks that it lists every script that runs on its own.
 
 /// One subcommand of `cargo xtask`.
 pub(crate) struct Task {
@@ -78,7 +78,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             task(
                 "platforms",
                 "tests/xtask/scripts/platforms",
-                "Type-check for macOS, ARM64 Linux and the oldest supported Rust",
+                "Type-check for macOS, ARM64 and Windows; test the core on ARM64",
             ),
             task(
                 "semver",
@@ -188,7 +188,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             task(
                 "causes",
                 EXAMPLE_TABLE,
-                "Check that accepting one bug hides no other",
+                "Check that each bug gets one entry, which hides no other bug",
             ),
             task(
                 "races",
@@ -218,7 +218,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             task(
                 "regressions",
                 "tests/xtask/scripts/regressions",
-                "Run the regression tests that need PyPI and Maven packages",
+                "Run the pytest suite in tests/regressions",
             ),
             task(
                 "fetch-zookeeper",
@@ -240,11 +240,6 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "tests/servers/between",
                 "Test record, load and conform against a live ensemble",
             ),
-            task(
-                "jar",
-                "examples/jar",
-                "Compile Java programs that use Curator into a jar",
-            ),
         ],
     ),
     (
@@ -253,7 +248,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             task(
                 "clients",
                 "tests/clients/run",
-                "Test client libraries against zabsim serve",
+                "Test client libraries, fixtures, SASL and TLS against zabsim serve",
             ),
             task(
                 "kazoo-suite",
@@ -261,24 +256,9 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run kazoo's test suite against running servers",
             ),
             task(
-                "latch",
-                "tests/clients/latch",
-                "Check that a split brain in a Curator program is caught",
-            ),
-            task(
-                "security",
-                "tests/clients/security",
-                "Test SASL and TLS on built-in and real servers",
-            ),
-            task(
                 "session",
                 "tests/clients/session",
                 "Run three client libraries concurrently under faults",
-            ),
-            task(
-                "pytest",
-                "tests/clients/pytest",
-                "Test the pytest fixture from a built wheel",
             ),
             task("go-test", "tests/clients/go-test/run", "Test the Go module"),
             task(
@@ -286,7 +266,6 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "tests/clients/simulate/run",
                 "Test the simulate decorator from a wheel or a source install",
             ),
-            task("junit", "tests/clients/junit", "Test the JUnit extension"),
             task(
                 "maven",
                 "tests/clients/maven/run",
