@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -65,6 +66,23 @@ def test_runs_share_the_imports_of_python(project, has_root):
     project.scenario(program, duration="60s", fault=RESTARTS)
     opens = count_opens(table, lambda: project.hashes("--seeds", "1..10", "--jobs", "1"))
     assert opens == 5, "one for each hash seed, instead of three in each run"
+
+
+@pytest.mark.parametrize(("finalizer", "opens"), [("pass", 5), ("time.monotonic()", 7)])
+def test_the_garbage_collector_of_the_newest_python_does_not_end_an_image(project, finalizer, opens):
+    table = project.write("code/table.txt", "data")
+    text = f"""
+import asyncio, gc, ssl
+class Cycle:
+    def __del__(self): {finalizer}
+cycle = Cycle()
+cycle.itself = cycle
+del cycle
+gc.collect()
+os.close(os.open('{table}', os.O_RDONLY))"""
+    program = python_app(project, text)
+    project.scenario(program | {"run": [sys.executable, *program["run"][1:]]})
+    assert count_opens(table, lambda: project.hashes("--seeds", "1..7", "--jobs", "1")) == opens
 
 
 @pytest.mark.parametrize("value", [

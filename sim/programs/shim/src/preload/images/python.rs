@@ -31,6 +31,13 @@ const INDEX_OFFSET: usize = 16;
 const START_TIME: &CStr = c"_startTime";
 const GENERATOR: &CStr = c"_inst";
 
+// The positions of `interpreter_state.gc`, `thread_state.current_frame`, `gc.collecting` and
+// `gc.frame` among the words of CPython 3.15's `_Py_DebugOffsets`.
+const COLLECTOR_STATE: usize = 11;
+const CURRENT_FRAME: usize = 26;
+const IS_COLLECTING: usize = 95;
+const COLLECTING_FRAME: usize = 96;
+
 /// The code that makes a system call.
 #[derive(Clone, Copy, PartialEq)]
 enum Caller {
@@ -44,6 +51,8 @@ enum Caller {
     Random(Object),
     /// The import of `threading`.
     Threading,
+    /// The garbage collector, but not a finalizer that it calls.
+    Collector,
     Program,
 }
 
@@ -60,8 +69,27 @@ fn variable(api: Reentry<'_>, globals: Object, name: &CStr) -> Option<Object> {
     Some(api.item()?(globals, name.as_ptr())).filter(|it| *it != 0)
 }
 
+/// Whether the garbage collector is running, without a Python function that it has called. Since
+/// 3.15, it reads the clock for its statistics. The caller must have the GIL.
+///
+/// The runtime starts with a table of offsets for debuggers (`_Py_DebugOffsets`). Another version's
+/// table gives other words, of which no two are the address of the current frame.
+fn is_collecting(api: Reentry<'_>) -> Option<bool> {
+    let table = api.runtime? as usize;
+    let field =
+        |base: usize, index: usize| Some(base.wrapping_add(user::read(table + 8 * index).ok()?));
+    let state = field(api.interpreter()?(), COLLECTOR_STATE)?;
+    let is_active = user::read(field(state, IS_COLLECTING)?) == Ok(1i32);
+    let first: usize = user::read(field(state, COLLECTING_FRAME)?).ok()?;
+    let current = user::read(field(api.own_thread()?(), CURRENT_FRAME)?).ok()?;
+    Some(is_active && first != 0 && first == current)
+}
+
 /// Classifies the innermost Python frame. The caller must have the GIL.
 fn classify_frame(api: Reentry<'_>) -> Option<Caller> {
+    if is_collecting(api) == Some(true) {
+        return Some(Caller::Collector);
+    }
     let Some(globals) = Some(api.globals()?()).filter(|it| *it != 0) else {
         return Some(Caller::Importer);
     };
@@ -180,7 +208,7 @@ impl Task {
     fn may_read_clock(&mut self, clock: usize) -> bool {
         let has_extension = (self.startup.python.as_ref()).is_some_and(|it| it.has_extension);
         match (self.python_caller(), clock) {
-            (Caller::Launcher, _) => true,
+            (Caller::Launcher, _) | (Caller::Collector, CLOCK_MONOTONIC) => true,
             // Python 3.11 reads this clock for each lock. These modules wait without a timeout.
             (Caller::Importer | Caller::Logging(_) | Caller::Threading, CLOCK_MONOTONIC) => true,
             // `time` looks up the time zone. Another extension might store the time.

@@ -65,6 +65,7 @@ imports! {
     caller "PyFrame_GetBack": fn(object: Object) -> Object;
     code "PyFrame_GetCode": fn(object: Object) -> Object;
     line "PyFrame_GetLineNumber": fn(object: Object) -> i32;
+    instruction "PyFrame_GetLasti": fn(object: Object) -> i32;
     attribute "PyObject_GetAttrString": fn(object: Object, name: *const c_char) -> Object;
     sys_attribute "PySys_GetObject": fn(name: *const c_char) -> Object;
     call "PyObject_CallNoArgs": fn(object: Object) -> Object;
@@ -85,6 +86,7 @@ imports! {
     text_type "PyUnicode_Type": fn();
     float_type "PyFloat_Type": fn();
     none "_Py_NoneStruct": fn();
+    runtime "_PyRuntime": fn();
 }
 
 unsafe extern "C" {
