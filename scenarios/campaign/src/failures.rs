@@ -3,7 +3,7 @@
 
 use super::failed_runs::ToSave;
 use super::files::{Directory, WHY, is_saved};
-use super::pool;
+use super::pool::{self, Pool};
 use super::worker_process::WorkerConfig;
 use super::{Campaign, CampaignEnd, CampaignScenario, MINIMAL, ShrinkRuns, Stop};
 use std::fs;
@@ -34,6 +34,8 @@ impl Campaign {
     ) -> Result<Vec<String>, String> {
         let mut remarks = Vec::new();
         let until = Deadline::after(stop.is_set().then_some(SHUTDOWN_SAVE_LIMIT));
+        // The runs of one scenario share a worker, so that it rehearses them only once.
+        let (never, mut last) = (Stop::default(), None);
         for run in self.totals.to_save() {
             let (path, seed) = (dir.path.join(&run.dir), run.seed);
             if is_saved(&path) {
@@ -53,9 +55,13 @@ impl Campaign {
                         corpus: config.corpus.clone().filter(|_| run.derived_file.is_none()),
                         ..config.clone()
                     };
+                    last.take_if(|pool: &mut Pool<'_>| {
+                        pool.config.scenarios != config.scenarios
+                            || pool.config.corpus != config.corpus
+                    });
+                    let pool = last.get_or_insert_with(|| Pool::new(config, &never));
                     let basis = self.bases.get(&(run.scenario, seed)).cloned();
-                    let error =
-                        pool::save(config, (seed, basis.unwrap_or_default()), &path, until)?;
+                    let error = pool::save(pool, (seed, basis.unwrap_or_default()), &path, until)?;
                     remarks.extend(
                         error.map(|reason| format!("cannot save {}: {reason}", path.display())),
                     );

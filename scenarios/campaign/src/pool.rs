@@ -180,13 +180,13 @@ impl<'a> Pool<'a> {
 /// Executes a run of the first scenario again, and saves it to `dir` before the deadline `until`.
 /// Uses a worker because the run may hang or abort. Returns the reason if the run is not saved.
 pub(super) fn save(
-    config: WorkerConfig,
+    pool: &Pool<'_>,
     (seed, basis): (u64, Basis),
     dir: &Path,
     until: Deadline,
 ) -> Result<Option<String>, String> {
     // Saving may execute the run twice, the second time to collect its stacks.
-    let run_limit = config.watchdog.saturating_mul(2);
+    let run_limit = pool.config.watchdog.saturating_mul(2);
     let limit = (until.left().unwrap_or(Duration::MAX)).min(run_limit);
     let late = match limit < run_limit {
         true => "the shutdown time limit passed\nhint: save it with --resume",
@@ -202,7 +202,7 @@ pub(super) fn save(
         dir: dir.into(),
     };
     let call = |it: &mut Worker| it.call(&request, limit, None);
-    match Pool::new(config, &Stop::default()).call(0, call)? {
+    match pool.call(0, call)? {
         Outcome::Response(Response::Saved(error)) => Ok(error),
         Outcome::Response(other) => Err(format!("unexpected response from a worker: {other:?}")),
         Outcome::Exited(exit) => Ok(Some(exit.message)),
