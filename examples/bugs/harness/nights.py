@@ -46,10 +46,17 @@ class Entry:
     location: str
 
 
+def shown_functions(stack: dict[str, Any]) -> list[str]:
+    """Returns the functions that `explain` shows: those closest to the user, and their callees."""
+    origins = [frame["origin"] for frame in stack["frames"]]
+    own = "application" if "application" in origins else "library"
+    return [frame["function"] for index, frame in enumerate(stack["frames"])
+            if own in origins[index:index + 2]]
+
+
 def describe_location(cause: dict[str, Any]) -> str:
     stacks = cause.get("location", {}).get("stacks", [])
-    functions = [frame["function"] for stack in stacks for frame in stack["frames"]
-                 if frame["origin"] != "runtime"]
+    functions = [function for stack in stacks for function in shown_functions(stack)]
     return f"{cause.get('behavior', {}).get('text')}: {', '.join(functions[:LOCATIONS_MAX])}"
 
 

@@ -459,6 +459,7 @@ impl SavedRun {
             inputs: self.inputs.clone(),
             captured,
             circumstances: Default::default(),
+            extra_runs: Default::default(),
         };
         let remark = remark.map(|remark| format!("{}: {remark}", self.file.display()));
         Reopened { finished, remark }

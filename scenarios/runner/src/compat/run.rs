@@ -86,6 +86,7 @@ impl From<&Finished> for engine::Finished {
             generated: finished.drawn.to_engine(),
             captured: Default::default(),
             circumstances: Default::default(),
+            extra_runs: Default::default(),
         }
     }
 }

@@ -37,8 +37,8 @@ use zabsim_simulator::internal::recovery::{Basis, Clients, run_for_comparison};
 use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
 use zabsim_simulator::internal::{
-    ExternalSettings, Live, Program, RecordedInputs, Requirements, RunCircumstances, RunContext,
-    RunOptions, Runtime, Trace, conclude, seed_text,
+    ExternalSettings, ExtraRuns, Live, Program, RecordedInputs, Requirements, RunCircumstances,
+    RunContext, RunOptions, Runtime, Trace, conclude, seed_text,
 };
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::{AboutParts, CheckKind, RunReport, Verdict};
@@ -70,6 +70,8 @@ pub struct Finished {
     pub captured: Captured,
     /// The events from which the circumstances of a violation are derived.
     pub circumstances: Arc<RunCircumstances>,
+    /// The cache with the run's rehearsal, which another execution of it needs too.
+    pub extra_runs: ExtraRuns,
 }
 
 impl Finished {
@@ -240,6 +242,7 @@ pub fn run_as(
     let (resolved, secrets) = resolved.and_then(Result::ok).unzip();
     context.secrets = secrets.filter(|_| !is_unmasked);
     context.accepted.clone_from(&scenario.accepted);
+    let extra_runs = context.extra_runs.clone();
     // A run that expects a failure passes only with a confirmed one.
     context
         .confirmed_bugs
@@ -371,6 +374,7 @@ pub fn run_as(
         generated,
         captured: outcome.captured,
         circumstances,
+        extra_runs,
     }
 }
 

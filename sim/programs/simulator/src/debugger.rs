@@ -22,19 +22,21 @@ pub struct Debugger {
 
     /// An additional environment variable for the processes of one host, if any.
     pub variable: Option<HostVariable>,
-    /// The line whose thread stops when it has written it, if any.
-    pub held_line: Option<HeldLine>,
+    /// The line or request at which a thread stops, if any.
+    pub hold: Option<Hold>,
 }
 
-/// A line of a host's output.
+/// A line of a host's output, or a request that ZooKeeper's Java client queues there.
 #[derive(Clone, Debug)]
-pub struct HeldLine {
+pub struct Hold {
     /// The hostname.
     pub host: String,
-    /// The time of the line.
+    /// The time of the line or request.
     pub at: Time,
-    /// The number of earlier lines with that time.
+    /// The number of earlier ones with that time.
     pub earlier: u32,
+    /// Whether it is a request.
+    pub is_request: bool,
 }
 
 /// An environment variable of one host.

@@ -337,6 +337,8 @@ fn origin(frame: &Frame) -> Origin {
     let has = |parts: &[&str]| parts.iter().any(|part| file.contains(part));
     match () {
         () if starts(RUNTIME_FUNCTIONS) || has(&RUNTIME_FILES) => Origin::Runtime,
+        // Before Java 11, the compiler generates these for calls from an inner class.
+        () if function.contains(".access$") => Origin::Runtime,
         () if starts(LIBRARY_FUNCTIONS) || has(&LIBRARY_FILES) => Origin::Library,
         // Native code without debug information is usually the C library's.
         () if file.contains("/lib/python") || file.is_empty() && !function.contains("::") => {

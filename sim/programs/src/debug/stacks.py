@@ -15,6 +15,9 @@ if TYPE_CHECKING:
     from types import FrameType
     from typing import Any
 
+HELD = "(writes output)"
+EXCEPTIONS_MAX = 8
+
 # Take the frames first, because an import may let other threads run.
 frames = sys._current_frames()
 positions: dict[int, list[tuple[FrameType, int]]] = {}
@@ -43,6 +46,17 @@ def task_stack(task: Any) -> Iterator[tuple[FrameType, int]]:
         coroutine = coroutine.cr_await
 
 
+def held_exceptions(stack: list[tuple[FrameType, int]]) -> Iterator[str]:
+    """Format the exceptions in a thread's variables. Its line may report one of them."""
+    import traceback
+
+    values = [value for frame, _ in reversed(stack) for value in frame.f_locals.values()]
+    raised = {id(value): value for value in values if issubclass(type(value), BaseException)}
+    for error in list(raised.values())[:EXCEPTIONS_MAX]:
+        text = describe("Traceback", traceback.walk_tb(error.__traceback__)).rstrip()
+        yield f"{text}\n{traceback.format_exception_only(type(error), error)[-1]}\n"
+
+
 def sections(remarks: dict[int, str]) -> Iterator[str]:
     threading = sys.modules.get("threading")
     threads = threading.enumerate() if threading else []
@@ -53,7 +67,10 @@ def sections(remarks: dict[int, str]) -> Iterator[str]:
     # Thread IDs are addresses that decrease, except for the main thread's.
     for ident in sorted(positions, key=lambda it: (names.get(it) != "MainThread", -it)):
         title = f'Thread "{names[ident]}"' if ident in names else "Thread"
-        yield describe(title, positions[ident], remarks.get(ids.get(ident, main_id), ""))
+        remark = remarks.get(ids.get(ident, main_id), "")
+        yield describe(title, positions[ident], remark)
+        if remark == HELD:
+            yield from held_exceptions(positions[ident])
     if "asyncio" in sys.modules:
         import gc
 

@@ -375,11 +375,14 @@ pub enum Control {
     },
     /// Stops the thread that completes a line on stdout or stderr, so that its stack can be read.
     #[doc(hidden)]
-    HoldLine {
+    Hold {
         /// The time from which lines count.
         from_ns: u64,
         /// The number of lines to pass first.
         skipped: u32,
+        /// Whether to count the requests that ZooKeeper's Java client queues, instead of lines. The
+        /// threads of all later requests stop too.
+        is_request: bool,
     },
     /// Changes the contents of `/etc/machine-id`.
     #[doc(hidden)]
@@ -410,7 +413,7 @@ encode_enum!(Control {
     45 Forwards { forwards }
     46 FailNextSend { is_wanted }
     47 MachineId { id }
-    48 HoldLine { from_ns skipped }
+    48 Hold { from_ns skipped is_request }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.

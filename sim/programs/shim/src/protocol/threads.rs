@@ -7,7 +7,7 @@ use super::codec::{Field, encode_struct};
 pub struct ThreadState {
     /// Its ID, as the program sees it.
     pub id: i32,
-    /// Whether it has written the line that `Control::HoldLine` names.
+    /// Whether `Control::Hold` has stopped it first.
     pub is_held: bool,
     /// The ID of its process, as the program sees it.
     pub pid: i32,

@@ -32,7 +32,7 @@ pub fn context() -> RunContext {
         extra_runs: EXTRA_RUNS.clone(),
         capture: options.capture,
         debugger: options.stops.map(|stops| Debugger {
-            held_line: None,
+            hold: None,
             stops,
             variable: VARIABLE.take().flatten(),
         }),

@@ -124,8 +124,8 @@ pub(crate) struct Host {
     /// has.
     has_bad_read: bool,
     preemptions: preemptions::Preemptions,
-    /// The line at which a debugger stops a thread, if any.
-    pub(super) held_line: Option<crate::debugger::HeldLine>,
+    /// The line or request at which a debugger stops a thread, if any.
+    pub(super) hold: Option<crate::debugger::Hold>,
     /// The number of active pause faults.
     pause_count: u32,
     /// The number of times that a command was started.
@@ -215,7 +215,7 @@ impl Host {
             may_fail_send: false,
             has_bad_read: false,
             preemptions: Default::default(),
-            held_line: None,
+            hold: None,
             pause_count: 0,
             start_count: 0,
             processes: None,
@@ -542,11 +542,13 @@ impl Host {
             wall_offset_ns: self.wall_offset_us.saturating_mul(1_000),
             boot: self.identity.boot,
         };
-        if let Some(line) = self.held_line.as_ref().filter(|line| at <= line.at) {
-            // The time of a line is rounded up, and a fault can change the clock before then.
-            let from_ns = (self.clock.read(line.at) * 1_000).saturating_sub(999);
-            let skipped = line.earlier;
-            self.guest.control(Control::HoldLine { from_ns, skipped });
+        if let Some(hold) = self.hold.as_ref().filter(|hold| at <= hold.at) {
+            // The time of an output is rounded up, and a fault can change the clock before then.
+            self.guest.control(Control::Hold {
+                from_ns: (self.clock.read(hold.at) * 1_000).saturating_sub(999),
+                skipped: hold.earlier,
+                is_request: hold.is_request,
+            });
         }
         self.guest.resume(times, &processes.inputs);
         processes.inputs.clear();

@@ -49,7 +49,7 @@ pub(crate) use start_cache::StartImages;
 pub(crate) use thread_states::{GoStacks, Thread};
 pub(crate) use zabsim_programs::checkpoint_budget::memory_bytes as checkpoint_budget_bytes;
 
-use crate::debugger::{HeldLine, HostVariable};
+use crate::debugger::{Hold, HostVariable};
 use directory::{RunDirectory, VOLUMES, scratch_name};
 use name_server::{NameServer, Records};
 use std::any::Any;
@@ -112,8 +112,8 @@ pub(crate) struct Hosts {
     start_images: Option<StartImages>,
     /// A debugger's additional environment variable for one host, if any.
     variable: Option<HostVariable>,
-    /// The line at which a debugger stops a thread, if any.
-    held_line: Option<HeldLine>,
+    /// The line or request at which a debugger stops a thread, if any.
+    hold: Option<Hold>,
     /// The parent of the hosts' directories. It is the last field, so that it is removed after the
     /// processes are killed.
     directory: Arc<RunDirectory>,
@@ -148,7 +148,7 @@ impl Hosts {
             go_stacks: None,
             start_images: resources.start_images.clone(),
             variable: resources.variable.clone(),
-            held_line: resources.held_line.clone(),
+            hold: resources.hold.clone(),
             directory,
         };
         for id in 1..=plan.ensemble.servers() {

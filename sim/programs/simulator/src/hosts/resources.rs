@@ -1,7 +1,7 @@
 //! The parts of a run's context that its hosts receive when they are created.
 
 use super::{CheckpointUse, StartImages};
-use crate::debugger::{HeldLine, HostVariable};
+use crate::debugger::{Hold, HostVariable};
 
 /// What the hosts of one execution can reuse from earlier runs, and a debugger's setting.
 #[derive(Clone)]
@@ -12,6 +12,6 @@ pub(crate) struct HostResources {
     pub(crate) start_images: Option<StartImages>,
     /// A debugger's additional environment variable for one host, if any.
     pub(crate) variable: Option<HostVariable>,
-    /// The line at which a debugger stops a thread, if any.
-    pub(crate) held_line: Option<HeldLine>,
+    /// The line or request at which a debugger stops a thread, if any.
+    pub(crate) hold: Option<Hold>,
 }

@@ -15,7 +15,7 @@ impl Debugger {
                 on_stop: Box::new(move |simulator| on_stop(&mut Driver::new(simulator))),
             },
             variable: None,
-            held_line: None,
+            hold: None,
         }
     }
 }

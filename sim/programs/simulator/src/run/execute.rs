@@ -93,7 +93,7 @@ fn with_extension(
     let (execution, checkpoint_use) = cache
         .map(|cache| cache.begin(plan, &plan.branching.clone().for_seed(seed), seed))
         .unzip();
-    let held_line = (context.debugger.as_ref()).and_then(|debugger| debugger.held_line.clone());
+    let hold = (context.debugger.as_ref()).and_then(|debugger| debugger.hold.clone());
     let (stops, variable) = context
         .debugger
         .map(|debugger| (debugger.stops, debugger.variable))
@@ -102,7 +102,7 @@ fn with_extension(
         checkpoint_use: checkpoint_use.unwrap_or(CheckpointUse::None),
         start_images,
         variable: variable.flatten(),
-        held_line,
+        hold,
     };
     let extension = HostExtension {
         has_programs,

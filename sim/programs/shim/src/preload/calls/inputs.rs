@@ -1,7 +1,6 @@
 //! Applies the commands and inputs with which the simulator starts a step.
 
 use super::net::as_ipv6;
-use crate::preload::kernel::link::HeldLine;
 use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::protocol::{Control, Input};
@@ -62,11 +61,11 @@ impl Task {
             Control::RandomPreemptions { budget_ns } => self.set_preemption_budget(budget_ns),
             Control::Preempt { script } => self.script_preemption(script),
             Control::EndPreemptions {} => self.end_preemptions(),
-            Control::HoldLine { .. }
-                if matches!(self.link.held_line.as_deref(), Some(HeldLine::Written(_))) => {}
-            Control::HoldLine { from_ns, skipped } => {
-                self.link.held_line = Some(Box::new(HeldLine::Pending(skipped, from_ns)))
-            }
+            Control::Hold {
+                from_ns,
+                skipped,
+                is_request,
+            } => self.prepare_hold(from_ns, skipped, is_request),
             Control::FailNextSend { is_wanted } => self.network.fails_next_send = is_wanted,
             Control::CancelSyncError {} => self.fs.disk.next_sync_fails = false,
         }

@@ -4,11 +4,11 @@
 //! memory or descriptors of a particular process becomes a *remote call* for one of its threads.
 
 mod channels;
+pub mod hold;
 mod python;
 pub mod remote_call;
 mod spawn;
 
-use crate::preload::kernel::link::HeldLine;
 use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::task::link;
@@ -79,32 +79,6 @@ impl Task {
         processes
     }
 
-    /// Counts the lines in a write to the console, and returns whether it ends the one to hold.
-    pub fn completes_held_line(&mut self, bytes: &[u8]) -> bool {
-        let (now, tid) = (self.now, self.tid);
-        let Some(line) = self.link.held_line.as_deref_mut() else {
-            return false;
-        };
-        match *line {
-            HeldLine::Pending(skipped, from_ns) if now >= from_ns => {
-                let left =
-                    skipped.checked_sub(bytes.iter().filter(|byte| **byte == b'\n').count() as u32);
-                *line = left.map_or(HeldLine::Written(tid), |left| {
-                    HeldLine::Pending(left, from_ns)
-                });
-                left.is_none()
-            }
-            _ => false,
-        }
-    }
-
-    /// Keeps the running thread in its system call until its stack has been read.
-    pub fn hold_thread(&mut self) {
-        const HOLD_NS: u64 = 3_600_000_000_000;
-        let deadline = self.after(HOLD_NS);
-        self.block(Wait::Sleep, Some(deadline));
-    }
-
     /// Lists the threads of the application.
     pub fn describe_threads(&self) -> Vec<ThreadState> {
         let threads = self.threads.iter();
@@ -112,7 +86,7 @@ impl Task {
             .filter(|(tid, thread)| thread.wait != Wait::Agent && !self.is_runtime_thread(**tid));
         let states = own.map(|(tid, thread)| ThreadState {
             id: *tid,
-            is_held: matches!(self.link.held_line.as_deref(), Some(HeldLine::Written(held)) if held == tid),
+            is_held: self.held_thread() == Some(*tid),
             pid: thread.pid,
             name: match thread.is_named {
                 true => String::from_utf8_lossy(&thread.name).into_owned(),

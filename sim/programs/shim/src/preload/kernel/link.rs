@@ -13,8 +13,8 @@ pub struct Link {
     /// Whether the simulator may start the next step before it has reached the step's time, which
     /// it does if a thread is still running.
     pub may_resume_early: bool,
-    /// The line at which a debugger stops a thread, if any.
-    pub held_line: Option<Box<HeldLine>>,
+    /// The line or request at which a debugger stops a thread, if any.
+    pub hold: Option<Box<Hold>>,
     /// Whether the first step has begun.
     pub started: bool,
     /// The system call that the running thread is executing, if any.
@@ -34,11 +34,13 @@ pub struct Link {
     pub reported: BTreeSet<Vec<u8>>,
 }
 
-/// The progress toward the line that `Control::HoldLine` names.
-#[derive(Clone, Copy)]
-pub enum HeldLine {
-    /// It follows this number of lines from this time, in nanoseconds.
-    Pending(u32, u64),
-    /// This thread has written it.
-    Written(i32),
+/// The progress toward the line or request that `Control::Hold` names.
+pub struct Hold {
+    pub is_request: bool,
+    /// The time from which lines or requests count.
+    pub from_ns: u64,
+    /// The number of those that have yet to pass.
+    pub skipped: u32,
+    /// The thread that was stopped, or `None` until then.
+    pub thread: Option<i32>,
 }

@@ -30,6 +30,7 @@ mod spin_loops;
 pub use agent::is_agent_call;
 pub use jvm::jvm_exports;
 
+use crate::preload::inspection::hold::HOLD_NS;
 use crate::preload::kernel::preemption::instrumentation::{Instrumentation, Runtime};
 use crate::preload::kernel::preemption::sites::SiteIndex;
 use crate::preload::prelude::*;
@@ -111,6 +112,9 @@ impl Task {
         if self.scheduler.frozen {
             return None;
         }
+        if self.queues_held_request(index) {
+            return Some(HOLD_NS);
+        }
         let tid = self.tid;
         if self.preemptions.sites.reach(index, tid) {
             self.select_new_site(index);
@@ -169,10 +173,11 @@ impl Task {
     }
 
     /// Arms or disarms a site as its state requires.
-    fn update_arming(&mut self, index: SiteIndex) {
+    pub fn update_arming(&mut self, index: SiteIndex) {
         let site = &self.preemptions.sites[index];
         let is_armed = !site.is_reached
             || site.choice.is_some()
+            || self.may_hold_at(index)
             || self.preemptions.has_stopped_thread
                 && self.preemptions.sites.spinning.contains(&index)
             || (0..self.preemptions.scripted.len()).any(|it| self.waits_for_site(it, index));

@@ -276,6 +276,15 @@ impl<'a> Examination<'a> {
         })
     }
 
+    /// Returns a host's last request for `path` or a node below it, up to the time `at`.
+    pub(super) fn last_request_below(&self, host: usize, path: &str, at: Time) -> Option<Site> {
+        let is_below = |call: &&Call<'_>| {
+            let rest = path_of(call.request).and_then(|own| own.strip_prefix(path));
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || path == "/")
+        };
+        self.site_of_call(self.calls_until(host, at).rfind(is_below)?)
+    }
+
     /// Returns a host's last request up to the time `at`, or else its last line.
     pub(super) fn last_step(&self, host: usize, at: Time) -> Option<Site> {
         let request = self.calls_until(host, at).next_back();

@@ -16,6 +16,7 @@ mod stalls;
 
 pub(crate) use examination::Examination;
 
+use examination::time_of;
 use stable_text::stable_line;
 use zabsim_engine::internal::spec::Signal;
 use zabsim_types::internal::behavior::Behavior;
@@ -150,10 +151,18 @@ impl Examination<'_> {
             cause.code,
             String::from_iter(fields)
         );
-        let host = self.named_hosts(finding).first().copied();
+        let (at, paths) = (
+            time_of(finding),
+            finding.diagnosis.cause.presentation().paths,
+        );
+        let site = |host| match paths.first() {
+            // A request for any other node would be a coincidence.
+            Some(path) => self.last_request_below(host, path, at),
+            None => self.last_step(host, at),
+        };
         Behavior {
             is_weak: kind != Kind::Specific,
-            site: host.and_then(|host| self.last_step(host, examination::time_of(finding))),
+            site: self.named_hosts(finding).first().copied().and_then(site),
             ..Behavior::new(text)
         }
     }

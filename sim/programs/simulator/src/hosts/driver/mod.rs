@@ -197,10 +197,10 @@ impl Driver<'_> {
         }
         self.simulator.update_random_preemptions();
         let hosts = present(&mut self.simulator.hosts);
-        if let Some(line) = hosts.held_line.clone()
-            && hosts.host_named(&line.host) == Some(host)
+        if let Some(hold) = hosts.hold.clone()
+            && hosts.host_named(&hold.host) == Some(host)
         {
-            hosts.machine(host).held_line = Some(line);
+            hosts.machine(host).hold = Some(hold);
         }
         if let Some(variable) = hosts.variable.clone()
             && hosts.host_named(&variable.host) == Some(host)

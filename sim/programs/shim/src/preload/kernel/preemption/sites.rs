@@ -100,6 +100,8 @@ pub struct Sites {
     pub changes: Vec<SiteIndex>,
     /// The reached sites in loops that may wait for another thread.
     pub spinning: BTreeSet<SiteIndex>,
+    /// The site that ZooKeeper's Java client passes once for each request, if it is loaded.
+    pub request_site: Option<SiteIndex>,
     /// The total weight of the reached sites, apart from system calls.
     pub reached_weight: u64,
     /// The IDs of the reached sites that the simulator has not received yet.

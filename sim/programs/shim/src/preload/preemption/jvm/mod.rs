@@ -135,6 +135,9 @@ pub(super) fn instrument_class(known: &mut Sites, bytes: &[u8]) -> Option<Vec<u8
         }
         let (function, name) = (hash_name(name.as_bytes()), Rc::<str>::from(name));
         let mut calls = Vec::new();
+        // An application can relocate the client's package.
+        let queues_requests =
+            class.name.ends_with(b"/zookeeper/ClientCnxn") && method.name == b"queuePacket";
         for (offset, weight) in sites {
             let place = || Place::Java {
                 method: name.clone(),
@@ -144,6 +147,9 @@ pub(super) fn instrument_class(known: &mut Sites, bytes: &[u8]) -> Option<Vec<u8
             };
             let key = (function, offset as u64);
             let index = known.register(key, group, weight, place);
+            if calls.is_empty() && queues_requests {
+                known.request_site = Some(index);
+            }
             calls.push((offset, pool.add_integer(index as u32)?));
         }
         if let Some(code) = code.with_calls(&class, &calls, pool.method) {

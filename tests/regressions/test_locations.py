@@ -1,0 +1,81 @@
+"""A saved run shows the code behind an asynchronous request, and behind a logged exception."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from looping_app import EXPIRE_ALL
+from raw_scenarios import jars
+from test_behaviors import bug, from_file, marked_line
+
+# All three requests are queued in one microsecond. A new session omits the one named in args[1].
+REGISTRAR = """
+import org.apache.zookeeper.*;
+
+public class Registrar {
+    static ZooKeeper client;
+
+    static void create(String path) {
+        client.create(path, null, ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.EPHEMERAL,
+            (code, name, context, created) -> {}, null);
+    }
+
+    static void first() { create("/first"); }
+    static void second() { create("/second"); }
+    static void third() { create("/third"); }
+
+    public static void main(String[] args) throws Exception {
+        for (String omitted = ""; ; omitted = args[1]) {
+            client = new ZooKeeper(args[0], 4000, event -> {});
+            Thread.sleep(1000);
+            if (!omitted.equals("first")) first();
+            if (!omitted.equals("second")) second();
+            if (!omitted.equals("third")) third();
+            while (client.getState().isAlive()) Thread.sleep(500);
+        }
+    }
+}
+"""
+
+
+@pytest.mark.parametrize(("release", "omitted"), [("3.9.5", "first"), ("3.9.5", "second"),
+                                                  ("3.9.3", "third")])
+def test_an_asynchronous_request_has_the_stack_that_queued_it(project, release, omitted):
+    source, path = project.write("Registrar.java", REGISTRAR), f"{jars(release)}/*"
+    subprocess.run(["javac", "-proc:none", "-cp", path, source], check=True)
+    command = [str(Path(shutil.which("java")).resolve()), "-cp", f"{project.directory}:{path}"]
+    program = {"name": "app", "run": [*command, "Registrar", "{servers}", omitted],
+               "expect": [{"znode": f"/{omitted}"}]}
+    text, explanation = bug(project, program, fault=[EXPIRE_ALL])
+    assert text == f"app did not create /{omitted} again in its new session"
+    assert f"in `Registrar.{omitted}` (Registrar.java:" in explanation
+
+
+def test_a_violation_about_a_node_shows_no_request_for_another(project):
+    source = """
+        def join(zk):
+            create(zk, '/pool', 0), create(zk, '/pool/' + name)
+        run(lambda zk, second: zk.call(EXISTS, '/other', False) if second else join(zk))"""
+    program = from_file(project, source, expect=[{"znode": "/pool", "children": 1}])
+    assert "sent create /pool/app-" in bug(project, program)[1]
+
+
+@pytest.mark.parametrize(("message", "line"), [
+    ("f'FATAL {error}'", "return {}['ledger']"),
+    ("f'FATAL {type(error).__name__}'", "return {}['ledger']"),
+    ("'FATAL wrong total'", "print(text, flush=True)"),
+])
+def test_a_line_has_the_stack_of_the_exception_that_it_reports(project, message, line):
+    source = f"""
+        def load():
+            return {{}}['ledger']
+        def log(text):
+            print(text, flush=True)
+        try:
+            load()
+        except KeyError as error:
+            log({message})
+        time.sleep(99)"""
+    program = from_file(project, source, copies=1, expect=[{"never_prints": "FATAL"}])
+    assert marked_line(bug(project, program)[1]) == line
