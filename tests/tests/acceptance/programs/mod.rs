@@ -13,6 +13,7 @@ mod cluster;
 mod commands;
 mod data_loss;
 mod debug;
+mod deployments;
 mod disks;
 mod divergence;
 mod early_end;
