@@ -24,7 +24,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// The number of calls that the agent sees in each period, and after each new thread.
 const CALLS_MAX: usize = 20_000;
-/// The number of entries in a [`Cache`].
+/// The number of entries in [`SITE_CACHE`].
 const CACHE_SIZE: usize = 4096;
 /// The maximum number of frames in a stack trace.
 const FRAMES_MAX: usize = 64;
@@ -37,11 +37,9 @@ const C_RETURN: i32 = 6;
 static FLAGS: AtomicUsize = AtomicUsize::new(0);
 /// The number of calls until profiling stops.
 static CALLS_LEFT: AtomicUsize = AtomicUsize::new(0);
-static SITES_BY_LINE: Cache = [const { [const { AtomicUsize::new(0) }; 3] }; CACHE_SIZE];
-static SITES_BY_OFFSET: Cache = [const { [const { AtomicUsize::new(0) }; 3] }; CACHE_SIZE];
-
-/// The code object, the position in it and the site of recent calls. The GIL protects it.
-type Cache = [[AtomicUsize; 3]; CACHE_SIZE];
+/// The code object, the line and the site of recent calls. The GIL protects it.
+static SITE_CACHE: [[AtomicUsize; 3]; CACHE_SIZE] =
+    [const { [const { AtomicUsize::new(0) }; 3] }; CACHE_SIZE];
 
 /// Whether the running process is CPython.
 pub fn is_present(api: Reentry<'_>) -> bool {
@@ -225,33 +223,18 @@ fn on_call(task: &mut Task, frame: Object, is_callee: bool) -> Option<()> {
 
 /// Returns the site of the line that `frame` is executing.
 fn site_of(api: Reentry<'_>, frame: Object) -> Option<SiteIndex> {
-    let code = api.code()?(frame);
+    let (code, line) = (api.code()?(frame), api.line()?(frame) as usize);
     // The frame keeps the code alive.
     api.release()?(code);
-    let by_line = || {
-        let line = api.line()?(frame) as usize;
-        cached(&SITES_BY_LINE, code, line, || {
-            let file = text_of(api, code, c"co_filename")?;
-            Some(api.syscall(op::PYTHON_SITE, file, line, 0))
-        })
-    };
-    // CPython finds a line by scanning a table. It exports the instruction's offset since 3.11.
-    match api.instruction() {
-        Some(offset) => cached(&SITES_BY_OFFSET, code, offset(frame) as usize, by_line),
-        None => by_line(),
-    }
-}
-
-/// Returns the site at `position` in a code object. Calls `find` unless `cache` has it.
-fn cached(
-    cache: &Cache,
-    code: Object,
-    position: usize,
-    find: impl FnOnce() -> Option<SiteIndex>,
-) -> Option<SiteIndex> {
-    let entry = &cache[(code / 16).wrapping_add(position.wrapping_mul(31)) % CACHE_SIZE];
-    if entry[0].load(Relaxed) != code || entry[1].load(Relaxed) != position {
-        for (word, value) in entry.iter().zip([code, position, find()?]) {
+    let entry = &SITE_CACHE[(code / 16).wrapping_add(line.wrapping_mul(31)) % CACHE_SIZE];
+    if entry[0].load(Relaxed) != code || entry[1].load(Relaxed) != line {
+        let index = api.syscall(
+            op::PYTHON_SITE,
+            text_of(api, code, c"co_filename")?,
+            line,
+            0,
+        );
+        for (word, value) in entry.iter().zip([code, line, index]) {
             word.store(value, Relaxed);
         }
     }

@@ -65,7 +65,6 @@ imports! {
     caller "PyFrame_GetBack": fn(object: Object) -> Object;
     code "PyFrame_GetCode": fn(object: Object) -> Object;
     line "PyFrame_GetLineNumber": fn(object: Object) -> i32;
-    instruction "PyFrame_GetLasti": fn(object: Object) -> i32;
     attribute "PyObject_GetAttrString": fn(object: Object, name: *const c_char) -> Object;
     sys_attribute "PySys_GetObject": fn(name: *const c_char) -> Object;
     call "PyObject_CallNoArgs": fn(object: Object) -> Object;
