@@ -2,9 +2,11 @@
 
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
+from images import fault
 from looping_app import EXPIRE_ALL
 from raw_scenarios import jars
 from test_behaviors import bug, from_file, marked_line
@@ -37,6 +39,16 @@ public class Registrar {
     }
 }
 """
+OFFERS = """
+import sys, time
+from kazoo.client import KazooClient
+client = KazooClient(sys.argv[1])
+client.start()
+client.create('/pool/first', makepath=True)
+time.sleep(3)
+client.create('/pool/second')
+time.sleep(99)
+"""
 
 
 @pytest.mark.parametrize(("release", "omitted"), [("3.9.5", "first"), ("3.9.5", "second"),
@@ -61,10 +73,23 @@ def test_a_violation_about_a_node_shows_no_request_for_another(project):
     assert "sent create /pool/app-" in bug(project, program)[1]
 
 
+def test_a_request_that_a_fault_delays_has_the_stack_of_its_thread(project):
+    source = project.write("app.py", OFFERS)
+    program = {"name": "app", "run": [sys.executable, str(source), "{servers}"],
+               "expect": [{"znode": "/pool", "children": 1}]}
+    stall = fault({"client_stall": ["app"]}, at=2, lasts=2)
+    assert marked_line(bug(project, program, fault=[stall])[1]) == "client.create('/pool/second')"
+
+
+RAISES, PRINTS = "return {}['ledger']", "print(text, flush=True)"
+
+
 @pytest.mark.parametrize(("message", "line"), [
-    ("f'FATAL {error}'", "return {}['ledger']"),
-    ("f'FATAL {type(error).__name__}'", "return {}['ledger']"),
-    ("'FATAL wrong total'", "print(text, flush=True)"),
+    ("f'FATAL {error}'", RAISES),
+    ("f'FATAL {type(error).__name__}'", RAISES),
+    ("error.add_note('later') or f'FATAL {error!r}'", RAISES),
+    ("'FATAL wrong total'", PRINTS),
+    ("f'FATAL no {old}'", PRINTS),
 ])
 def test_a_line_has_the_stack_of_the_exception_that_it_reports(project, message, line):
     source = f"""
@@ -73,9 +98,29 @@ def test_a_line_has_the_stack_of_the_exception_that_it_reports(project, message,
         def log(text):
             print(text, flush=True)
         try:
+            {{}}['port']
+        except KeyError as error:
+            old = error
+        try:
             load()
         except KeyError as error:
             log({message})
         time.sleep(99)"""
     program = from_file(project, source, copies=1, expect=[{"never_prints": "FATAL"}])
     assert marked_line(bug(project, program)[1]) == line
+    assert "KeyError: 'ledger'" not in (project.directory / "saved/location.json").read_text()
+
+
+@pytest.mark.parametrize("text", ["lock.acquire()", "1 / 0"])
+def test_an_exception_without_a_message_leaves_the_stack_of_the_line(project, text):
+    source = f"""
+        import threading
+        lock = threading.Lock()
+        class Odd(Exception):
+            def __str__(self): return {text}
+        def log(error):
+            with lock:
+                print('FATAL', flush=True)
+        log(Odd()), time.sleep(99)"""
+    program = from_file(project, source, copies=1, expect=[{"never_prints": "FATAL"}])
+    assert marked_line(bug(project, program)[1]) == "print('FATAL', flush=True)"

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from types import FrameType
     from typing import Any
 
+# The remark of the thread that is writing the chosen line.
 HELD = "(writes output)"
 EXCEPTIONS_MAX = 8
 
@@ -46,18 +47,28 @@ def task_stack(task: Any) -> Iterator[tuple[FrameType, int]]:
         coroutine = coroutine.cr_await
 
 
-def held_exceptions(stack: list[tuple[FrameType, int]]) -> Iterator[str]:
-    """Format the exceptions in a thread's variables. Its line may report one of them."""
+def held_exceptions(ident: int) -> Iterator[str]:
+    """Format the exceptions in a thread's variables. Its line may report one of them.
+
+    The one that the thread is handling gets the thread's remark.
+    """
     import traceback
 
-    values = [value for frame, _ in reversed(stack) for value in frame.f_locals.values()]
+    # Python 3.10 added this function, and 3.12 replaced its tuples by exceptions.
+    handled = getattr(sys, "_current_exceptions", dict)().get(ident)
+    handled = handled[1] if isinstance(handled, tuple) else handled
+    scopes = [frame.f_locals for frame, _ in reversed(positions[ident])]
+    values = [handled] + [value for scope in scopes for value in scope.values()]
     raised = {id(value): value for value in values if issubclass(type(value), BaseException)}
     for error in list(raised.values())[:EXCEPTIONS_MAX]:
-        text = describe("Traceback", traceback.walk_tb(error.__traceback__)).rstrip()
-        yield f"{text}\n{traceback.format_exception_only(type(error), error)[-1]}\n"
+        remark = HELD if error is handled else ""
+        text = describe("Traceback", traceback.walk_tb(error.__traceback__), remark).rstrip()
+        message = str(error).partition("\n")[0]
+        yield f"{text}\n{type(error).__name__}: {message}\n\n"
 
 
 def sections(remarks: dict[int, str]) -> Iterator[str]:
+    held = []
     threading = sys.modules.get("threading")
     threads = threading.enumerate() if threading else []
     names = {thread.ident: thread.name for thread in threads}
@@ -69,17 +80,19 @@ def sections(remarks: dict[int, str]) -> Iterator[str]:
         title = f'Thread "{names[ident]}"' if ident in names else "Thread"
         remark = remarks.get(ids.get(ident, main_id), "")
         yield describe(title, positions[ident], remark)
-        if remark == HELD:
-            yield from held_exceptions(positions[ident])
+        held += [ident] if remark == HELD else []
     if "asyncio" in sys.modules:
         import gc
 
         for task in gc.get_objects():
             if issubclass(type(task), sys.modules["asyncio"].Task) and not task.done():
                 yield describe(f'Task "{task.get_name()}"', task_stack(task))
+    # Formatting an exception calls the program's code, which may block or fail.
+    for ident in held:
+        yield from held_exceptions(ident)
 
 
 def write_sections(remarks: dict[int, str]) -> None:
     """`remarks` has the last line of a thread's stack, by its native ID."""
-    with open(globals()["OUTPUT"], "w", encoding="utf-8", errors="replace") as output:
+    with open(globals()["OUTPUT"], "w", buffering=1, encoding="utf-8", errors="replace") as output:
         output.writelines(sections(remarks))

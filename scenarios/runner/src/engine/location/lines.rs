@@ -10,11 +10,11 @@ const WAITING_THREADS_MAX: usize = 2;
 /// Returns the stack of the exception that `line` reports. Without one, returns that of the writing
 /// thread, followed by those that wait in a library.
 pub(super) fn stacks(line: &str, threads: &[Printed]) -> Option<Vec<Stack>> {
-    let mut all = threads.iter().map(|thread| &thread.stack);
-    if let Some(exception) = all.find(|stack| is_reported(stack, line)) {
-        return Some(vec![exception.clone()]);
+    if let Some(exception) = reported_exception(line, threads) {
+        return Some(vec![exception]);
     }
-    let writing = threads.iter().filter(|thread| thread.is_writing);
+    let writing =
+        (threads.iter()).filter(|thread| thread.is_writing && thread.stack.error.is_none());
     let ranked = writing.filter_map(|thread| Some((thread.stack.location()?.origin, thread)));
     let (_, writer) = ranked.min_by_key(|(origin, _)| *origin)?;
     let mut stacks = vec![writer.stack.clone()];
@@ -22,18 +22,31 @@ pub(super) fn stacks(line: &str, threads: &[Printed]) -> Option<Vec<Stack>> {
     Some(stacks)
 }
 
-/// Whether `stack` is that of an exception whose type or message is in `line`. A variable can also
-/// hold an old exception.
-fn is_reported(stack: &Stack, line: &str) -> bool {
-    let Some(error) = stack.error.as_ref().filter(|_| stack.location().is_some()) else {
-        return false;
+/// Returns the exception that matches `line` better than any other. A variable can also hold an old
+/// one, so a message alone counts only for the exception that the writing thread is handling.
+fn reported_exception(line: &str, dumped: &[Printed]) -> Option<Stack> {
+    let rank = |exception: &Printed| {
+        let error = exception.stack.error.as_ref()?;
+        let (name, message) = error.split_once(':')?;
+        let (message, is_handled) = (message.trim(), exception.is_writing);
+        let mut words = line.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        let (has_name, has_message) = (words.any(|word| word == name), line.contains(message));
+        exception.stack.location()?;
+        (has_name || is_handled && has_message && !message.is_empty())
+            .then(|| ((has_message, has_name, is_handled), name.to_string()))
     };
-    let (path, message) = error.split_once(": ").unwrap_or((error, ""));
-    let name = path.rsplit('.').next().unwrap_or(path);
-    let has_words = |part: &str| part.contains(char::is_alphabetic);
-    [name, message]
+    let ranked = dumped
         .iter()
-        .any(|part| has_words(part) && line.contains(part))
+        .filter_map(|found| Some((rank(found)?, &found.stack)));
+    let ranked = Vec::from_iter(ranked);
+    let best = ranked.iter().map(|((rank, _), _)| *rank).max()?;
+    let mut matches = ranked.iter().filter(|((rank, _), _)| *rank == best);
+    let ((_, name), stack) = matches.next().filter(|_| matches.next().is_none())?;
+    // The program may not have printed the message, which can contain a secret.
+    Some(Stack {
+        error: Some(name.clone()),
+        frames: stack.frames.clone(),
+    })
 }
 
 /// Returns the stacks of the threads that wait without a timeout in a library that the application

@@ -32,8 +32,9 @@ const TRANSPORT: [&str; 3] = [
 /// A request of a finished run.
 pub(super) struct Request<'a> {
     operation: &'a str,
-    /// The requests that were sent before it in the same microsecond.
-    earlier: Vec<&'a Op>,
+    /// The requests that any host sent before it in the same microsecond. `None` if a fault delayed
+    /// it, so that the time of its site is not that of its input.
+    earlier: Option<Vec<&'a Op>>,
     /// Whether a thread that waits for a response could be waiting for that of another path.
     is_ambiguous: bool,
 }
@@ -55,23 +56,25 @@ impl<'a> Request<'a> {
     ) -> Option<Request<'a>> {
         let is_wanted =
             |op: &Op| op.kind().name() == operation && op.path().is_none_or(|own| **own == *path);
-        let sent = requests(&finished.inputs.as_ref()?.inputs, at);
+        let sent = Vec::from_iter(requests(&finished.inputs.as_ref()?.inputs, at));
+        let position = sent.iter().position(|op| is_wanted(op));
         Some(Request {
             operation,
-            earlier: sent.take_while(|op| !is_wanted(op)).collect(),
+            earlier: position.map(|position| sent[..position].to_vec()),
             is_ambiguous: is_ambiguous(&finished.history, at, operation),
         })
     }
 
     /// Returns the number of requests that were sent before it in the same microsecond.
     pub(super) fn earlier(&self) -> u32 {
-        self.earlier.len() as u32
+        self.earlier.as_ref().map_or(0, Vec::len) as u32
     }
 
     /// Returns the stack of the thread that queues the request, or that waits for its response.
     pub(super) fn stack(&self, dump: &Dump) -> Option<Stack> {
         let at = dump.inputs.first().map_or(Time::ZERO, |(at, _)| *at);
-        let is_held = requests(&dump.inputs, at).eq(self.earlier.iter().copied());
+        let is_held = (self.earlier.as_ref())
+            .is_some_and(|earlier| requests(&dump.inputs, at).eq(earlier.iter().copied()));
         let is_queuing = |stack: &Stack| {
             let mut frames = stack.frames.iter();
             frames.any(|frame| frame.function.ends_with(QUEUING))

@@ -373,12 +373,13 @@ pub enum Control {
         /// connections. A destination on loopback applies unless this host listens there.
         forwards: Vec<(SocketAddrV4, SocketAddrV4)>,
     },
-    /// Stops the thread that completes a line on stdout or stderr, so that its stack can be read.
+    /// Stops the thread that completes a line on stdout or stderr, or that queues a request, so
+    /// that its stack can be read.
     #[doc(hidden)]
     Hold {
-        /// The time from which lines count.
+        /// The time from which lines or requests count.
         from_ns: u64,
-        /// The number of lines to pass first.
+        /// The number of those to pass first.
         skipped: u32,
         /// Whether to count the requests that ZooKeeper's Java client queues, instead of lines. The
         /// threads of all later requests stop too.

@@ -7,7 +7,7 @@ use super::codec::{Field, encode_struct};
 pub struct ThreadState {
     /// Its ID, as the program sees it.
     pub id: i32,
-    /// Whether `Control::Hold` has stopped it first.
+    /// Whether it has reached the line or request that `Control::Hold` names.
     pub is_held: bool,
     /// The ID of its process, as the program sees it.
     pub pid: i32,
