@@ -10,9 +10,9 @@ use crate::evaluation::Evaluation;
 use crate::evaluation::accept::losses;
 use crate::evaluation::behavior::Examination;
 use crate::evaluation::behavior::departures::Dumps;
-use crate::evaluation::checks::recovery::{finding_of, root_failure};
+use crate::evaluation::checks::recovery::finding_of;
 use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{Continuation, HintLevel, Inference};
+use zabsim_engine::internal::spec::{Continuation, HintLevel, Inference, Loss};
 use zabsim_types::internal::run::Verdict;
 
 impl Comparison<'_> {
@@ -61,8 +61,8 @@ impl Comparison<'_> {
         Some(found)
     }
 
-    /// Completes `found` if its losses in the run `examined` have a confirmed behavior, and the
-    /// scenario of the `ordinary` run accepts none of them.
+    /// Completes `found` if each of its losses in the run `examined` has a confirmed behavior, and
+    /// the scenario of the `ordinary` run accepts none of them.
     fn if_confirmed(
         &self,
         mut found: Inference,
@@ -71,26 +71,39 @@ impl Comparison<'_> {
         dumps: &Dumps,
     ) -> Option<Inference> {
         let (evaluation, inputs) = (Evaluation::of(examined), examined.inputs.as_ref()?);
-        let finding = finding_of(
-            root_failure(&found.losses)?,
-            &found,
-            inputs,
-            &evaluation.index,
-        );
         let mut examination = Examination::new(&evaluation, examined);
         let habits = self.habits_in(patience_us(HintLevel::Error))?;
         let departures = examination.find_departures(dumps, &habits);
         examination.departures = &departures;
-        let behavior = examination.behavior(&finding)?;
+        let confirmed = &self.executor.options.context.confirmed_bugs;
+        let is_confirmed = |loss: &Loss| {
+            let finding = finding_of(loss, &found, inputs, &evaluation.index);
+            (examination.behavior(&finding))
+                .is_some_and(|behavior| !behavior.is_weak && confirmed.contains(&behavior.text))
+        };
+        // If the first host recovered in a continuation, another one would fail the run.
+        let errors = (found.losses.iter()).filter(|loss| loss.property.level == HintLevel::Error);
+        let mut parts = errors.flat_map(by_host);
+        (has_error(&found.losses) && parts.all(|part| is_confirmed(&part))).then_some(())?;
         let entries = &ordinary.report.accepted;
         let accepted = losses::remove_accepted(&mut found.losses, examined, &departures, entries);
-        let confirmed = &self.executor.options.context.confirmed_bugs;
-        (!behavior.is_weak && accepted.is_empty() && confirmed.contains(&behavior.text))
-            .then_some(())?;
+        accepted.is_empty().then_some(())?;
         Some(Inference {
             departures: Some(departures),
             is_suspected: true,
             ..found
         })
+    }
+}
+
+/// Divides a loss into one for each affected host.
+fn by_host(loss: &Loss) -> Vec<Loss> {
+    let part = |host: &String| Loss {
+        hosts: vec![host.clone()],
+        ..loss.clone()
+    };
+    match loss.hosts.is_empty() {
+        true => vec![loss.clone()],
+        false => loss.hosts.iter().map(part).collect(),
     }
 }
