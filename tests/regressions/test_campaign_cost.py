@@ -86,6 +86,26 @@ def test_a_confirmed_bug_hides_no_other(project):
     assert "lost its thread" in output and "KeyError" in output
 
 
+# Nodes with the hosts' names belong to one property.
+@pytest.mark.parametrize("path", ["'/' + name[0]", "'/' + name"])
+def test_a_loss_that_looks_confirmed_hides_no_other_loss_of_the_run(project, path):
+    # In the unlucky runs, alpha recovers after two minutes, and beta never does.
+    prefix = """
+import os, signal
+is_unlucky = lambda: os.urandom(1)[0] % 4 == 0
+signal.signal(signal.SIGALRM, lambda *_: threading.Thread(target=work).start())
+"""
+    reactions = {"alpha": "is_unlucky() and signal.alarm(120); return",
+                 "beta": "if is_unlucky(): return"}
+    worker = WORKER.replace("zk.call(SET, '/',", f"create(zk, {path}, 0), zk.call(SET, {path},")
+    programs = [app(prefix + worker.format(on_error=on_error), copies=1) | {"name": name}
+                for name, on_error in reactions.items()]
+    faults = [fault({"client_expire": ["beta"]}, at=3), fault({"client_expire": ["alpha"]}, at=6)]
+    project.scenario(*programs, servers=1, fault=faults)
+    output, *_ = campaign(project, "--no-shrink", seeds="1..7")
+    assert "alpha lost its thread" in output and "beta lost its thread" in output
+
+
 def test_an_accepted_bug_is_never_suspected(project):
     accept = {"property": "stalled-requests", "behavior": "app lost its thread `work`"}
     write(project, "return", accept=[accept | {"reason": "known"}])
@@ -111,10 +131,9 @@ signal.signal(signal.SIGALRM, lambda *_: threading.Thread(target=work).start())
 
 
 @pytest.mark.parametrize("keys", [{}, {"ready": {"port": 80}, "start_timeout": "60s"}])
-@pytest.mark.parametrize(("writes", "trial"), [(False, range(5, 15)), (True, range(55, 100))])
-def test_a_program_that_cannot_start_keeps_restarting_in_only_one_run(project, keys, writes, trial):
+def test_a_program_that_cannot_start_keeps_restarting_in_only_one_run(project, keys):
     marker = project.write("marker", "")
-    source = f"open({str(marker)!r}).close()\n{writes} and print(file=open('log', 'a'))\n"
+    source = f"open({str(marker)!r}).close()\n"
     program = app(source + "open('missing.conf')", copies=1, restart="1s", **keys)
     project.scenario(program, servers=1, duration="60s")
 
@@ -124,7 +143,7 @@ def test_a_program_that_cannot_start_keeps_restarting_in_only_one_run(project, k
 
     # The run, its repetition without images and the saved run have three starts each.
     one = starts("1..1")
-    assert one - 9 in trial
+    assert one - 9 in range(55, 100)
     assert starts("1..5") <= one + 4 * 3
     [saved] = project.directory.glob("1..1/failures/*")
     assert project.zabsim("replay", saved).startswith("same:")
@@ -160,7 +179,7 @@ def waits_for(name, file, then, **keys):
     return shell(name, source, restart="1s", **keys)
 
 
-def test_a_postponed_start_blames_no_dependent_program(project):
+def test_a_late_start_blames_no_dependent_program(project):
     project.scenario(
         shell("disk", "sleep 21; touch data/disk; sleep 999"),
         waits_for("store", "disk", "touch data/store; sleep 999"),
@@ -169,6 +188,12 @@ def test_a_postponed_start_blames_no_dependent_program(project):
         servers=0,
         duration="60s",
     )
+    project.zabsim("run", "app.toml")
+
+
+def test_a_program_may_need_a_file_that_exists_only_for_a_while(project):
+    issuer = shell("issuer", "sleep 20; touch data/token; sleep 8; rm data/token; sleep 999")
+    project.scenario(issuer, waits_for("web", "token", "sleep 999"), servers=0, duration="60s")
     project.zabsim("run", "app.toml")
 
 

@@ -120,18 +120,6 @@ impl Supervisor {
         }
     }
 
-    pub(super) fn move_restart(&mut self, now: Time, id: UnitId, time: Time) {
-        let unit = &mut self.units[id];
-        let delay_us = unit.policy.restart.map_or(0, |restart| restart.delay_us);
-        let last_chance = (unit.ready_by).map(|limit| Time(limit.0.saturating_sub(delay_us)));
-        if let Phase::Backoff(due) = &mut unit.phase
-            && last_chance.is_none_or(|last| last > now)
-        {
-            *due = time.min(last_chance.unwrap_or(time));
-            self.effects.push((id, Effect::SetTimer));
-        }
-    }
-
     /// Returns each backoff to its initial delay, so that the recovery period does not depend on
     /// the length of the faults.
     pub(super) fn reset_backoffs(&mut self, now: Time) {

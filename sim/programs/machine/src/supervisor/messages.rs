@@ -1,6 +1,5 @@
 //! The supervisor's inputs and effects.
 
-use std::collections::BTreeSet;
 use zabsim_types::Time;
 use zabsim_types::internal::machine::{ProgramEnd, Unsynced};
 
@@ -46,8 +45,6 @@ pub enum Input {
     Exited(UnitId, ProgramEnd),
     /// Cancels the restart of a unit that cannot start, unless its platform has a backoff.
     Abandon(UnitId),
-    /// Moves the pending restart of a unit to this time, but not beyond its start timeout.
-    RestartAt(UnitId, Time),
     /// A fault kills the unit, which stays down until [`Input::Recover`].
     Crash(UnitId, Unsynced),
     /// The faults that crashed the unit have ended.
@@ -121,19 +118,6 @@ pub enum Effect {
     Abandoned,
     /// Respond with [`Input::Resume`].
     Resume(Continuation),
-}
-
-/// The treatment of the units that keep failing to start.
-#[derive(Clone, Debug, Default)]
-pub enum FailedStarts {
-    /// They restart as their policy requires.
-    #[default]
-    Restart,
-    /// These units get [`Input::Abandon`].
-    Abandon(BTreeSet<UnitId>),
-    /// A unit gets a later [`Input::RestartAt`] if its start had no effect. These have got one so
-    /// far.
-    Postpone(BTreeSet<UnitId>),
 }
 
 /// The rest of a transition, which depends on the results of its earlier effects.

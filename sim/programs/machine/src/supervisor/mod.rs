@@ -19,7 +19,7 @@ mod rolling_restart;
 mod tests;
 mod unit;
 
-pub use messages::{Continuation, Effect, FailedStarts, Input, Progress, UnitId};
+pub use messages::{Continuation, Effect, Input, Progress, UnitId};
 pub use policy::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
 pub use unit::Unit;
 
@@ -110,7 +110,6 @@ impl Supervisor {
             Input::Unready(id) => self.units[id].is_ready = false,
             Input::Exited(id, end) => self.exit(at, id, end),
             Input::Abandon(id) => self.abandon(at, id),
-            Input::RestartAt(id, time) => self.move_restart(at.now, id, time),
             Input::Crash(id, _) if self.units[id].is_retired && self.units[id].is_stopping() => {
                 self.exit(at, id, KILLED)
             }

@@ -19,7 +19,7 @@ use super::guest::{Guest, StepTimes};
 use super::identity::Identity;
 use super::loaded_classes::LoadedClasses;
 use super::shared_files::SharedFiles;
-use super::step_report::{StepReport, changes_file};
+use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};
 use super::unread::Unread;
 use std::collections::VecDeque;
@@ -97,8 +97,6 @@ pub(crate) struct Host {
     pub(crate) has_chosen_memory: bool,
     /// The paths outside the host's directories that its processes have read or written.
     pub(crate) outside_files: SharedFiles,
-    /// Whether a process has changed a file or used the network since the program last stopped.
-    pub(crate) has_left_traces: bool,
     /// The numbers of threads and descriptors after the latest step.
     pub(super) resources: (u32, u32),
     /// The classes that JVMs have loaded since the latest start.
@@ -204,7 +202,6 @@ impl Host {
             resources: (0, 0),
             classes: LoadedClasses::default(),
             outside_files: SharedFiles::default(),
-            has_left_traces: false,
             clock: Clock::new(0, 0),
             wall_offset_us: start_date_us + identity.clock_offset_us,
             start_date_us,
@@ -602,7 +599,6 @@ impl Host {
                 if processes.text_rate.is_exceeded_by(step.now, text) {
                     step.end.get_or_insert(End::Flooded);
                 }
-                self.has_left_traces |= events.iter().any(|(_, event)| changes_file(event));
                 let events = record_step(
                     &processes.capture,
                     &self.launch.host,
@@ -647,7 +643,6 @@ impl Host {
                 effects.retain(|(_, it)| !matches!(it, Effect::Event(Event::Suspected { .. })));
                 processes.has_communicated |=
                     effects.iter().any(|(_, effect)| uses_network(effect));
-                self.has_left_traces |= processes.has_communicated;
                 self.effects.extend(
                     effects
                         .into_iter()

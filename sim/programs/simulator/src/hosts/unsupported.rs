@@ -19,7 +19,7 @@ use zabsim_engine::internal::simulator::Simulator;
 use zabsim_engine::internal::simulator::host_interface::HostSet;
 use zabsim_engine::internal::spec::limits::Capture;
 use zabsim_engine::internal::spec::{FaultSelection, Plan};
-use zabsim_machine::internal::supervisor::{self, FailedStarts, Supervisor};
+use zabsim_machine::internal::supervisor::{self, Supervisor};
 use zabsim_types::Time;
 
 /// Uninhabited, because hosts cannot exist on this platform.
@@ -130,9 +130,7 @@ impl Driver<'_> {
         None
     }
     pub(crate) fn supervise(&mut self, _: supervisor::Input) {}
-    pub(crate) fn set_failed_starts(&mut self, treatment: FailedStarts) -> FailedStarts {
-        treatment
-    }
+    pub(crate) fn set_unstartable(&mut self, _: std::collections::BTreeSet<usize>) {}
     pub(crate) fn finish_programs(&mut self, _: bool) {}
 }
 

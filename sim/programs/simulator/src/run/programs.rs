@@ -9,13 +9,14 @@ use crate::run::execute::{ExternalClients, simulate_live};
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::spec::programs::{ProgramSpec, validate_programs};
+use std::collections::BTreeSet;
 use zabsim_engine::internal::environment::external::{ExternalInput, ExternalSettings};
 use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::environment::program::Program;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::simulator::{Simulator, TURN_US_MAX};
 use zabsim_engine::internal::spec::{FaultSelection, Plan, RequiredHolder, TIMEOUT_US_MAX};
-use zabsim_machine::internal::supervisor::{FailedStarts, Input, Supervisor};
+use zabsim_machine::internal::supervisor::{Input, Supervisor};
 use zabsim_types::{HistoryKind, ProgramId, SessionChange, Time, Zxid};
 
 /// The latest virtual time at which programs start, in microseconds. They normally start as soon as
@@ -59,7 +60,8 @@ pub(crate) struct Monitor {
     pub(super) is_rehearsal: bool,
     /// The classes with which the JVMs start.
     pub(super) preloads: Preloads,
-    pub(super) failed_starts: FailedStarts,
+    /// The copies that stay down if they keep failing to start.
+    pub(super) unstartable: BTreeSet<usize>,
     /// Is called after the recovery period, and may continue the run.
     pub(super) after_recovery: Box<dyn FnOnce(&mut Live<'_>) + Send>,
 }
@@ -161,8 +163,7 @@ fn run_phases(
         hosts.protect_outside_files();
     }
     if let Some(monitor) = &monitor {
-        live.hosts()
-            .set_failed_starts(monitor.failed_starts.clone());
+        live.hosts().set_unstartable(monitor.unstartable.clone());
     }
     if let Some(selection) = aimed {
         live.hosts().start_aiming(selection);

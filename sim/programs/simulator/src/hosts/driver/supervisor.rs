@@ -3,16 +3,14 @@
 use super::Driver;
 use super::present;
 use crate::hosts::programs::Report;
+use std::collections::BTreeSet;
 use zabsim_engine::internal::environment::external::{ProgramEnd, ProgramEvent};
 use zabsim_engine::internal::environment::host_event::{HostEvent, HostOrder, NetworkOrder};
 use zabsim_engine::internal::faults::aimed::Usage;
 use zabsim_engine::internal::spec::Unsynced;
 use zabsim_machine::internal::HostId;
-use zabsim_machine::internal::supervisor::{Effect, FailedStarts, Input, Progress};
+use zabsim_machine::internal::supervisor::{Effect, Input, Progress};
 use zabsim_programs::internal::machine_problem;
-
-/// The longest time for which a failed start postpones the next one, in microseconds.
-const POSTPONEMENT_US_MAX: u64 = 60_000_000;
 
 impl Driver<'_> {
     /// Passes an input to the supervisor, and performs its effects.
@@ -79,7 +77,11 @@ impl Driver<'_> {
                 Effect::ReleaseMachine => self.simulator.replace_pod(host),
                 Effect::Stopped(end) => {
                     self.report(host, ProgramEvent::Stops(end));
-                    self.treat_failed_start(host, copy);
+                    if self.hosts().programs.unstartable.contains(&copy)
+                        && self.simulator.keeps_failing_to_start(copy)
+                    {
+                        self.supervise(Input::Abandon(copy));
+                    }
                 }
                 Effect::Abandoned => self.report(host, HostEvent::Abandoned),
                 Effect::Ended(end) => {
@@ -93,30 +95,9 @@ impl Driver<'_> {
         }
     }
 
-    /// Sets the treatment of the programs that keep failing to start, and returns the previous one.
-    pub(crate) fn set_failed_starts(&mut self, treatment: FailedStarts) -> FailedStarts {
-        std::mem::replace(&mut self.hosts().programs.failed_starts, treatment)
-    }
-
-    /// Abandons a program that has just stopped, or doubles the time until its next start, if it
-    /// keeps failing to start.
-    fn treat_failed_start(&mut self, host: HostId, copy: usize) {
-        let has_left_traces = std::mem::take(&mut self.host(host).has_left_traces);
-        if !self.simulator.keeps_failing_to_start(copy) {
-            return;
-        }
-        let now = self.simulator.now;
-        match &mut self.hosts().programs.failed_starts {
-            FailedStarts::Abandon(copies) if copies.contains(&copy) => {
-                self.supervise(Input::Abandon(copy))
-            }
-            FailedStarts::Postpone(copies) if !has_left_traces => {
-                copies.insert(copy);
-                let later = now.plus(now.0.min(POSTPONEMENT_US_MAX));
-                self.supervise(Input::RestartAt(copy, later))
-            }
-            _ => {}
-        }
+    /// Sets the copies that stay down if they keep failing to start.
+    pub(crate) fn set_unstartable(&mut self, copies: BTreeSet<usize>) {
+        self.hosts().programs.unstartable = copies;
     }
 
     /// Starts the host's next command, and passes the result to the supervisor.

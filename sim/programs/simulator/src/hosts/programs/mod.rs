@@ -36,7 +36,7 @@ use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_engine::internal::environment::external::ConnectionId;
 use zabsim_engine::internal::spec::{Platform, ProcessSettings, streams};
-use zabsim_machine::internal::supervisor::{FailedStarts, Supervisor};
+use zabsim_machine::internal::supervisor::Supervisor;
 use zabsim_machine::internal::{HostId, Stream};
 use zabsim_types::Time;
 
@@ -53,7 +53,8 @@ pub(crate) struct Programs {
     pub(crate) instances: Vec<Instance>,
     /// The life cycle of each copy, in the same order.
     pub(crate) supervisor: Supervisor,
-    pub(crate) failed_starts: FailedStarts,
+    /// The copies that stay down if they keep failing to start.
+    pub(crate) unstartable: BTreeSet<usize>,
     /// The host and socket number of each connection to the ensemble.
     pub(crate) sockets: Lookup<ConnectionId, (HostId, u32)>,
     /// The host and number of each socket on which a fault delays the response to a FIN or to one

@@ -18,7 +18,6 @@ use zabsim_engine::internal::spec::limits::Capture;
 use zabsim_engine::internal::spec::{
     Continuation, FaultSelection, Plan, RequiredHolder, Signal, WarmUp,
 };
-use zabsim_machine::internal::supervisor::FailedStarts;
 use zabsim_types::Time;
 
 /// The time before the second observation of a continued run, in microseconds. Each observation reads
@@ -74,9 +73,9 @@ impl Schedule {
             is_rehearsal: false,
             is_complete: matches!(self, Schedule::Ordinary { .. }),
             preloads,
-            failed_starts: match &self {
-                Schedule::Ordinary { unstartable } => FailedStarts::Abandon(unstartable.clone()),
-                _ => FailedStarts::Restart,
+            unstartable: match &self {
+                Schedule::Ordinary { unstartable } => unstartable.clone(),
+                _ => BTreeSet::new(),
             },
             after_recovery: Box::new(move |live| {
                 let needs_goroutines = match &self {
@@ -196,7 +195,7 @@ impl Executor<'_> {
                 is_rehearsal: true,
                 is_complete: false,
                 preloads: Preloads::default(),
-                failed_starts: FailedStarts::Restart,
+                unstartable: BTreeSet::new(),
                 after_recovery: Box::new(move |live| {
                     if let Some(hosts) = Hosts::of_mut(live.simulator) {
                         _ = sender.send(hosts.take_preloads());

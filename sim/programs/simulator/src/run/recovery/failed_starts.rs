@@ -2,8 +2,8 @@
 //!
 //! Its failures look like those of a program that waits for a dependency. A run therefore
 //! *abandons* a program only if it also fails to start in a *trial*, which is the scenario without
-//! its random faults. The restart delay grows in the trial, unless a start changes a file or uses
-//! the network. Such a program may count its attempts, or need a peer that is only up for a while.
+//! its random faults. The trial omits no start, because a program may count its attempts, succeed
+//! by chance, or need a file or a peer that exists only for a while.
 //!
 //! Most scenarios never need the trial. While its result is unknown, a run abandons any program
 //! that keeps failing to start, and is executed again if the trial then disagrees.
@@ -18,7 +18,6 @@ use std::sync::mpsc;
 use zabsim_engine::internal::environment::external::{CopyEvent, ProgramEvent, RecordedInputs};
 use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::spec::Plan;
-use zabsim_machine::internal::supervisor::{FailedStarts, Input};
 
 /// The longest time for the last starts of a trial, in microseconds.
 const LAST_STARTS_US: u64 = 30_000_000;
@@ -83,33 +82,23 @@ impl<'a> Trial<'a> {
             is_rehearsal: false,
             is_complete: false,
             preloads: Default::default(),
-            failed_starts: FailedStarts::Postpone(Copies::new()),
+            unstartable: Copies::new(),
             after_recovery: Box::new(move |live| _ = sender.send(try_last_starts(live))),
         };
         (monitor, receiver)
     }
 }
 
-/// Ends the growing delays at the end of a trial, and returns the copies that still cannot start.
+/// Returns the copies that still cannot start at the end of a trial.
 fn try_last_starts(live: &mut Live<'_>) -> Copies {
-    let (now, mut failing) = (
-        live.now(),
-        Copies::from_iter(0..live.supervisor().units().len()),
-    );
+    let mut failing = Copies::from_iter(0..live.supervisor().units().len());
     failing.retain(|copy| live.simulator.keeps_failing_to_start(*copy));
-    let treatment = live.hosts().set_failed_starts(FailedStarts::Restart);
-    for copy in &failing {
-        live.hosts().supervise(Input::RestartAt(*copy, now));
-    }
-    advance_while(live, now.plus(LAST_STARTS_US), |live| {
+    let limit = live.now().plus(LAST_STARTS_US);
+    advance_while(live, limit, |live| {
         !failing
             .iter()
             .all(|copy| live.simulator.cannot_start(*copy))
     });
     failing.retain(|copy| live.simulator.cannot_start(*copy));
-    match treatment {
-        // The others may have failed only because a postponed copy started late.
-        FailedStarts::Postpone(postponed) if !postponed.is_subset(&failing) => Copies::new(),
-        _ => failing,
-    }
+    failing
 }
