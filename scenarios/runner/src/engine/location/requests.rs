@@ -89,7 +89,7 @@ impl<'a> Request<'a> {
             false => self.is_ambiguous,
         };
         let (_, stack) = ranked.into_iter().min_by_key(|(rank, _)| *rank)?;
-        (!is_ambiguous).then(|| without_transport(stack.clone()))
+        without_transport(stack.clone()).filter(|_| !is_ambiguous)
     }
 
     /// Returns the origin of a stack's code, and the depth at which it calls the client's function
@@ -117,18 +117,18 @@ impl<'a> Request<'a> {
 }
 
 /// Moves the location of a stack without application code from the client to the recipe that
-/// calls it.
-fn without_transport(mut stack: Stack) -> Stack {
+/// calls it. Returns `None` without such a caller, as for a request that Curator's own thread sends.
+fn without_transport(mut stack: Stack) -> Option<Stack> {
     let is_transport = |frame: &Frame| {
         let mut packages = TRANSPORT.iter();
         frame.origin == Origin::Runtime || packages.any(|start| frame.function.starts_with(start))
     };
-    let caller = stack.frames.iter().position(|frame| !is_transport(frame));
+    let caller = stack.frames.iter().position(|frame| !is_transport(frame))?;
     if stack.location().is_some_and(is_transport) {
-        let calls = stack.frames.iter_mut().take(caller.unwrap_or(0));
+        let calls = stack.frames.iter_mut().take(caller);
         calls.for_each(|frame| frame.origin = Origin::Runtime);
     }
-    stack
+    Some(stack)
 }
 
 /// Whether an `operation` that is sent at the time `at` overlaps one for another path. A stack shows
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
     use zabsim_simulator::internal::read_stacks;
 
-    fn location(functions: &[&str]) -> String {
+    fn location(functions: &[&str]) -> Option<String> {
         let lines = Vec::from_iter(
             functions
                 .iter()
@@ -169,8 +169,8 @@ mod tests {
         let dump = ["\"main\""]
             .into_iter()
             .chain(lines.iter().map(|line| &**line));
-        let stack = without_transport(read_stacks(dump).remove(0).stack);
-        stack.location().unwrap().name()
+        let stack = without_transport(read_stacks(dump).remove(0).stack)?;
+        Some(stack.location()?.name())
     }
 
     #[test]
@@ -179,11 +179,11 @@ mod tests {
             "org.apache.zookeeper.ClientCnxn.queuePacket",
             "org.apache.curator.framework.imps.GetChildrenBuilderImpl.forPath",
         ];
-        assert_eq!(location(&stack), "ClientCnxn.queuePacket");
+        assert_eq!(location(&stack), None);
         stack.push("org.apache.curator.framework.recipes.cache.PathChildrenCache.access$100");
         stack.push("org.apache.curator.framework.recipes.cache.PathChildrenCache.refresh");
-        assert_eq!(location(&stack), "PathChildrenCache.refresh");
+        assert_eq!(location(&stack).unwrap(), "PathChildrenCache.refresh");
         stack.push("shop.Service.discover");
-        assert_eq!(location(&stack), "Service.discover");
+        assert_eq!(location(&stack).unwrap(), "Service.discover");
     }
 }
