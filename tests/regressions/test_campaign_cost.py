@@ -6,6 +6,7 @@ instead of measuring time.
 
 import json
 import re
+import sys
 
 import pytest
 from images import fault
@@ -64,6 +65,26 @@ def test_only_a_thinning_sample_of_a_bug_is_confirmed(project):
     assert executions == 16
     assert set(re.findall(r"--seed (\d+)", output)) == {"1", "8"}
     assert "lost its thread" in project.zabsim("run", "app.toml", "--seed=2", code=1)
+
+
+@pytest.mark.parametrize(("has_other_thread", "suspected"), [(False, 2), (True, 0)])
+def test_a_wait_is_confirmed_if_another_thread_may_cause_it(project, has_other_thread, suspected):
+    source = f"""
+import sys, threading, time
+from kazoo.client import KazooClient
+def idle():
+    time.sleep(9999)
+{has_other_thread} and threading.Thread(target=idle).start()
+client, disturbed = KazooClient(sys.argv[1]), threading.Event()
+client.add_listener(lambda state: state != 'CONNECTED' and disturbed.set())
+client.start()
+while not disturbed.is_set():
+    client.exists_async('/'), time.sleep(3)
+threading.Event().wait()"""
+    command = [sys.executable, str(project.write("app.py", source)), "{servers}"]
+    project.scenario({"name": "app", "run": command}, servers=1, fault=[EXPIRE_ALL])
+    output, _, skipped, _ = campaign(project, "--no-shrink", seeds="1..3")
+    assert "stopped polling" in output and skipped == suspected
 
 
 def test_suspected_runs_change_no_exit_code(project):

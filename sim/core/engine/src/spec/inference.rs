@@ -249,6 +249,8 @@ pub enum DepartureKind {
     KeepsFailing,
     /// The watch on a path is missing.
     LostWatch,
+    /// Like [`Self::StoppedPolling`], but the application has no other thread that could be the cause.
+    OnlyThreadStoppedPolling,
     /// Threads that sleep between their steps without faults wait for an event or a queue.
     StoppedPolling,
     /// Other threads wait for an event or a queue.

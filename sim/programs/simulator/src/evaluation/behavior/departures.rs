@@ -255,11 +255,16 @@ impl Examination<'_> {
         let (own, library): (Vec<_>, Vec<_>) = ended
             .map(|(_, stack)| stack)
             .partition(|stack| is_own(stack));
+        let own_threads = threads.iter().filter(|thread| is_own(&thread.stack));
+        let stop = match own_threads.count() == 1 && own.is_empty() {
+            true => DepartureKind::OnlyThreadStoppedPolling,
+            false => DepartureKind::StoppedPolling,
+        };
         let kinds = [
             (DepartureKind::Blocked, blocked),
             (DepartureKind::ThreadEnded, own),
             (DepartureKind::LibraryThreadEnded, library),
-            (DepartureKind::StoppedPolling, stopped),
+            (stop, stopped),
             (DepartureKind::Waits, idle),
         ];
         let departures = kinds

@@ -56,6 +56,7 @@ impl Examination<'_> {
             .or(lost_state)
             .or_else(|| departure(DepartureKind::KeepsFailing))
             .or_else(|| departure(DepartureKind::LostWatch))
+            .or_else(|| departure(DepartureKind::OnlyThreadStoppedPolling))
             .or_else(|| departure(DepartureKind::StoppedPolling))
             .or_else(|| departure(DepartureKind::Waits))
             .or_else(|| departure(DepartureKind::KeepsPrinting))
@@ -213,7 +214,9 @@ impl Examination<'_> {
                 "lost its thread"
             }
             DepartureKind::KeepsFailing => "keeps getting",
-            DepartureKind::StoppedPolling => "stopped polling, and waits forever in",
+            DepartureKind::OnlyThreadStoppedPolling | DepartureKind::StoppedPolling => {
+                "stopped polling, and waits forever in"
+            }
             DepartureKind::LostWatch => return self.lost_watch(host, subject),
             DepartureKind::Waits => "waits forever in",
             DepartureKind::KeepsPrinting => "stopped working, and keeps printing",
