@@ -5,9 +5,6 @@ use crate::preload::kernel::link::Hold;
 use crate::preload::kernel::preemption::sites::SiteIndex;
 use crate::preload::prelude::*;
 
-/// The time for which a thread stops, in nanoseconds.
-pub const HOLD_NS: u64 = 3_600 * SECOND;
-
 impl Task {
     /// Handles `Control::Hold`, which the simulator repeats in each step.
     pub fn prepare_hold(&mut self, from_ns: u64, skipped: u32, is_request: bool) {
@@ -67,7 +64,7 @@ impl Task {
 
     /// Keeps the running thread in its system call until its stack has been read.
     pub fn hold_thread(&mut self) {
-        let deadline = self.after(HOLD_NS);
+        let deadline = self.after(Hold::NS);
         self.block(Wait::Sleep, Some(deadline));
     }
 }

@@ -44,3 +44,8 @@ pub struct Hold {
     /// The thread that was stopped, or `None` until then.
     pub thread: Option<i32>,
 }
+
+impl Hold {
+    /// The time for which the thread stops, in nanoseconds: one hour.
+    pub const NS: u64 = 3_600 * 1_000_000_000;
+}

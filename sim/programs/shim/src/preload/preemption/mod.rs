@@ -30,7 +30,7 @@ mod spin_loops;
 pub use agent::is_agent_call;
 pub use jvm::jvm_exports;
 
-use crate::preload::inspection::hold::HOLD_NS;
+use crate::preload::kernel::link::Hold;
 use crate::preload::kernel::preemption::instrumentation::{Instrumentation, Runtime};
 use crate::preload::kernel::preemption::sites::SiteIndex;
 use crate::preload::prelude::*;
@@ -113,7 +113,7 @@ impl Task {
             return None;
         }
         if self.queues_held_request(index) {
-            return Some(HOLD_NS);
+            return Some(Hold::NS);
         }
         let tid = self.tid;
         if self.preemptions.sites.reach(index, tid) {
