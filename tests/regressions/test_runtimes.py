@@ -3,6 +3,7 @@
 import json
 import os
 import py_compile
+import shutil
 import subprocess
 
 import pytest
@@ -126,6 +127,35 @@ def test_a_run_does_not_depend_on_the_state_of_the_cache(python, tmp_path):
     refused = python()
     assert refused["trace_hash"] == cold["trace_hash"]
     assert "other users can write to it" in str(refused)
+
+
+THREADS = """
+import module, os, threading
+
+def work():
+    for _ in range(200):
+        os.stat("/usr")
+
+threads = [threading.Thread(target=work) for _ in range(2)]
+for thread in threads:
+    thread.start()
+for thread in threads:
+    thread.join()
+"""
+
+
+@pytest.mark.parametrize("seed", ["3", "7"])
+def test_saved_bytecode_keeps_the_preemptions_of_a_replay(project, seed):
+    project.write("main.py", THREADS)
+    module = project.write("module.py", "import json\n")
+    subprocess.run(["/usr/bin/python3", "-m", "py_compile", module], check=True)
+    program = {"name": "app", "run": ["/usr/bin/python3", "{here}/main.py"], "kind": "job"}
+    project.scenario(program, random={"profile": "standard"})
+    project.zabsim("run", "app.toml", "--seed", seed, "--out", "saved")
+    assert (project.directory / "saved/bytecode.bin").exists()
+    assert project.zabsim("replay", "saved").startswith("same")
+    shutil.rmtree(project.directory / "__pycache__")
+    assert project.zabsim("replay", "saved").startswith("same")
 
 
 def test_a_changed_module_is_compiled_again(python, tmp_path):

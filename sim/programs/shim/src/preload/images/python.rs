@@ -244,7 +244,8 @@ impl Task {
         if name.ends_with(".so") && !name.contains("/lib-dynload/") && name != adapter::PATH {
             self.update_python(|it| it.has_extension = true);
         }
-        if path.area.is_outside() && path.node.is_none() {
+        // A replay generates the saved bytecode, but must pause where the saved run did.
+        if path.area.is_outside() && (path.node.is_none() || path.is_in_python_cache()) {
             let is_standard = name.contains("/lib/python3") && !name.contains("-packages/");
             let is_source = name.ends_with(".py") || !file_name(&path.visible).contains(&b'.');
             return match path.stat(0) {

@@ -96,7 +96,8 @@ impl Path {
         }
     }
 
-    pub(super) fn is_in_python_cache(&self) -> bool {
+    /// Whether the path has a component `__pycache__`.
+    pub fn is_in_python_cache(&self) -> bool {
         self.visible
             .split(|byte| *byte == b'/')
             .any(|name| name == b"__pycache__")
