@@ -93,6 +93,9 @@ def test_a_bug_is_found_shrunk_replayed_adopted_and_verified(workspace, tmp_path
     other.edit(calm)
     output = other.test(101, name)
     assert "zabsim-regressions/bug.toml fails" in output and symptom in output
+    for search in [{"ZABSIM_SEEDS": "1..1"}, {"ZABSIM_FOR": "1ms"}]:
+        assert "zabsim-regressions/bug.toml fails" in other.test(101, name, **search)
+    other.test(0, name, ZABSIM_SEED="1")
 
     other.edit(FIXED)
     other.test(0, name)

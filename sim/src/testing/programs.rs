@@ -284,6 +284,11 @@ impl Programs {
 
     /// Sets the [profile](crate::PROFILES) of random faults, and the virtual duration for which
     /// they are injected.
+    ///
+    /// # Panics
+    ///
+    /// If the profile is unknown.
+    #[track_caller]
     pub fn faults(mut self, profile: &str, during: Duration) -> Programs {
         self.setup = self.setup.faults(profile, during);
         self

@@ -54,6 +54,10 @@ impl Setup {
     /// `profile` is one of [`PROFILES`](crate::PROFILES). By default there are no random faults.
     /// `standard` aims its faults at the requests and claims of the test's
     /// [processes](Sim::process), and at their servers. `swarm` adds many more server faults.
+    ///
+    /// # Panics
+    /// If the profile is unknown.
+    #[track_caller]
     pub fn faults(self, profile: &str, during: Duration) -> Setup {
         Setup(self.0.faults(profile, during))
     }

@@ -242,7 +242,17 @@ impl Setup {
     /// `profile` is one of [`PROFILES`](crate::PROFILES). By default there are no random faults.
     /// `standard` aims its faults at the requests and claims of the test's
     /// [processes](Sim::process), and at their servers. `swarm` adds many more server faults.
+    ///
+    /// # Panics
+    /// If the profile is unknown.
+    #[track_caller]
     pub fn faults(mut self, profile: &str, during: Duration) -> Setup {
+        let known = Vec::from_iter(crate::PROFILES.iter().map(|(name, _)| *name));
+        assert!(
+            known.contains(&profile),
+            "unknown fault profile `{profile}`; expected one of {}",
+            known.join(", ")
+        );
         self.profile = profile.to_string();
         self.plan.safety_us = Time::micros(during);
         self

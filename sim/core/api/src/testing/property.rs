@@ -101,7 +101,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
             true => (1..=u64::MAX).into(),
             false => declared.collect(),
         });
-        if selection.is_declared {
+        if self.variables.seed.is_none() {
             self.run_regressions()?;
         }
         let (mut runs, mut exercise) = (0, Exercise::default());

@@ -66,10 +66,13 @@ impl Reporter {
 
     /// Returns the command that runs the test, and if `is_exact`, no test with a longer name.
     pub(super) fn command(&self, is_exact: bool) -> String {
+        // Without its flag, a test of madsim is not even compiled.
+        let flags = call::env_var("RUSTFLAGS").filter(|flags| flags.contains("madsim"));
+        let cargo = flags.map_or("cargo".into(), |flags| format!("RUSTFLAGS={flags:?} cargo"));
         match &*self.test.name {
-            "" => "cargo test".into(),
-            name if is_exact => format!("cargo test {name} -- --exact"),
-            name => format!("cargo test {name}"),
+            "" => format!("{cargo} test"),
+            name if is_exact => format!("{cargo} test {name} -- --exact"),
+            name => format!("{cargo} test {name}"),
         }
     }
 
@@ -258,11 +261,15 @@ pub(super) fn summary(outcome: &RunOutcome) -> String {
     let report = &outcome.report;
     let ops = report.client_ops;
     let examined = report.checks.iter().filter(|check| check.examined > 0);
+    let counted = |count: u64, noun: &str| match count {
+        1 => format!("1 {noun}"),
+        _ => format!("{count} {noun}s"),
+    };
     format!(
-        "seed {}: {} operations of {} clients, verified by {} checks",
+        "seed {}: {} of {}, verified by {} checks",
         short_seed(parse_seed(&report.seed).unwrap_or_default()),
-        ops.ok + ops.failed + ops.unknown,
-        report.clients,
+        counted(ops.ok + ops.failed + ops.unknown, "operation"),
+        counted(report.clients.into(), "client"),
         examined.count()
     )
 }

@@ -125,7 +125,7 @@ impl Session<'_> {
                 test = test.with_processes();
             }
         }
-        if selection.is_declared {
+        if self.variables.seed.is_none() {
             self.run_regressions(reporter)?;
         }
         let source = branch.as_deref().map_or(Source::Seeds, Source::Branch);
@@ -188,11 +188,12 @@ impl Session<'_> {
         selection: &Selection,
         source: Source<'_>,
     ) -> Result<Summary, String> {
+        let is_regression = matches!(source, Source::Regression(_));
         let guide_seed = selection
             .seeds
             .iter()
             .next()
-            .filter(|_| self.variables.is_guided());
+            .filter(|_| self.variables.is_guided() && !is_regression);
         let (mut lines, mut first, mut exercise) = (Vec::new(), None, Exercise::default());
         let mut on_event = |event: Event<'_, Run>| match event {
             Event::Run(result, run) => {
@@ -222,7 +223,7 @@ impl Session<'_> {
                     return;
                 }
                 let mut message = failure.full.clone();
-                if failure.saved.is_some() && !matches!(source, Source::Regression(_)) {
+                if failure.saved.is_some() && !is_regression {
                     let command = reporter.verify_command(run.case.seed);
                     message += &format!("\nverify a fix with: {command}");
                 }
@@ -249,7 +250,6 @@ impl Session<'_> {
         let summary = Runs::new(test, &|run| (self.code)(run), guide_seed)
             .execute(selection, self.options(), &mut on_event)
             .map_err(|it| it.to_string())?;
-        let is_regression = matches!(source, Source::Regression(_));
         for warning in summary
             .conclusion
             .warnings

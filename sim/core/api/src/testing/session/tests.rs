@@ -134,6 +134,12 @@ fn a_guided_run_reproduces_from_its_record() {
 }
 
 #[test]
+#[should_panic(expected = "unknown fault profile `standrd`; expected one of calm, standard")]
+fn an_unknown_profile_is_rejected_at_its_call() {
+    let _ = crate::ensemble(3).faults("standrd", std::time::Duration::ZERO);
+}
+
+#[test]
 fn an_invalid_script_is_rejected() {
     for (script, problem) in [
         ("\nseed 1", "line 2: "),
