@@ -5,7 +5,7 @@
 use crate::causes::{likely_cause, routine_reason};
 use crate::fault_names::named;
 use crate::hosts::lanes::client_name;
-use crate::lead_up::{ClientHistory, LeadUp, lead_up};
+use crate::lead_up::{ClientHistory, LeadUp, decisive_ms, lead_up};
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
 use crate::text::unexercised_parts;
@@ -276,6 +276,12 @@ fn describe_context(
     history: ClientHistory<'_>,
     out: &mut String,
 ) {
+    let violation = &RunViolation {
+        at_ms: violation
+            .at_ms
+            .max(decisive_ms(report, history).unwrap_or(0)),
+        ..violation.clone()
+    };
     let LeadUp {
         text,
         hosts,

@@ -136,6 +136,71 @@ def test_a_lost_node_is_named_by_its_last_request_whichever_property_notices(pro
     assert text == "app did not create /members/* again after the request got NodeExists"
 
 
+def test_an_explanation_reaches_the_request_of_the_bug(project):
+    # The node of app-2 is missing first, but it returns after a longer downtime.
+    second = KILL | {"crash": "app-2"}
+    faults = [fault(second, at=2, lasts=1), RESTART | {"at": "25s"}, fault(second, 28, lasts=15)]
+    text, explanation = bug(project, app(ACCEPTS_OLD_NODE), fault=faults, duration="45s")
+    assert text.endswith("got NodeExists")
+    assert re.search(r"\(26\.\d+s\): create /members/app-1.* NodeExists", explanation)
+
+
+@pytest.mark.parametrize("path, is_blamed", [("f'/item-{second}'", False), ("'/item-0'", True)])
+def test_races_on_changing_paths_are_no_lasting_error(project, path, is_blamed):
+    source = f"""
+        def step(zk, second):
+            create(zk, '/item-1', 0), zk.call(SET, '/item-1', 0, -1)
+            print('working', flush=True) if fresh else zk.call(SET, {path}, 0, -1)
+        run(step)"""
+    program = app(source, copies=1, expect=[{"prints": "^working", "every": "10s"}])
+    text, _ = bug(project, program, fault=[EXPIRE_ALL])
+    assert ("keeps getting NoNode for setData" in text) == is_blamed
+
+
+def test_a_request_after_a_claim_is_not_its_reason(project):
+    source = """
+        def step(zk, second):
+            if second == 2 * int(name[-1]):
+                create(zk, '/lock'), print('leads', flush=True), zk.call(EXISTS, '/lock', True)
+        run(step)"""
+    text, _ = bug(project, app(source, claims={"what": "lock", "from": "^leads"}))
+    assert text.endswith("without owning its node after create /lock got NodeExists")
+
+
+LIBRARY = """
+import threading, time
+lost, lock = threading.Event(), threading.Lock()
+def read(zk):
+    while not lost.is_set():
+        try:
+            zk.call(3, '/', False)
+        except (OSError, EOFError):
+            lost.set()
+        time.sleep(1)
+def repair():
+    with lock:
+        lost.wait()
+        {repair}
+def start(zk):
+    threading.Thread(target=read, args=[zk]).start()
+    threading.Thread(target=repair).start()
+"""
+
+
+@pytest.mark.parametrize("repair, expected", [
+    ("lock.acquire()", "app is blocked in `repair`"),
+    ("time.sleep(9999)", "app lost its thread `read`"),
+])
+def test_a_stuck_thread_of_a_library_explains_the_end_of_another(project, repair, expected):
+    library = project.write("site-packages/library.py", LIBRARY.format(repair=repair))
+    source = f"""
+        sys.path.append('{library.parent}')
+        import library
+        library.start(Session(server))
+        time.sleep(9999)"""
+    assert bug(project, from_file(project, source, copies=1), fault=[EXPIRE_ALL])[0] == expected
+
+
 @pytest.mark.parametrize("on_error, expected, line", [
     ("lock.acquire()", "app is blocked in `upload`", "with lock:"),
     ("threading.Event().wait()", "app stopped polling, and waits forever in `work`",

@@ -25,6 +25,8 @@ pub use calls::ClientHistory;
 
 use facts::Facts;
 use run::Run;
+use zabsim_types::Time;
+use zabsim_types::internal::behavior::Step;
 use zabsim_types::internal::run::{RunReport, RunViolation};
 use zabsim_types::recording::{FaultSpan, Recording};
 
@@ -36,6 +38,17 @@ pub(crate) struct LeadUp {
     pub(crate) hosts: Vec<String>,
     /// The earlier faults that reached them.
     pub(crate) faults: Vec<FaultSpan>,
+}
+
+/// Returns the millisecond in which the request that identifies a stall has ended, or `None` if no
+/// request does. A stall is dated from its first gap, and that request can come much later.
+pub(crate) fn decisive_ms(report: &RunReport, history: ClientHistory<'_>) -> Option<u64> {
+    let stall = report.behavior.as_ref().filter(|bug| bug.is_stall)?;
+    let site = stall.site.as_ref()?;
+    matches!(site.step, Step::Request { .. }).then_some(())?;
+    let calls = history.calls(Time(u64::MAX));
+    let call = calls.iter().find(|call| call.since == site.at)?;
+    Some(call.answered().unwrap_or(call.since).as_ms())
 }
 
 /// Selects the facts that led up to `violation`.

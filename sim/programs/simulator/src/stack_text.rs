@@ -21,7 +21,7 @@ const ERROR_CHARS_MAX: usize = 300;
 /// The starts of the functions of runtimes, and of logging and test frameworks.
 const RUNTIME_FUNCTIONS: &str = "java. javax. jdk. sun. com.sun. kotlin. scala. org.junit. \
     org.opentest4j. org.assertj. org.hamcrest. org.slf4j. org.apache.log ch.qos. std:: core:: \
-    alloc:: tokio:: log:: tracing test:: zabsim";
+    alloc:: tokio:: log:: tracing test:: zabsim uv_";
 
 /// The parts of the paths of such code.
 const RUNTIME_FILES: [&str; 7] = [

@@ -111,6 +111,12 @@ fn a_dump_shows_which_threads_wait_and_write() {
 }
 
 #[test]
+fn the_event_loop_of_node_is_no_location() {
+    let text = "Thread 1 \"node\":\n   0: uv__writev\n      at /deps/uv/src/unix/stream.c:663:3\n";
+    assert_eq!(read(text), ["-"]);
+}
+
+#[test]
 fn an_exception_that_two_threads_raise_belongs_to_the_last() {
     let own = |name: &str| format!("  File \"/app/a.py\", line 3, in {name}\n");
     let raiser =

@@ -120,17 +120,31 @@ impl Examination<'_> {
     /// kind of departure that its repetition is, and its times.
     fn steps(&self, host: usize, from: Time) -> BTreeMap<(DepartureKind, String), Vec<Time>> {
         let mut steps = BTreeMap::<_, Vec<Time>>::new();
-        for call in self.activity.calls.iter().filter(|call| call.at >= from) {
-            if let (Reply::Error(error), true) =
-                (Reply::of(call), self.owner(call.session) == Some(host))
-            {
-                let text = format!("{} for {}", error.name(), describe_op(call.request, &[]));
-                steps
-                    .entry((DepartureKind::KeepsFailing, text))
-                    .or_default()
-                    .push(call.at);
+        let calls = self.activity.calls.iter();
+        let calls = calls.filter(|call| call.at >= from && self.owner(call.session) == Some(host));
+        let (mut successes, mut failures) = (BTreeSet::new(), BTreeMap::<_, Vec<Time>>::new());
+        for call in calls {
+            let request = describe_op(call.request, &[]);
+            match Reply::of(call) {
+                Reply::Success => _ = successes.insert(request),
+                Reply::Error(error) => {
+                    let key = (request, error.name(), call.request.path());
+                    failures.entry(key).or_default().push(call.at);
+                }
+                Reply::Missing => {}
             }
         }
+        for ((request, error, _), times) in failures {
+            // Single errors on changing paths are ordinary races if such requests also succeed.
+            if times.len() >= REPETITIONS_MIN || !successes.contains(&request) {
+                let key = (
+                    DepartureKind::KeepsFailing,
+                    format!("{error} for {request}"),
+                );
+                steps.entry(key).or_default().extend(times);
+            }
+        }
+        steps.values_mut().for_each(|times| times.sort());
         let is_message = |line: &str| !line.starts_with([' ', '\t']) && !is_progress_report(line);
         for (at, line) in self
             .lines(host)
@@ -223,12 +237,11 @@ impl Examination<'_> {
             .iter()
             .filter(|thread| thread.is_waiting)
             .map(|thread| &thread.stack);
-        let unusual = waiting.filter(|stack| {
-            stack.location().is_some()
-                && is_own(stack) == has_own_code
-                && !habit.places.contains(&place(stack))
-        });
-        let (idle, mut blocked): (Vec<_>, Vec<_>) = unusual.partition(|stack| is_idle(stack));
+        let unusual = waiting
+            .filter(|stack| stack.location().is_some() && !habit.places.contains(&place(stack)));
+        let (idle, mut blocked): (Vec<_>, Vec<_>) = (unusual.clone())
+            .filter(|stack| is_own(stack) == has_own_code)
+            .partition(|stack| is_idle(stack));
         // The threads of single requests pile up behind a lock by chance.
         let is_lasting = |stack: &&Stack| {
             entry(stack).is_some_and(|entry| habit.threads.contains_key(&entry.function))
@@ -252,9 +265,15 @@ impl Examination<'_> {
             .threads
             .iter()
             .filter(|(function, _)| !running.contains(function));
-        let (own, library): (Vec<_>, Vec<_>) = ended
+        let (own, mut library): (Vec<_>, Vec<_>) = ended
             .map(|(_, stack)| stack)
             .partition(|stack| is_own(stack));
+        // The threads of one connection end with it. If another thread of the library is stuck and
+        // cannot reconnect, their absence is only a consequence.
+        let stuck = Vec::from_iter(unusual.filter(|stack| !is_own(stack) && is_lasting(stack)));
+        if !library.is_empty() && !stuck.is_empty() {
+            (blocked, library) = (stuck, Vec::new());
+        }
         let own_threads = threads.iter().filter(|thread| is_own(&thread.stack));
         let stop = match own_threads.count() == 1 && own.is_empty() {
             true => DepartureKind::OnlyThreadStoppedPolling,

@@ -149,8 +149,9 @@ impl<'a> Examination<'a> {
                         lock.is_some_and(|lock| path.starts_with(lock.path.trim_end_matches('/')))
                     })
                 };
-                let last = self
-                    .calls_until(host, holder.term.from)
+                // A request with the time of the claim has no result yet, so it is not its reason.
+                let last = (self.calls_until(host, holder.term.from))
+                    .filter(|call| call.at < holder.term.from)
                     .rfind(is_about_lock);
                 let after = last.map(|call| {
                     format!(
