@@ -1,5 +1,6 @@
 """A saved run shows the code behind an asynchronous request, and behind a logged exception."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -51,17 +52,28 @@ time.sleep(99)
 """
 
 
-@pytest.mark.parametrize(("release", "omitted"), [("3.9.5", "first"), ("3.9.5", "second"),
-                                                  ("3.9.3", "third")])
-def test_an_asynchronous_request_has_the_stack_that_queued_it(project, release, omitted):
-    source, path = project.write("Registrar.java", REGISTRAR), f"{jars(release)}/*"
+def assert_located(project, code, release, omitted, faults=()):
+    source, path = project.write("Registrar.java", code), f"{jars(release)}/*"
     subprocess.run(["javac", "-proc:none", "-cp", path, source], check=True)
     command = [str(Path(shutil.which("java")).resolve()), "-cp", f"{project.directory}:{path}"]
     program = {"name": "app", "run": [*command, "Registrar", "{servers}", omitted],
                "expect": [{"znode": f"/{omitted}"}]}
-    text, explanation = bug(project, program, fault=[EXPIRE_ALL])
+    text, explanation = bug(project, program, fault=[*faults, EXPIRE_ALL])
     assert text == f"app did not create /{omitted} again in its new session"
     assert f"in `Registrar.{omitted}` (Registrar.java:" in explanation
+
+
+@pytest.mark.parametrize(("release", "omitted"), [("3.9.5", "first"), ("3.9.5", "second"),
+                                                  ("3.9.3", "third")])
+def test_an_asynchronous_request_has_the_stack_that_queued_it(project, release, omitted):
+    assert_located(project, REGISTRAR, release, omitted)
+
+
+def test_a_request_that_a_preemption_delays_has_the_stack_of_its_caller(project):
+    code = REGISTRAR.replace(",\n            (code, name, context, created) -> {}, null", "")
+    code = re.sub(r"(static void \w+\((?:String path)?\)) ", r"\1 throws Exception ", code)
+    delay = {"preempt": "app", "thread": "main-SendThread", "by": "200ms"}
+    assert_located(project, code, "3.9.5", "first", [fault(delay, at=1)])
 
 
 def test_a_violation_about_a_node_shows_no_request_for_another(project):

@@ -73,13 +73,15 @@ impl<'a> Request<'a> {
     /// Returns the stack of the thread that queues the request, or that waits for its response.
     pub(super) fn stack(&self, dump: &Dump) -> Option<Stack> {
         let at = dump.inputs.first().map_or(Time::ZERO, |(at, _)| *at);
-        let is_held = (self.earlier.as_ref())
-            .is_some_and(|earlier| requests(&dump.inputs, at).eq(earlier.iter().copied()));
         let is_queuing = |stack: &Stack| {
             let mut frames = stack.frames.iter();
             frames.any(|frame| frame.function.ends_with(QUEUING))
         };
         let stacks = dump.threads.iter().map(|thread| &thread.stack);
+        // If a preemption has delayed the sending thread, the caller is already waiting.
+        let is_held = (stacks.clone()).any(|stack| is_queuing(stack) && self.rank(stack).is_some())
+            && (self.earlier.as_ref())
+                .is_some_and(|earlier| requests(&dump.inputs, at).eq(earlier.iter().copied()));
         let ranked = stacks
             .filter(|stack| is_queuing(stack) == is_held)
             .filter_map(|stack| Some((self.rank(stack)?, stack)));
