@@ -19,7 +19,7 @@ use zabsim_support::clock;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::shown;
 
-/// The time limit for saving failed runs after a stop request.
+/// The time limit for saving failed runs after an urgent stop request.
 const SHUTDOWN_SAVE_LIMIT: Duration = Duration::from_secs(10);
 
 impl Campaign {
@@ -33,7 +33,7 @@ impl Campaign {
         stop: &Stop,
     ) -> Result<Vec<String>, String> {
         let mut remarks = Vec::new();
-        let until = Deadline::after(stop.is_set().then_some(SHUTDOWN_SAVE_LIMIT));
+        let until = Deadline::after(stop.is_urgent().then_some(SHUTDOWN_SAVE_LIMIT));
         // The runs of one scenario share a worker, so that it rehearses them only once.
         let (never, mut last) = (Stop::default(), None);
         for run in self.totals.to_save() {

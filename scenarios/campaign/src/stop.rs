@@ -19,6 +19,8 @@ const SIGNALS: [i32; 2] = [SIGINT, SIGTERM];
 #[derive(Clone, Debug, Default)]
 pub struct Stop {
     flag: Arc<AtomicBool>,
+    /// Whether the request came from SIGINT.
+    is_interrupt: Arc<AtomicBool>,
     /// Another request that implies this one.
     outer: Option<Box<Stop>>,
 }
@@ -27,6 +29,11 @@ impl Stop {
     /// Returns whether a stop was requested.
     pub fn is_set(&self) -> bool {
         self.flag.load(Ordering::Relaxed) || self.outer.as_deref().is_some_and(Stop::is_set)
+    }
+
+    /// Whether SIGKILL may follow soon. After Ctrl-C, the user waits or sends a second signal.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.is_set() && !self.is_interrupt.load(Ordering::Relaxed)
     }
 
     /// Requests a stop.
@@ -38,6 +45,7 @@ impl Stop {
     pub(super) fn inner(&self) -> Stop {
         Stop {
             flag: Arc::default(),
+            is_interrupt: self.is_interrupt.clone(),
             outer: Some(Box::new(self.clone())),
         }
     }
@@ -62,6 +70,7 @@ impl Stop {
                 match first {
                     None => {
                         first = Some(clock::now());
+                        flag.is_interrupt.store(signal == SIGINT, Ordering::Relaxed);
                         flag.set();
                     }
                     Some(first) if first.elapsed() < DEBOUNCE => {}
