@@ -80,7 +80,7 @@ def test_every_scenario_needs_a_run(project):
 ])
 def test_a_known_bug_may_fail_every_run(project, program, faults, code):
     project.scenario(program, fault=faults)
-    assert "None of them is new" in nights(project, code, 0)
+    assert "It is not new" in nights(project, code, 0)
 
 
 def names(count):

@@ -26,6 +26,7 @@ pub(super) fn render(summary: &Summary, insights: &Insights, dir: Option<&str>, 
         .filter(|_| !summary.failures.is_empty())
     {
         match new.len() {
+            0 if summary.failures.len() == 1 => line!(out, "It is not new."),
             0 => line!(out, "None of them is new."),
             all if all == summary.failures.len() => line!(out, "New since the earlier campaigns."),
             some => line!(out, "New since the earlier campaigns: {some}, marked NEW."),

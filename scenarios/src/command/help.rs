@@ -1,6 +1,7 @@
 //! Adapts clap's output: groups the commands in `--help`, and gives usage errors a `hint:` line.
 
 use clap::Command;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// The headings of `zabsim --help` with their commands, in display order.
 const GROUPS: [(&str, &[&str]); 6] = [
@@ -43,7 +44,13 @@ pub(super) fn with_groups(command: Command) -> Command {
 
 /// Renders a usage error with clap's advice as `hint:` lines, like any other error.
 pub(super) fn usage_error(error: &clap::Error) -> String {
-    let text = error.render().to_string();
+    let mut text = error.render().to_string();
+    if error.kind() == ErrorKind::UnknownArgument
+        && let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidArg)
+        && !word.starts_with('-')
+    {
+        text += "hint: pass one path at a time, and put a program's command line after `--`\n";
+    }
     text.replace("\n  tip: ", "\nhint: ")
         .replace("\nFor more information, ", "\nhint: for more information, ")
 }

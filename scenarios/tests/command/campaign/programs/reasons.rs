@@ -105,7 +105,7 @@ fn a_released_campaign_knows_only_the_go_test_that_failed_in_it() {
     ] {
         test_dir.write_file("ids.toml", &text);
         let text = test_dir.printed(5, "campaign ids.toml --seeds 1..1 --no-shrink --after old");
-        assert_eq!(text.contains("None of them is new"), is_known, "{text}");
+        assert_eq!(text.contains("It is not new"), is_known, "{text}");
     }
 }
 

@@ -314,6 +314,9 @@ impl<T> Verification<T> {
                 self.other_runs, self.other_passes
             ),
         }));
+        if !recurs && self.other_passes < self.other_runs {
+            text += "; run a campaign to see the other results";
+        }
         text
     }
 

@@ -46,7 +46,7 @@ pub(crate) fn resolve(
         Error::Start(path, error) if error.kind() == std::io::ErrorKind::NotFound => {
             SetupError::new(
                 format!("{owner} cannot start: {} is not found", path.escape_debug()),
-                "there is no such file; build it, or run zabsim in the directory that the path starts from",
+                "there is no such file; install or build it, or run zabsim in the directory that the path starts from",
             )
         }
         Error::Unfit(reason) => SetupError::new(
