@@ -69,7 +69,7 @@ def test_runs_share_the_imports_of_python(project, has_root):
 
 
 @pytest.mark.parametrize(("finalizer", "opens"), [("pass", 5), ("time.monotonic()", 7)])
-def test_the_garbage_collector_of_the_newest_python_does_not_end_an_image(project, finalizer, opens):
+def test_the_garbage_collector_of_python_3_15_does_not_end_an_image(project, finalizer, opens):
     table = project.write("code/table.txt", "data")
     text = f"""
 import asyncio, gc, ssl

@@ -55,7 +55,8 @@ def held_exceptions(ident: int) -> Iterator[str]:
     import traceback
 
     # Python 3.10 added this function, and 3.12 replaced its tuples by exceptions.
-    handled = getattr(sys, "_current_exceptions", dict)().get(ident)
+    current = getattr(sys, "_current_exceptions", None)
+    handled = current().get(ident) if current else None
     handled = handled[1] if isinstance(handled, tuple) else handled
     scopes = [frame.f_locals for frame, _ in reversed(positions[ident])]
     values = [handled] + [value for scope in scopes for value in scope.values()]
