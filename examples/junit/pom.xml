@@ -26,7 +26,7 @@
     <dependency>
       <groupId>io.github.zabsim</groupId>
       <artifactId>zabsim-junit</artifactId>
-      <version>0.1.2</version>
+      <version>0.1.3</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

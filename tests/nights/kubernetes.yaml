@@ -28,7 +28,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: zabsim
-          image: zabsim:0.1.2
+          image: zabsim:0.1.3
           command: [/usr/bin/zabsim]
           # --jobs matches the CPU request. The default is one worker per core of the node.
           args:

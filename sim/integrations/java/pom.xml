@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.zabsim</groupId>
   <artifactId>zabsim-junit</artifactId>
-  <version>0.1.2</version>
+  <version>0.1.3</version>
   <name>zabsim for JUnit</name>
   <description>Deterministic simulation testing for ZooKeeper applications</description>
   <url>${repository.url}</url>
