@@ -5,7 +5,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from images import Project
+from project_directory import Project
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "xtask/scripts"))
 from tasklib.rotation import share

@@ -9,7 +9,8 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from images import HERE, Project
+from images import HERE
+from project_directory import Project
 
 ROOT = HERE.parents[1]
 

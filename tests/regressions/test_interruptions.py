@@ -7,8 +7,9 @@ import time
 from signal import SIGHUP, SIGINT, SIGKILL, SIGTERM
 
 import pytest
-from images import Project, job
+from images import job
 from machine import children, descendants, private_disk, send, start, wait_for
+from project_directory import Project
 
 RUNS = 16
 CAMPAIGN = ["campaign", "--jobs", "2", "--no-shrink", "--out", "night"]

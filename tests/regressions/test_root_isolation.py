@@ -5,7 +5,8 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from images import POWER_LOSS, Entry, Project, fault, job, libraries, service, snapshot
+from images import POWER_LOSS, Entry, fault, job, libraries, service, snapshot
+from project_directory import Project
 
 
 @pytest.mark.parametrize(
