@@ -1,7 +1,9 @@
-//! Tests that a Rust test can accept one cause of a failure.
+//! Tests that a Rust test can accept one cause of a failure, and the bounds of `[[accept]]`.
 //!
 //! `tests/regressions/test_causes.py` tests each kind of property through the command.
 
+use super::cluster::{fault, shell};
+use super::run;
 use std::panic;
 use std::time::Duration;
 use zabsim::plan::{Action, ProgramFault};
@@ -42,6 +44,43 @@ fn an_entry_accepts_only_its_own_cause() {
     assert!(failure(paused_leader(1)).contains("both hold"));
     paused_leader(1).accept(ACCEPTED).run();
     assert!(failure(paused_leader(8).accept(ACCEPTED)).contains("both hold"));
+}
+
+#[test]
+fn an_entry_accepts_an_overlap_only_up_to_its_bound() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    // The claims overlap for one second.
+    let script = "test {name} = app-1 || sleep 2; echo leads; sleep 3; echo resigns";
+    let keys = "copies = 2\nclaims = { what = 'leader', from = '^leads', until = '^resigns' }";
+    let app = shell("app", keys, script);
+    for (bound, code) in [("500ms", 1), ("5s", 0)] {
+        let entry = format!("property = 'one-holder'\nat_most = '{bound}'\nreason = 'Fenced.'");
+        let scenario = format!("servers = 0\n{app}[[accept]]\n{entry}");
+        let ran = run(temp.path(), &scenario, &[]);
+        assert_eq!(ran.code, code, "{ran:?}");
+    }
+}
+
+#[test]
+fn an_entry_accepts_a_lost_item_only_if_its_event_follows_in_time() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let script = "test -e once || { : >once; sync; echo put a; echo did a; echo put b; }; sleep 99";
+    let keys = "expect = [{ submitted = 'put (?<item>.+)', processed = 'did (?<item>.+)' }]";
+    let app = shell("app", keys, script);
+    for (unsynced, bound, code, message) in [
+        ("lost", "5s", 0, "every violation is accepted"),
+        ("lost", "500ms", 1, "only losses of 0.500s are accepted"),
+        ("kept", "5s", 1, "no accepted cause followed it"),
+    ] {
+        let action = format!("crash = 'app', unsynced = '{unsynced}'");
+        let crash = fault("2s", &action, Some("1s"));
+        let scenario = format!(
+            "servers = 0\n{app}{crash}[[accept]]\nproperty = 'items:app'\n\
+             explained_by = ['app lost power']\nat_most = '{bound}'\nreason = 'No fsync.'"
+        );
+        let ran = run(temp.path(), &scenario, &[]);
+        assert!(ran.code == code && ran.out.contains(message), "{ran:?}");
+    }
 }
 
 #[test]

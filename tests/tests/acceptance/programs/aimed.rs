@@ -180,6 +180,24 @@ fn a_program_gets_no_fault_of_a_resource_that_it_does_not_use() {
 }
 
 #[test]
+fn an_operator_deletes_nodes_or_the_ensemble_only_in_a_destructive_scenario() {
+    let destructive = ["delete-node", "rebuild", "restore"];
+    let names = AIMED_KINDS.iter().map(|kind| kind.name);
+    let others =
+        Vec::from_iter(names.filter(|name| *name != "pause" && !destructive.contains(name)));
+    let app = client("leader", 2_000, LEADERS);
+    for is_destructive in [false, true] {
+        let keys = format!("exclude_kinds = {others:?}\ndestructive = {is_destructive}");
+        let scenario = parse(&format!("{STANDARD}{keys}\n{app}"));
+        let found = Vec::from_iter(runs(&scenario, 2).flat_map(|run| kinds(&run)));
+        let has_destroyed = found
+            .iter()
+            .any(|kind| destructive.contains(&kind.as_str()));
+        assert_eq!(has_destroyed, is_destructive, "{found:?}");
+    }
+}
+
+#[test]
 fn a_scenario_restricts_the_targets_and_the_simultaneous_failures() {
     let most_paused = |keys: &str| {
         let programs = shell("idle", "copies = 4", "sleep 999");

@@ -11,11 +11,13 @@ mod client;
 mod cloud;
 mod cluster;
 mod commands;
+mod connections;
 mod data_loss;
 mod debug;
 mod deployments;
 mod disks;
 mod divergence;
+mod downtime;
 mod early_end;
 mod explanations;
 mod hints;
@@ -23,12 +25,14 @@ mod host_files;
 mod init;
 mod limitations;
 mod long_output;
+mod operators;
 mod power_loss;
 mod properties;
 mod protocol;
 mod recovery;
 mod sanitizers;
 mod server_hosts;
+mod settings;
 mod supervisor;
 mod tcp;
 mod threads;
@@ -51,6 +55,25 @@ fn run(dir: &Path, programs: &str, arguments: &[&str]) -> Ran {
     let scenario = format!("name = \"programs\"\nduration = \"10s\"\n{programs}");
     fs::write(&file, scenario).expect("the directory is writable");
     zabsim([&["run", path_str(&file)], arguments].concat())
+}
+
+/// Returns the lines that the programs printed in a run with `-v`, each after its time in whole
+/// seconds.
+fn printed(ran: &Ran) -> Vec<String> {
+    let lines = ran.out.lines().filter_map(|line| {
+        let (start, text) = line.split_once("prints: ")?;
+        let (seconds, _) = start.trim_start().split_once('.')?;
+        Some(format!("{seconds} {text}"))
+    });
+    lines.collect()
+}
+
+/// Runs a scenario like [`run`], asserts that it passes, and returns the lines of [`printed`].
+fn output_of(programs: &str) -> Vec<String> {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let ran = run(temp.path(), programs, &["-v"]);
+    assert_eq!(ran.code, 0, "{ran:?}");
+    printed(&ran)
 }
 
 #[test]
