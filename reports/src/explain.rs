@@ -279,7 +279,7 @@ fn describe_context(
     let violation = &RunViolation {
         at_ms: violation
             .at_ms
-            .max(decisive_ms(report, history).unwrap_or(0)),
+            .max(decisive_ms(report, recording, history).unwrap_or(0)),
         ..violation.clone()
     };
     let LeadUp {

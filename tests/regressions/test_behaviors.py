@@ -143,6 +143,7 @@ def test_an_explanation_reaches_the_request_of_the_bug(project):
     text, explanation = bug(project, app(ACCEPTS_OLD_NODE), fault=faults, duration="45s")
     assert text.endswith("got NodeExists")
     assert re.search(r"\(26\.\d+s\): create /members/app-1.* NodeExists", explanation)
+    assert re.search(r"After that request \(26\.\d+s\):", explanation)
 
 
 @pytest.mark.parametrize("path, is_blamed", [("f'/item-{second}'", False), ("'/item-0'", True)])
@@ -155,6 +156,32 @@ def test_races_on_changing_paths_are_no_lasting_error(project, path, is_blamed):
     program = app(source, copies=1, expect=[{"prints": "^working", "every": "10s"}])
     text, _ = bug(project, program, fault=[EXPIRE_ALL])
     assert ("keeps getting NoNode for setData" in text) == is_blamed
+
+
+@pytest.mark.parametrize("read, view, change", [
+    ("CHILDREN", "children_of", "create(zk, '/config/new', 0)"),
+    ("GET", "data_of", "zk.call(SET, '/config', 'new', -1)"),
+])
+@pytest.mark.parametrize("relative, expected", [
+    ("zk.zxid", "app skipped a change of /config when it restored its watch"),
+    ("seen", "app did not watch /config again after a notification"),
+])
+def test_a_stale_view_is_named_by_its_own_node(project, read, view, change, relative, expected):
+    source = f"""
+        zk = Session(server)
+        create(zk, '/config', 0), zk.call({read}, '/config', True)
+        seen, watches = zk.zxid, ['/config']
+        print('view: ', flush=True)
+        zk.detach(), time.sleep(1), zk.attach(server)
+        {change}
+        lists = [watches, [], []] if {read} == GET else [[], [], watches]
+        zk.call(SET_WATCHES, long({relative}), *lists)
+        while True:
+            zk.call(EXISTS, '/other', False), time.sleep(1)"""
+    expect = [{"view": "^view: ?(?<view>.*)", view: "/config", "within": "5s"}]
+    text, explanation = bug(project, app(source, copies=1, expect=expect))
+    assert text == expected
+    assert "/config, watch = true" in explanation
 
 
 def test_a_request_after_a_claim_is_not_its_reason(project):
@@ -187,17 +214,23 @@ def start(zk):
 """
 
 
-@pytest.mark.parametrize("repair, expected", [
-    ("lock.acquire()", "app is blocked in `repair`"),
-    ("time.sleep(9999)", "app lost its thread `read`"),
+@pytest.mark.parametrize("repair, rest, expected", [
+    ("lock.acquire()", "time.sleep(9999)", "app is blocked in `repair`"),
+    ("lock.acquire()", "own.acquire()", "app is blocked in `repair`, `upload`"),
+    ("time.sleep(9999)", "time.sleep(9999)", "app lost its thread `read`"),
 ])
-def test_a_stuck_thread_of_a_library_explains_the_end_of_another(project, repair, expected):
+def test_a_stuck_thread_of_a_library_explains_the_end_of_another(project, repair, rest, expected):
     library = project.write("site-packages/library.py", LIBRARY.format(repair=repair))
     source = f"""
         sys.path.append('{library.parent}')
         import library
         library.start(Session(server))
-        time.sleep(9999)"""
+        while not library.lost.is_set():
+            time.sleep(1)
+        def upload(own=library.threading.Lock()):
+            with own:
+                {rest}
+        upload()"""
     assert bug(project, from_file(project, source, copies=1), fault=[EXPIRE_ALL])[0] == expected
 
 

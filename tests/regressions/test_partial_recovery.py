@@ -292,3 +292,4 @@ def test_a_blocked_goroutine_fails_although_its_work_is_rare(project):
             code=code)
     stacks = (project.directory / "saved/hosts/_stacks.txt").read_text()
     assert "sync.(*Mutex).Lock" in stacks
+    assert "lock.Lock()" in project.zabsim("explain", "saved")

@@ -87,8 +87,13 @@ impl Facts {
         }
     }
 
-    /// Renders the events in time order without duplicates, and then the states.
-    pub(super) fn render(mut self) -> String {
+    /// Renders the events in time order without duplicates, and then the states. `request` is the
+    /// time that they describe, if that is not the violation's.
+    pub(super) fn render(mut self, request: Option<Time>) -> String {
+        let (subject, moment) = match request {
+            Some(at) => ("the decisive request", format!("After that request ({at})")),
+            None => ("it", "At the violation".into()),
+        };
         let mut seen = BTreeSet::new();
         self.events.sort_by_key(|event| event.rank);
         self.events
@@ -97,13 +102,13 @@ impl Facts {
         self.events.sort_by_key(|event| (event.at, event.order));
         let mut out = String::new();
         if !self.events.is_empty() {
-            out += "\nLeading up to it (selected events):\n";
+            out += &format!("\nLeading up to {subject} (selected events):\n");
         }
         for Event { at, text, .. } in self.events {
             out += &format!("  {:>8}  {}\n", at.to_string(), one_line(text));
         }
         if !self.states.is_empty() {
-            out += "\nAt the violation:\n";
+            out += &format!("\n{moment}:\n");
         }
         for text in self.states.into_iter().take(STATES_MAX) {
             out += &format!("  {}\n", one_line(text));

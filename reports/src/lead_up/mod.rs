@@ -23,6 +23,7 @@ mod watches;
 
 pub use calls::ClientHistory;
 
+use crate::hosts::lanes::client_name;
 use facts::Facts;
 use run::Run;
 use zabsim_types::Time;
@@ -42,12 +43,18 @@ pub(crate) struct LeadUp {
 
 /// Returns the millisecond in which the request that identifies a stall has ended, or `None` if no
 /// request does. A stall is dated from its first gap, and that request can come much later.
-pub(crate) fn decisive_ms(report: &RunReport, history: ClientHistory<'_>) -> Option<u64> {
+pub(crate) fn decisive_ms(
+    report: &RunReport,
+    recording: &Recording,
+    history: ClientHistory<'_>,
+) -> Option<u64> {
     let stall = report.behavior.as_ref().filter(|bug| bug.is_stall)?;
     let site = stall.site.as_ref()?;
     matches!(site.step, Step::Request { .. }).then_some(())?;
     let calls = history.calls(Time(u64::MAX));
-    let call = calls.iter().find(|call| call.since == site.at)?;
+    let call = calls
+        .iter()
+        .find(|call| call.since == site.at && client_name(recording, call.client) == site.host)?;
     Some(call.answered().unwrap_or(call.since).as_ms())
 }
 
@@ -69,8 +76,9 @@ pub(crate) fn lead_up(
     nodes::add(&run, &subjects, &mut facts);
     last_requests::add(&run, &subjects, &mut facts);
     replicas::add(&run, &subjects, &mut facts);
+    let is_later = (report.violation.as_ref()).is_some_and(|first| first.at_ms < violation.at_ms);
     LeadUp {
-        text: facts.render(),
+        text: facts.render(is_later.then(|| Time::from_ms(violation.at_ms))),
         hosts: subjects.iter().map(|it| it.name.into()).collect(),
         faults: faults::relevant(&run, &subjects),
     }

@@ -315,7 +315,7 @@ fn the_output_is_bounded_and_escaped_and_keeps_key_events() {
     }
     facts.event(Rank::Key, Time::from_ms(500), "key".into());
     facts.event(Rank::Key, Time::from_ms(1_001), "later".into());
-    let text = facts.render();
+    let text = facts.render(None);
     assert_eq!(text.lines().count(), 18, "{text}");
     assert!(text.len() < 6_000 && !text.contains('\u{1b}'), "{text}");
     assert!(text.ends_with("0.500s  key\n"), "{text}");

@@ -29,6 +29,10 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
             .calls_of(subject.host)
             .filter(|it| !it.request.is_update());
         let last_reads = BTreeMap::from_iter(reads.filter_map(|it| Some((it.path()?, it))));
+        let named = run.shown.paths.iter();
+        for call in named.filter_map(|path| last_reads.get(path.as_str())) {
+            add_call(run, call, Rank::Key, facts);
+        }
         let mut lost = Vec::from_iter(last_reads.into_iter().filter_map(|(path, call)| {
             let matters = call.requests_watch()
                 && !is_sequential(path)

@@ -272,7 +272,11 @@ impl Examination<'_> {
         // cannot reconnect, their absence is only a consequence.
         let stuck = Vec::from_iter(unusual.filter(|stack| !is_own(stack) && is_lasting(stack)));
         if !library.is_empty() && !stuck.is_empty() {
-            (blocked, library) = (stuck, Vec::new());
+            // The library's callers wait for that thread. Any other wait is a bug of its own.
+            let is_library = |frame: &Frame| frame.origin == Origin::Library;
+            blocked.retain(|stack| !stack.frames.iter().any(is_library));
+            blocked.extend(stuck);
+            library.clear();
         }
         let own_threads = threads.iter().filter(|thread| is_own(&thread.stack));
         let stop = match own_threads.count() == 1 && own.is_empty() {

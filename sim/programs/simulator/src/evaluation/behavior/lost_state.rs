@@ -42,7 +42,7 @@ impl<'a> Examination<'a> {
         Some(session)
     }
 
-    fn omission(&self, host: usize, text: String, call: Option<&Call<'_>>) -> Behavior {
+    pub(super) fn omission(&self, host: usize, text: String, call: Option<&Call<'_>>) -> Behavior {
         Behavior {
             site: call.and_then(|call| self.site_of_call(call)),
             ..Behavior::new(format!("{} {text}", self.program(host)))

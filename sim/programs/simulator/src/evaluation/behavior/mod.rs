@@ -11,6 +11,7 @@ mod exits;
 mod items;
 mod lost_state;
 mod overlaps;
+mod skipped_changes;
 mod stable_text;
 mod stalls;
 

@@ -34,6 +34,8 @@ impl Examination<'_> {
             lost_state,
         } = self.suspects(finding, kind);
         let (end, hosts) = (self.index.end, &hosts);
+        let paths = finding.diagnosis.cause.presentation().paths;
+        let watched = paths.first().filter(|_| kind == Kind::LostWatch);
         let departure = |kind| {
             hosts
                 .iter()
@@ -43,7 +45,10 @@ impl Examination<'_> {
             let from = Time(onset.0.saturating_sub(EXCEPTION_US));
             self.unhandled_exception(*host, finding.at, (from, end))
         };
-        (hosts.iter().find_map(exception))
+        // No thread can react to a change of which its host was never told.
+        let skipped_change = |host: &usize| self.skipped_change(*host, watched?);
+        (hosts.iter().find_map(skipped_change))
+            .or_else(|| hosts.iter().find_map(exception))
             .or_else(|| self.orphan(hosts, onset))
             // Without the thread of its client, every request blocks.
             .or_else(|| {
@@ -60,7 +65,15 @@ impl Examination<'_> {
             .or_else(|| departure(DepartureKind::StoppedPolling))
             .or_else(|| departure(DepartureKind::Waits))
             .or_else(|| departure(DepartureKind::KeepsPrinting))
-            .or_else(|| self.first_disturbance(*hosts.first()?, onset, finding.at))
+            .or_else(|| {
+                let host = *hosts.first()?;
+                let mut behavior = self.first_disturbance(host, onset, finding.at);
+                if let Some(path) = watched {
+                    // A request for any other node would be a coincidence.
+                    behavior.site = self.last_request_below(host, path, finding.at);
+                }
+                Some(behavior)
+            })
     }
 
     fn suspects(&self, finding: &Finding, kind: Kind) -> Suspects {
@@ -230,7 +243,7 @@ impl Examination<'_> {
     }
 
     /// Describes a stall only by the first thing that `host` has met since its last progress.
-    fn first_disturbance(&self, host: usize, onset: Time, at: Time) -> Option<Behavior> {
+    fn first_disturbance(&self, host: usize, onset: Time, at: Time) -> Behavior {
         // Work that has never begun has its deadline as its onset.
         let own = self
             .activity
@@ -260,7 +273,7 @@ impl Examination<'_> {
             Some(false) => " in its new session",
             None => "",
         };
-        Some(Behavior {
+        Behavior {
             is_weak: true,
             site: self
                 .last_step(host, onset.max(Time(1)))
@@ -269,6 +282,6 @@ impl Examination<'_> {
                 "{} did not continue its work{when}",
                 self.program(host)
             ))
-        })
+        }
     }
 }
