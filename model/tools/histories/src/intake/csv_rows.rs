@@ -11,6 +11,7 @@ use super::fields::{
 };
 use super::required_fields::{self, PresentFields};
 use super::source::Source;
+use super::thousands::Spellings;
 use super::{cell_values, maps, status};
 use serde_json::{Map, Value};
 
@@ -51,6 +52,7 @@ pub(super) struct Header {
     /// How the file spells null inside quotes, or `None` if the spelling is not known yet. The
     /// spelling is learned from the argument of a read, because that argument is always null.
     null_marker: Option<String>,
+    numbers: Spellings,
 }
 
 /// Whether any of the lists in `names` contains `name`.
@@ -115,6 +117,7 @@ impl Header {
                 columns,
                 is_implied: false,
                 null_marker: None,
+                numbers: Spellings::default(),
             })
         };
         let present = |separator: &u8| line.as_bytes().contains(separator);
@@ -142,6 +145,7 @@ impl Header {
                 .into(),
             is_implied: true,
             null_marker: None,
+            numbers: Spellings::default(),
         })
     }
 
@@ -192,6 +196,14 @@ impl Header {
             _ => !cell.trimmed().is_empty() && !cell_values::is_null_marker(cell.trimmed()),
         };
         let row = Row(named_cells.filter(has_content).collect());
+        if self.parser.separator() == b';' {
+            for (_, cell) in row
+                .all(&[VALUE, INPUT, OUTPUT])
+                .filter(|(_, cell)| !cell.is_quoted)
+            {
+                self.numbers.add(&cell.text, line)?;
+            }
+        }
         let typed = (row.all(&[TYPE_COLUMNS])).find_map(|(column, cell)| {
             Kind::by_name(keyword_text(cell)).map(|kind| (column, cell, kind))
         });
@@ -372,6 +384,27 @@ impl Header {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_period_is_an_error_only_if_it_may_separate_thousands() {
+        for (separator, values, is_ambiguous) in [
+            (";", ["1.500", "1500"], true),
+            (";", ["-12500", "-12.500"], true),
+            (";", ["1.500", "1.500"], false),
+            (";", ["1.50", "150"], false),
+            (";", ["01.500", "1500"], false),
+            (",", ["1.500", "1500"], false),
+        ] {
+            let names = ["process", "type", "f", "value"].join(separator);
+            let mut header = Header::of(names.as_bytes()).expect("the table has a valid header");
+            let mut rest = Source::new(&b""[..]).expect("empty input is readable");
+            let errors = values.map(|value| {
+                let row = ["0", "invoke", "write", value].join(separator);
+                header.entry(row.as_bytes(), 2, &mut rest).is_err()
+            });
+            assert_eq!(errors, [false, is_ambiguous], "{values:?}");
+        }
+    }
 
     #[test]
     fn the_header_identifies_columns() {

@@ -45,6 +45,7 @@ mod required_fields;
 pub mod source;
 mod status;
 pub mod text;
+mod thousands;
 mod transactions;
 mod typography;
 
