@@ -133,6 +133,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_a_request_other_than_ctrl_c_is_urgent() {
+        let stop = Stop::default();
+        let inner = stop.inner();
+        assert!(!inner.is_urgent());
+        stop.set();
+        assert!(inner.is_urgent());
+        stop.is_interrupt.store(true, Ordering::Relaxed);
+        assert!(inner.is_set() && !inner.is_urgent());
+    }
+
+    #[test]
     fn a_child_survives_only_a_signal_that_it_ignores() {
         assert!(child_survives(signal_hook::consts::SIGURG));
         assert!(!child_survives(signal_hook::consts::SIGKILL));

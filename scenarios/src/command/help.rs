@@ -49,7 +49,11 @@ pub(super) fn usage_error(error: &clap::Error) -> String {
         && let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidArg)
         && !word.starts_with('-')
     {
-        text += "hint: pass one path at a time, and put a program's command line after `--`\n";
+        text += "hint: pass one path or name at a time\n";
+        let usage = error.get(ContextKind::Usage).map(ToString::to_string);
+        if usage.is_some_and(|usage| usage.contains("-- <")) {
+            text += "hint: put a program's command line after `--`\n";
+        }
     }
     text.replace("\n  tip: ", "\nhint: ")
         .replace("\nFor more information, ", "\nhint: for more information, ")

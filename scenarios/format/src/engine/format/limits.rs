@@ -83,8 +83,8 @@ fn check_slowdown_limit(
     match slowdowns.nth(SLOWDOWNS_MAX) {
         None => Ok(()),
         Some((_, location)) => Err(location.error(format!(
-            "the scenario exceeds the limit of {SLOWDOWNS_MAX} faults that add delays or target \
-             programs\nhint: use fewer, longer faults"
+            "the scenario exceeds the limit of {SLOWDOWNS_MAX} faults that add delays, or name \
+             programs in a `client_*` key\nhint: use fewer, longer faults"
         ))),
     }
 }
