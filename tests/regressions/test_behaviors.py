@@ -184,6 +184,26 @@ def test_a_stale_view_is_named_by_its_own_node(project, read, view, change, rela
     assert "/config, watch = true" in explanation
 
 
+@pytest.mark.parametrize("steps, pause_at, expected", [
+    ("zk.detach(), time.sleep(0.5), lead()", None, "after it had lost its connection"),
+    ("lead(), time.sleep(0.5), zk.detach()", 8, "after it had lost its connection"),
+    ("lead(), time.sleep(0.5), zk.detach()", 1, "briefly after a pause"),
+])
+def test_a_holder_is_told_of_any_earlier_disconnection(project, steps, pause_at, expected):
+    source = f"""
+        begin, lead = time.monotonic(), lambda: print('leads', flush=True)
+        zk = Session(server)
+        while name == 'app-2' and time.monotonic() < begin + 13:
+            zk.call(PING), time.sleep(0.5)
+        assert create(zk, '/lock')
+        lead() if name == 'app-2' else ({steps})
+        time.sleep(begin + 14 - time.monotonic())
+        print('resigns', flush=True), time.sleep(999)"""
+    program = app(source, claims={"what": "lock", "from": "^leads", "until": "^resigns"})
+    faults = [fault({"pause": "app-1"}, at=pause_at, lasts=12 - pause_at)] if pause_at else []
+    assert bug(project, program, fault=faults)[0] == f"app kept the claim 'lock' {expected}"
+
+
 def test_a_request_after_a_claim_is_not_its_reason(project):
     source = """
         def step(zk, second):

@@ -316,16 +316,18 @@ impl<'a> Examination<'a> {
             self.resumption(host, term, at),
         );
         let (mut disconnected, mut expired) = (None, None);
+        // A host can lose its connection between getting the lock and announcing its claim.
+        let start = self.start_of_process(host, term.from);
         let changes = self
             .session_changes(host)
-            .filter(|(time, ..)| (term.from..=until).contains(time));
+            .filter(|(time, ..)| (start..=until).contains(time));
         for (time, _, change) in changes {
             match change {
-                SessionChange::Disconnected => _ = disconnected.get_or_insert(time),
-                SessionChange::Connected {
-                    reattached: true, ..
-                } => disconnected = None,
-                SessionChange::Connected { .. } | SessionChange::Expired => {
+                SessionChange::Disconnected => _ = disconnected.get_or_insert(time.max(term.from)),
+                SessionChange::Connected { reattached, .. } if *reattached || time < term.from => {
+                    disconnected = None
+                }
+                SessionChange::Connected { .. } | SessionChange::Expired if time >= term.from => {
                     _ = expired.get_or_insert(time)
                 }
                 _ => {}
@@ -335,8 +337,15 @@ impl<'a> Examination<'a> {
         let has_ignored = |notice: Option<Time>| {
             notice.is_some_and(|time| until.since(time.max(resumed.unwrap_or(time))) > REACTION_US)
         };
-        let was_told =
-            disconnected.is_some_and(|time| time.plus(DELIVERY_US) < at) && resumed.is_none();
+        // A pause is no excuse if the holder had time to react before it.
+        let was_told = disconnected.is_some_and(|time| match resumed {
+            None => time.plus(DELIVERY_US) < at,
+            Some(resumed) => {
+                time < resumed
+                    && (self.circumstances.pauses(host, at))
+                        .all(|(from, until)| until < time || from.since(time) > REACTION_US)
+            }
+        });
         let (when, remedy) = match () {
             () if has_ignored(expired) => ("after it had learned that its session expired", "end the claim when the session expires".into()),
             () if was_told || has_ignored(disconnected) => (
