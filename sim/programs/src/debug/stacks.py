@@ -59,7 +59,8 @@ def held_exceptions(ident: int) -> Iterator[str]:
     handled = current().get(ident) if current else None
     handled = handled[1] if isinstance(handled, tuple) else handled
     scopes = [frame.f_locals for frame, _ in reversed(positions[ident])]
-    values = [handled] + [value for scope in scopes for value in scope.values()]
+    values = [] if handled is None else [handled]
+    values += [value for scope in scopes for value in scope.values()]
     raised = {id(value): value for value in values if issubclass(type(value), BaseException)}
     for error in list(raised.values())[:EXCEPTIONS_MAX]:
         remark = HELD if error is handled else ""
