@@ -211,7 +211,7 @@ fn a_missing_program_is_neither_a_divergence_nor_a_failure() {
         ]),
     ] {
         assert!(
-            ran.code == 2 && ran.err.contains("no such file; build it"),
+            ran.code == 2 && ran.err.contains("no such file; install or build it"),
             "{ran:?}"
         );
     }
