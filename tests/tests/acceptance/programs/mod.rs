@@ -497,6 +497,18 @@ fn a_failure_is_explained_with_the_programs_last_output() {
 }
 
 #[test]
+fn proc_shows_which_signals_a_program_catches() {
+    let mask = "0x$(sed -n s/^SigCgt:.//p /proc/$$/status)";
+    for (handler, expected) in [("true", " 4"), ("\"\"", " 0"), ("-", " 0")] {
+        let script = format!("trap {handler} QUIT; echo $(({mask} & 4))");
+        let lines = output_of(&format!(
+            "[[program]]\nname = 'app'\nrun = ['sh', '-c', '{script}']"
+        ));
+        assert!(lines[0].ends_with(expected), "{handler}: {lines:?}");
+    }
+}
+
+#[test]
 fn a_program_can_name_a_thread_through_proc() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let script = "printf worker >/proc/self/task/$$/comm && [ $(cat /proc/$$/comm) = worker ]";

@@ -2,7 +2,7 @@
 
 use super::path::{Node, Path};
 use crate::preload::calls::layout::{BREAK, MAPPINGS};
-use crate::preload::calls::signal::{IGNORE, bit};
+use crate::preload::calls::signal::{DEFAULT, IGNORE, bit};
 use crate::preload::kernel::clock::TICK;
 use crate::preload::kernel::credentials::Id;
 use crate::preload::prelude::*;
@@ -218,16 +218,21 @@ impl Task {
         );
         let joined = self.processes[&pid].attributes.credentials.groups.iter();
         let joined = String::from_iter(joined.map(|group| format!("{group} ")));
-        let actions = (1..=64).zip(&self.processes[&pid].actions[1..]);
-        let ignored = actions
-            .filter(|(_, action)| action.handler == IGNORE)
-            .fold(0, |set, (signal, _)| set | bit(signal));
+        let signals_with = |handler: usize| {
+            let actions = (1..=64).zip(&self.processes[&pid].actions[1..]);
+            actions
+                .filter(|(_, action)| action.handler == handler)
+                .fold(0, |set, (signal, _)| set | bit(signal))
+        };
+        let ignored = signals_with(IGNORE);
+        // A JVM attaches to another one only if that catches SIGQUIT.
+        let caught = !(ignored | signals_with(DEFAULT));
         let blocked = self.threads.get(&id).map_or(0, |thread| thread.mask);
         format!(
             "Name:\t{name}\nState:\t{state}\nTgid:\t{pid}\nPid:\t{id}\nPPid:\t{parent}\n\
              TracerPid:\t0\nUid:\t{users}\nGid:\t{groups}\nGroups:\t{joined}\nVmSize:\t{size} kB\n\
              VmRSS:\t{size} kB\nThreads:\t{threads}\nSigBlk:\t{blocked:016x}\nSigIgn:\t{ignored:016x}\n\
-             voluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0"
+             SigCgt:\t{caught:016x}\nvoluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0"
         )
     }
 
