@@ -509,6 +509,13 @@ fn proc_shows_which_signals_a_program_catches() {
 }
 
 #[test]
+fn the_links_in_proc_lead_to_the_files_of_the_host() {
+    let script = "echo a >/proc/$$/root/tmp/a; echo b >/proc/self/cwd/b; echo $(cat /tmp/a b)";
+    let program = format!("[[program]]\nname = 'app'\nrun = ['sh', '-c', '{script}']");
+    assert!(output_of(&program)[0].ends_with(" a b"));
+}
+
+#[test]
 fn a_program_can_name_a_thread_through_proc() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let script = "printf worker >/proc/self/task/$$/comm && [ $(cat /proc/$$/comm) = worker ]";

@@ -374,6 +374,8 @@ impl Task {
 
     /// Like [`Task::resolve`]. `flags` may contain `AT_SYMLINK_NOFOLLOW`.
     pub fn resolve_with(&mut self, directory: i32, name: &[u8], flags: usize) -> SysResult<Path> {
+        let followed = self.follow_process_link(name);
+        let name = followed.as_deref().unwrap_or(name);
         let is_absolute = *name.first().ok_or(ENOENT)? == b'/';
         let base = match directory {
             _ if is_absolute => b"/".to_vec(),

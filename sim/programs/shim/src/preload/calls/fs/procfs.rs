@@ -27,6 +27,23 @@ const LIMITS: [(usize, &str, &str); 7] = [
 ];
 
 impl Task {
+    /// Returns what `name` refers to if it leads through `/proc/PID/root` or `/proc/PID/cwd`. The
+    /// native links would bypass the host's mounts.
+    pub(super) fn follow_process_link(&self, name: &[u8]) -> Option<Vec<u8>> {
+        let mut parts = (name.strip_prefix(b"/proc/")?).splitn(3, |byte| *byte == b'/');
+        let (id, link, rest) = (parts.next()?, parts.next()?, parts.next()?);
+        let pid = match id {
+            b"self" | b"thread-self" => self.pid,
+            _ => (std::str::from_utf8(id).ok()?.parse().ok()).filter(|id| *id > 0)?,
+        };
+        let process = self.processes.get(&pid).filter(|it| !it.zombie)?;
+        match link {
+            b"root" => Some([b"/", rest].concat()),
+            b"cwd" => Some([&process.attributes.directory[..], b"/", rest].concat()),
+            _ => None,
+        }
+    }
+
     /// Returns the generated file at `/proc/{id}/{components}`, or `None` if Linux provides the
     /// file. `id` is a process or thread ID. Also redirects `path` to the corresponding native
     /// file.
