@@ -501,9 +501,7 @@ fn proc_shows_which_signals_a_program_catches() {
     let mask = "0x$(sed -n s/^SigCgt:.//p /proc/$$/status)";
     for (handler, expected) in [("true", " 4"), ("\"\"", " 0"), ("-", " 0")] {
         let script = format!("trap {handler} QUIT; echo $(({mask} & 4))");
-        let lines = output_of(&format!(
-            "[[program]]\nname = 'app'\nrun = ['sh', '-c', '{script}']"
-        ));
+        let lines = output_of(&cluster::shell("app", "", &script));
         assert!(lines[0].ends_with(expected), "{handler}: {lines:?}");
     }
 }
@@ -511,7 +509,7 @@ fn proc_shows_which_signals_a_program_catches() {
 #[test]
 fn the_links_in_proc_lead_to_the_files_of_the_host() {
     let script = "echo a >/proc/$$/root/tmp/a; echo b >/proc/self/cwd/b; echo $(cat /tmp/a b)";
-    let program = format!("[[program]]\nname = 'app'\nrun = ['sh', '-c', '{script}']");
+    let program = cluster::shell("app", "", script);
     assert!(output_of(&program)[0].ends_with(" a b"));
 }
 

@@ -5,7 +5,7 @@ use super::stable_text::stable_path;
 use crate::evaluation::index::watches::WatchChange;
 use zabsim_model::TxnKind;
 use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::{HistoryKind, SessionChange, WatcherType, Zxid};
+use zabsim_types::{HistoryKind, SessionChange, WatcherType, Zxid, parent_of};
 
 impl Examination<'_> {
     /// Describes `host` if its last read of `path` precedes a change that its `setWatches` skipped.
@@ -50,8 +50,7 @@ impl Examination<'_> {
         let is_between = |zxid: Zxid| after < zxid && zxid <= until;
         match kind {
             WatcherType::Children => self.activity.nodes().any(|node| {
-                let parent = node.path.rsplit_once('/').map(|(parent, _)| parent);
-                parent == Some(path.trim_end_matches('/'))
+                parent_of(node.path) == Some(path)
                     && (is_between(node.created)
                         || node.removal.is_some_and(|txn| is_between(txn.zxid)))
             }),
