@@ -19,13 +19,13 @@ mod properties;
 pub use junit::junit;
 pub use page::{CampaignPage, campaign_page, campaign_page_with};
 
-use crate::numbers::{counted, grouped};
 use crate::reproduce::seed;
 use crate::text::wrapped_list;
 use std::fmt::Write;
 use zabsim_types::campaign::Summary;
 use zabsim_types::internal::insights::Insights;
 use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
+use zabsim_types::internal::{counted, grouped};
 use zabsim_types::visible::shown;
 
 /// Renders the summary as text, with terminal escapes and CI runner commands neutralized.

@@ -1,8 +1,8 @@
 //! Describes the downtime of a run.
 
-use crate::numbers::counted;
 use std::cmp::Reverse;
 use zabsim_types::Time;
+use zabsim_types::internal::counted;
 use zabsim_types::internal::downtime::{Downtime, Gaps, Subject};
 use zabsim_types::text::rounded_duration;
 

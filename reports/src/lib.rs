@@ -39,7 +39,6 @@ mod lead_up;
 mod leader_terms;
 
 mod location;
-mod numbers;
 mod page;
 mod reproduce;
 mod server_status;

@@ -1,7 +1,6 @@
 //! Renders a run as text: its verdict, timeline, checks and reproduction command.
 
 use crate::detail::Detail;
-use crate::numbers::{counted, grouped};
 use crate::reproduce::{seed, typed};
 use crate::violation::{cause, failed_check_command, failed_process, sentence, timed_out, waits};
 use crate::{downtime, timeline, visible};
@@ -12,6 +11,7 @@ use zabsim_types::internal::run::{
     CheckKind, CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict,
     checks_holders,
 };
+use zabsim_types::internal::{counted, grouped};
 
 /// The value of `Violation::check` for a `zabsim serve` run with an incomplete recording. Only part
 /// of such a run was checked.

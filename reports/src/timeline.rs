@@ -13,13 +13,13 @@ mod tests;
 use crate::detail::Detail;
 use crate::fault_names::named;
 use crate::full_timeline::full_timeline;
-use crate::numbers::{counted, grouped};
 use crate::violation::facts;
 use merged_line::{Line, SUBJECT_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::Time;
 use zabsim_types::internal::facts::Facts;
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, fault_description};
+use zabsim_types::internal::{counted, grouped};
 use zabsim_types::timeline::TimelineEvent;
 
 /// The maximum number of lines in the short timeline.

@@ -1,8 +1,8 @@
 //! Inline SVG charts for a campaign's HTML report. Exact values appear as labels or tooltips.
 
-use crate::numbers::grouped;
 use maud::{Html, html};
 use zabsim_types::campaign::Spread;
+use zabsim_types::internal::grouped;
 
 /// The unit of a chart's values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

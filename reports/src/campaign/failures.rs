@@ -1,7 +1,6 @@
 //! Renders a campaign's failures as text.
 
 use crate::location::{WEAK_EVIDENCE, code_line};
-use crate::numbers::{counted, grouped};
 use crate::reproduce::typed;
 use crate::violation::format_message;
 use crate::visible;
@@ -9,6 +8,7 @@ use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::fingerprint::EnsemblePhase;
 use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Insights};
+use zabsim_types::internal::{counted, grouped};
 
 /// The number of triggers that an entry names.
 const TRIGGERS_MAX: usize = 3;

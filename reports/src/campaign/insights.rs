@@ -1,12 +1,12 @@
 //! Describes the downtime of a campaign's servers and programs, and the progress of its search.
 
 use super::charts::{Unit, histogram};
-use crate::numbers::{counted, grouped};
 use crate::visible;
 use maud::{Html, html};
 use zabsim_types::campaign::Spread;
 use zabsim_types::internal::downtime::Subject;
 use zabsim_types::internal::insights::Insights;
+use zabsim_types::internal::{counted, grouped};
 
 /// Returns the lines of the text summary, each with its label.
 pub(super) fn lines(insights: &Insights) -> Vec<(&'static str, String)> {

@@ -1,10 +1,10 @@
 //! Renders the table of a campaign's declared and inferred properties.
 
 use super::promises::promise;
-use crate::numbers::grouped;
 use crate::visible;
 use maud::{Html, html};
 use zabsim_types::internal::circumstances::describe_use;
+use zabsim_types::internal::grouped;
 use zabsim_types::internal::insights::{Insights, PropertyCounts, PropertyStatus};
 use zabsim_types::internal::run::{CheckId, CheckKind};
 use zabsim_types::text::short;

@@ -1,7 +1,7 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
 pub use crate::cause::normalization::{normalized, without_list_items};
-pub use crate::engine::numbers::grouped;
+pub use crate::engine::numbers::{counted, grouped};
 pub use crate::engine::{
     acceptance, access, api_log, committed_log, facts, fault_coverage, insights, released,
     seed_cycles, sequential_names, symptom, write_error,

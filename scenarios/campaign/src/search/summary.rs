@@ -8,6 +8,7 @@ use std::fmt;
 use std::path::PathBuf;
 use zabsim_reports::internal::shown;
 use zabsim_runner::internal::run::shell_word;
+use zabsim_types::internal::counted;
 use zabsim_types::text::rounded_duration;
 
 /// The results of a search.
@@ -112,11 +113,6 @@ impl SearchSummary {
             counted(self.failures.len() as u64, "distinct failure"),
         )
     }
-}
-
-/// Formats a count with a singular or plural noun, as in `2 runs`.
-fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 impl fmt::Display for SearchSummary {

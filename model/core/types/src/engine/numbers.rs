@@ -12,3 +12,9 @@ pub fn grouped(number: u64) -> String {
     }
     out
 }
+
+/// Formats a count with a singular or plural noun, as in `2 distinct failures`.
+pub fn counted(number: u64, noun: &str) -> String {
+    let s = if number == 1 { "" } else { "s" };
+    format!("{} {noun}{s}", grouped(number))
+}

@@ -25,6 +25,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use zabsim_simulator::internal::spec::limits::HostDirectories;
+use zabsim_types::internal::counted;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// The subdirectory of a saved run that holds the hosts' files.
@@ -49,9 +50,8 @@ pub struct Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plural = if self.files == 1 { "" } else { "s" };
         let directory = self.directory.display();
-        write!(f, "{directory} ({} file{plural}", self.files)?;
+        write!(f, "{directory} ({}", counted(self.files as u64, "file"))?;
         if self.truncated + self.omitted > 0 {
             let (truncated, omitted, index) = (self.truncated, self.omitted, index::FILE);
             write!(f, "; {truncated} truncated, {omitted} omitted, see {index}")?;

@@ -14,6 +14,7 @@ use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::ProgramOutline;
 use zabsim_engine::internal::spec::seed::{parse_seed, short_seed};
 use zabsim_types::internal::behavior::title;
+use zabsim_types::internal::counted;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::by_name;
 use zabsim_types::visible::shown;
@@ -261,10 +262,6 @@ pub(super) fn summary(outcome: &RunOutcome) -> String {
     let report = &outcome.report;
     let ops = report.client_ops;
     let examined = report.checks.iter().filter(|check| check.examined > 0);
-    let counted = |count: u64, noun: &str| match count {
-        1 => format!("1 {noun}"),
-        _ => format!("{count} {noun}s"),
-    };
     format!(
         "seed {}: {} of {}, verified by {} checks",
         short_seed(parse_seed(&report.seed).unwrap_or_default()),

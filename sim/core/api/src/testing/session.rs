@@ -12,6 +12,7 @@ use zabsim_driver::internal::{
     Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
     Summary, Variables, cores,
 };
+use zabsim_types::internal::counted;
 use zabsim_types::visible::shown;
 
 /// A test and the user's choices.
@@ -339,12 +340,8 @@ fn replace_repeated(reporter: &Reporter, result: &RunResult, failure: Failure) {
 
 /// Lists a search's distinct failures, given the seed and a line for each.
 fn list_failures(summary: &Summary, lines: &[(u64, String)]) -> String {
-    let plural = if lines.len() == 1 { "" } else { "s" };
-    let mut text = format!(
-        "{} distinct failure{plural} in {} runs:",
-        lines.len(),
-        summary.runs
-    );
+    let failures = counted(lines.len() as u64, "distinct failure");
+    let mut text = format!("{failures} in {} runs:", summary.runs);
     for (seed, line) in lines {
         let group = summary
             .failures

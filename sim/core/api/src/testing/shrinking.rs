@@ -10,6 +10,7 @@ use zabsim_driver::internal::Deadline;
 use zabsim_driver::internal::cargo::{
     Code, Limits, MINIMAL_FILE, Record, Run, Script, TestCall, shrink,
 };
+use zabsim_types::internal::counted;
 
 /// The maximum number of runs for a test's first failure.
 const FIRST_RUNS: u64 = 400;
@@ -71,10 +72,7 @@ pub(super) fn shrunk(
 /// Adds a shrunk record to the `saved` run, and returns the lines for the failure's message.
 pub(super) fn report(record: &Record, saved: Option<&Path>) -> String {
     let count = record.script.faults.len();
-    let mut text = format!(
-        "\nshrunk to {count} fault{}",
-        if count == 1 { "" } else { "s" }
-    );
+    let mut text = format!("\nshrunk to {}", counted(count as u64, "fault"));
     if count == 0 {
         text += ", so the failure needs none";
     }
