@@ -1,4 +1,4 @@
-"""Random faults that fire while a program recovers, with a session timeout of 30 s."""
+"""Random faults that fire while a program recovers or waits, with a session timeout of 30 s."""
 
 import json
 import sys
@@ -81,6 +81,23 @@ def test_name_resolution_fails_during_a_reconnection(project):
     found = campaign(project, ONE_LOOKUP, "flawed", 1, 1, **keys)
     [run] = found.glob("failures/*/run.json")
     assert json.loads(run.read_text())["violation"]["check"] == "lost-session"
+
+
+def test_most_clocks_are_set_back_while_the_host_waits_for_its_server(project):
+    project.write("app.py", KAZOO + ONE_ATTEMPT)
+    program = {"name": "app", "run": [sys.executable, "-B", "{here}/app.py", "{servers}", "correct"]}
+    random = {"profile": "standard", "kinds": ["clock-jump", "expire", "disconnect"]}
+    project.scenario(program, servers=1, duration="30m", random=random)
+    timeline = json.loads(project.zabsim("run", "app.toml", "--seed=1", "--json"))["timeline"]
+
+    def times(topic, kind):
+        entries = (it for it in timeline if it["topic"] == topic)
+        return [it["at_us"] / 1e6 for it in entries if kind in it["event"]["label"]]
+
+    returns = times("fault-over", "clock-jump")
+    silences = list(zip(times("fault", "expire"), times("fault-over", "expire"), strict=False))
+    waiting = [at for at in returns if any(start < at < end - 60 for start, end in silences)]
+    assert len(returns) >= 4 and len(waiting) > len(returns) / 2
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@
 //! is as likely as a constant one. Further faults can then fire at the sites that the recovery
 //! reaches. The startup counts as a recovery. Injecting faults by request, and again in the error
 //! handling that this reveals, follows Filibuster (Meiklejohn et al., SoCC 2021). A lasting fault can
-//! end at a site too (`ending.rs`), and an expiry or a restart has a follow-up (`follow_up.rs`).
+//! end at a site too (`ending.rs`), and some faults have a follow-up (`follow_up.rs`).
 //!
 //! Episodes start within the scenario's duration or `TIMEOUTS_PER_RUN`, and the last one may
 //! outlast both.
@@ -189,6 +189,11 @@ impl Aimer {
                 return self.aim(now_us, copy, None, situation);
             }
         }
+        if let Some((copy, kind)) = self.follow_up.take_silence(now_us) {
+            (self.is_starting, self.follow_up_kind) = (false, Some(kind));
+            self.begin_episode(now_us);
+            return self.aim(now_us, copy, None, situation);
+        }
         // A system that never finishes restarting does no work that a fault could disturb.
         if situation.copies.iter().any(|it| it.is_restarting) && self.stream.per_mille(750) {
             return None;
@@ -341,10 +346,18 @@ impl Aimer {
             goal.is_some_and(AimedKind::is_pause) && chooser.usage.needs_fencing(copy, site);
         let length = if tests_fencing {
             Length::Expiry
+        } else if follow_up.is_some() && site.is_none() {
+            // A postponed deadline shows only in a silence that is much longer than the deadline.
+            Length::Storm
         } else {
             kind.length
         };
         let lasts_us = chooser.duration_us(length, timeout_us);
+        let silence_us = match kind.name {
+            "clock-jump" => (self.follow_up).plan_silence(&self.usage, copy, now_us, timeout_us),
+            _ => None,
+        };
+        let lasts_us = silence_us.as_ref().map_or(lasts_us, |it| it.end - now_us);
         let disrupts_us = match kind.length {
             Length::Background => 0,
             _ => lasts_us,
@@ -430,6 +443,9 @@ impl Aimer {
         }
         self.previous = Some(aim.label());
         self.continue_episode(now_us, disrupts_us, timeout_us);
+        if let Some(times_us) = silence_us {
+            (self.remaining, self.due_us) = (0, Some(times_us.start));
+        }
         // Another fault would hide whether the overload sustains itself.
         if kind.length == Length::Storm {
             (self.remaining, self.due_us) = (0, Some(now_us + lasts_us + REACTION_US));
