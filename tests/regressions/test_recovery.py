@@ -2,10 +2,11 @@
 
 import json
 from itertools import takewhile
+from pathlib import Path
 from subprocess import PIPE, Popen
 
 import pytest
-from images import HERE, KILL, PYTHON, fault
+from images import KILL, PYTHON, fault
 from looping_app import EXPIRE, EXPIRE_ALL, REGISTER, app
 
 CLAIM = {"what": "job", "from": "^begin", "until": "^end", "holders": 2}
@@ -200,7 +201,7 @@ def test_a_verdict_does_not_depend_on_the_other_seeds(project):
 
 
 def test_the_workers_of_a_campaign_share_one_control_run(project, real_directory):
-    counter = real_directory(HERE) / "starts"
+    counter = real_directory(Path.home()) / "starts"
     program = app(f"open({str(counter)!r}, 'a').write('.')\nrun(lambda *_: None)", copies=1)
     project.scenario(program, servers=1, fault=[EXPIRE_ALL])
     project.zabsim("campaign", "app.toml", "--seeds", "1..4", "--jobs", "2", "--recheck", "0%")
