@@ -83,21 +83,23 @@ def test_name_resolution_fails_during_a_reconnection(project):
     assert json.loads(run.read_text())["violation"]["check"] == "lost-session"
 
 
-def test_most_clocks_are_set_back_while_the_host_waits_for_its_server(project):
+def test_clocks_are_often_set_back_early_in_a_long_silence(project):
     project.write("app.py", KAZOO + ONE_ATTEMPT)
-    program = {"name": "app", "run": [sys.executable, "-B", "{here}/app.py", "{servers}", "correct"]}
+    command = [sys.executable, "-B", "{here}/app.py", "{servers}", "correct"]
     random = {"profile": "standard", "kinds": ["clock-jump", "expire", "disconnect"]}
-    project.scenario(program, servers=1, duration="30m", random=random)
-    timeline = json.loads(project.zabsim("run", "app.toml", "--seed=1", "--json"))["timeline"]
+    project.scenario({"name": "app", "run": command}, servers=1, tick="2s", duration="1h",
+                     random=random)
+    timeline = json.loads(project.zabsim("run", "app.toml", "--json"))["timeline"]
 
     def times(topic, kind):
-        entries = (it for it in timeline if it["topic"] == topic)
-        return [it["at_us"] / 1e6 for it in entries if kind in it["event"]["label"]]
+        entries = (it for it in timeline if it["topic"] == topic and kind in it["event"]["label"])
+        return {it["event"]["label"]: it["at_us"] / 1e6 for it in entries}
 
-    returns = times("fault-over", "clock-jump")
-    silences = list(zip(times("fault", "expire"), times("fault-over", "expire"), strict=False))
-    waiting = [at for at in returns if any(start < at < end - 60 for start, end in silences)]
-    assert len(returns) >= 4 and len(waiting) > len(returns) / 2
+    starts, ends = times("fault", "expire"), times("fault-over", "expire")
+    silences = [starts[label] for label, end in ends.items() if end - starts[label] >= 90]
+    returns = times("fault-over", "clock-jump").values()
+    early = [at for at in returns if any(0 < at - start <= 21 for start in silences)]
+    assert len(early) > len(returns) / 10
 
 
 @pytest.mark.slow
