@@ -1,7 +1,8 @@
 //! Adapts clap's output: groups the commands in `--help`, and gives usage errors a `hint:` line.
 
-use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, Command};
+use std::ffi::OsString;
 
 /// The headings of `zabsim --help` with their commands, in display order.
 const GROUPS: [(&str, &[&str]); 6] = [
@@ -42,19 +43,33 @@ pub(super) fn with_groups(command: Command) -> Command {
     command.help_template(template + "\nOptions:\n{options}{after-help}")
 }
 
-/// Renders a usage error with clap's advice as `hint:` lines, like any other error.
-pub(super) fn usage_error(error: &clap::Error) -> String {
+/// Renders the usage error of a command line with clap's advice as `hint:` lines, like any other
+/// error.
+pub(super) fn usage_error(error: &clap::Error, command: &Command, line: &[OsString]) -> String {
     let mut text = error.render().to_string();
     if error.kind() == ErrorKind::UnknownArgument
         && let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidArg)
         && !word.starts_with('-')
     {
         text += "hint: pass one path or name at a time\n";
-        let usage = error.get(ContextKind::Usage).map(ToString::to_string);
-        if usage.is_some_and(|usage| usage.contains("-- <")) {
+        let selected = line.iter().find_map(|word| command.find_subcommand(word));
+        if selected.is_some_and(|it| it.get_arguments().any(Arg::is_last_set)) {
             text += "hint: put a program's command line after `--`\n";
         }
     }
     text.replace("\n  tip: ", "\nhint: ")
         .replace("\nFor more information, ", "\nhint: for more information, ")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_a_command_that_takes_a_program_suggests_the_separator() {
+        for (name, takes_program) in [("init", true), ("explain", false)] {
+            let line = ["zabsim", name, "python3", "app.py"].map(std::ffi::OsString::from);
+            let error = crate::command::parse(line).unwrap_err();
+            assert!(error.contains("hint: pass one path"), "{error}");
+            assert_eq!(error.contains("after `--`"), takes_program, "{error}");
+        }
+    }
 }
