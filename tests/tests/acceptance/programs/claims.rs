@@ -1,7 +1,7 @@
 //! Tests how the claims of programs end, and claims that are never made. A program makes a claim by
 //! printing a line that shows that it holds a resource.
 
-use super::{path_str, run};
+use super::{path_str, run, test_command};
 use zabsim_tests::{Ran, zabsim};
 
 /// Runs two programs that claim the same resource. The first claims it immediately, with the
@@ -9,12 +9,12 @@ use zabsim_tests::{Ran, zabsim};
 /// passes, also asserts that the saved run can be replayed and explained.
 fn run_takeover(seconds: u32, claim_options: &str) -> Ran {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    let this = std::env::current_exe().expect("this program has a path");
+    let command = test_command("client::silent_leader");
     let programs = format!(
         r#"
         [[program]]
         name = "first"
-        run = [{this:?}, "programs::client::silent_leader", "--exact", "--ignored", "--nocapture"]
+        run = {command:?}
         environment = {{ SERVERS = "{{servers}}" }}
         claims = {{ what = "office", from = 'I lead$', {claim_options} }}
 

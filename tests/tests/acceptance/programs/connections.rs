@@ -2,11 +2,11 @@
 
 use super::client::Client;
 use super::cluster::{fault, shell};
-use super::{output_of, path_str, run};
+use super::{output_of, path_str, run, test_command};
 use std::net::TcpStream;
 use std::path::Path;
 use std::time::Duration;
-use std::{env, fs, thread};
+use std::{fs, thread};
 use tempfile::TempDir;
 use zabsim_security::Relay;
 use zabsim_tests::zabsim;
@@ -18,10 +18,8 @@ const RESULT: &str = "observed: ";
 /// Returns a scenario with one server, whose program `app` runs the ignored test `name` of this
 /// file. `keys` is additional TOML.
 fn scenario(name: &str, keys: &str) -> String {
-    let executable = env::current_exe().expect("the test executable has a path");
-    let test = format!("programs::connections::{name}");
-    let options = ["--exact", "--ignored", "--nocapture", "--quiet"];
-    let command = [&[path_str(&executable), &test][..], &options].concat();
+    let mut command = test_command(&format!("connections::{name}"));
+    command.push("--quiet".into());
     format!("servers = 1\n[[program]]\nname = 'app'\nrun = {command:?}\n{keys}\n")
 }
 

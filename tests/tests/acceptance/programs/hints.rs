@@ -4,7 +4,7 @@
 //! `sim/tests/ensemble/hints.rs` tests the detectors, and `cargo xtask hints` tests campaigns.
 
 use super::client::Client;
-use super::{path_str, run};
+use super::{path_str, run, test_command};
 use std::time::Duration;
 use std::{env, panic, thread};
 use zabsim::plan::{Hint, HintLevel};
@@ -27,20 +27,13 @@ fn register_once() {
     thread::sleep(Duration::from_secs(999));
 }
 
-/// Returns the command line that runs the ignored test `register_once` as a program.
-fn register_once_command() -> [String; 4] {
-    let executable = env::current_exe().expect("the test executable has a path");
-    let test = "programs::hints::register_once";
-    [path_str(&executable), test, "--exact", "--ignored"].map(String::from)
-}
-
 #[test]
 fn a_hint_of_level_error_fails_a_run_and_survives_shrinking() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let saved = temp.path().join("saved");
     let program = format!(
         "[[program]]\nname = 'app'\nrun = {:?}\n",
-        register_once_command()
+        test_command("hints::register_once")
     );
     let link = "hints.md#lost-ephemeral";
     let warned = run(temp.path(), &program, &[]);
@@ -65,7 +58,7 @@ fn a_hint_of_level_error_fails_a_rust_test() {
     let run_at = |level| {
         let programs = zabsim::programs()
             .faults("calm", Duration::from_secs(5))
-            .start("app", 1, register_once_command());
+            .start("app", 1, test_command("hints::register_once"));
         programs.hints(Hint::ALL, level).seeds(1..=1).run();
     };
     run_at(HintLevel::Warn);
@@ -90,8 +83,7 @@ fn a_lost_watch_on_a_node_of_the_starting_tree_is_reported() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let tree = temp.path().join("nodes.toml");
     std::fs::write(&tree, "'/settings' = 'blue'").expect("the directory is writable");
-    let mut command = register_once_command();
-    command[1] = "programs::hints::watch_once".to_string();
+    let command = test_command("hints::watch_once");
     let scenario = format!("tree = {tree:?}\n[[program]]\nname = 'app'\nrun = {command:?}\n");
     let ran = run(temp.path(), &scenario, &[]);
     assert!(ran.out.contains("hints.md#lost-watch"), "{ran:?}");
@@ -124,8 +116,7 @@ fn reconnect_often() {
 #[test]
 fn leaked_threads_and_descriptors_are_reported() {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    let mut command = register_once_command();
-    command[1] = "programs::hints::reconnect_often".to_string();
+    let command = test_command("hints::reconnect_often");
     for leak in ["threads", "descriptors", ""] {
         let program = format!("name = 'app'\nrun = {command:?}\nenvironment.LEAK = '{leak}'");
         let ran = run(temp.path(), &format!("[[program]]\n{program}"), &[]);

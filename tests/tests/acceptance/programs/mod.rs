@@ -48,6 +48,20 @@ fn path_str(path: &Path) -> &str {
     path.to_str().expect("a UTF-8 path")
 }
 
+/// Returns the command line that runs the ignored test `programs::NAME` as a program.
+fn test_command(name: &str) -> Vec<String> {
+    let executable = std::env::current_exe().expect("the test executable has a path");
+    let test = format!("programs::{name}");
+    let words = [
+        path_str(&executable),
+        &test,
+        "--exact",
+        "--ignored",
+        "--nocapture",
+    ];
+    words.map(String::from).into()
+}
+
 /// Writes a 10-second scenario with the TOML in `programs` to `dir`, and runs it. Appends
 /// `arguments` to the command line of `zabsim run`.
 fn run(dir: &Path, programs: &str, arguments: &[&str]) -> Ran {

@@ -7,7 +7,7 @@
 )]
 
 use super::client::Client;
-use super::{path_str, run};
+use super::{path_str, run, test_command};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -18,12 +18,11 @@ use zabsim_types::{Acl, CreateMode, ErrorCode, Id, Op, Perms, Reply};
 /// Returns a `[[program]]` table that runs the ignored test `test`, with the environment variable
 /// `ARGUMENT` set to `argument`.
 pub(super) fn program(test: &str, copies: u32, argument: &str) -> String {
-    let executable = env::current_exe().expect("this program has a path");
+    let command = test_command(test);
     format!(
         "[[program]]\nname = 'app'\ncopies = {copies}\n\
-         run = [{:?}, 'programs::{test}', '--exact', '--ignored', '--nocapture']\n\
-         environment = {{ ARGUMENT = '{argument}' }}\n",
-        path_str(&executable)
+         run = {command:?}\n\
+         environment = {{ ARGUMENT = '{argument}' }}\n"
     )
 }
 

@@ -3,7 +3,7 @@
 //! `tests/regressions/test_recovery.py` has more variants of each signal.
 
 use super::client::Client;
-use super::{path_str, run};
+use super::{run, test_command};
 use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
@@ -70,9 +70,7 @@ fn read_and_write() {
 
 /// Runs three copies of `read_and_write`, and restarts the second one.
 fn restart_one_copy(directory: &Path, omitted: &str) -> Ran {
-    let executable = env::current_exe().expect("the test executable has a path");
-    let test = "programs::recovery::read_and_write";
-    let command = [path_str(&executable), test, "--exact", "--ignored"];
+    let command = test_command("recovery::read_and_write");
     let scenario = format!(
         "servers = 1\n\
          [[program]]\nname = 'app'\nrun = {command:?}\ncopies = 3\n\
