@@ -113,7 +113,7 @@ def test_each_seed_runs_one_long_step_whole() -> None:
         output = dry_run("--short", "--seed", str(seed), *steps).stdout
         [step] = set(steps) - set(re.findall(r"a quick part of (\S+)", output))
         whole.add(step)
-        assert output.count("\nrun ") == len(steps)
+        assert output.count("\nrun ") - output.count("--check-tools") == len(steps)
     assert whole == set(steps)
     assert "a quick part" not in dry_run(*steps).stdout
 
