@@ -93,6 +93,11 @@ impl Chooser<'_> {
         }
     }
 
+    /// Whether a fault may outlast the timeout of a session.
+    pub(super) fn allows_expiry(&self) -> bool {
+        self.theme().0 > Severity::Connection
+    }
+
     /// Samples the copy for a timed fault, and prefers holders. Returns `None` if none is running.
     pub(super) fn copy(&mut self) -> Option<usize> {
         let states = self.situation.copies.iter().zip(&self.usage.copies);
@@ -280,7 +285,7 @@ impl Chooser<'_> {
         let (unnoticed, noticed) = (percent(2, 25), percent(40, 70));
         let range = match length {
             Length::Instant | Length::Shutdown => return 0,
-            Length::Survived | Length::Timeout if self.theme().0 == Severity::Connection => {
+            Length::Survived | Length::Timeout if !self.allows_expiry() => {
                 self.stream.pick_weighted(&[(2, unnoticed), (1, noticed)])
             }
             Length::Survived => *(self.stream).pick(&[unnoticed, noticed, (noticed.1, expired_us)]),

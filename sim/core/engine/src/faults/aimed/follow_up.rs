@@ -1,4 +1,4 @@
-//! Follows a fault with a second one, which its damage needs in order to show.
+//! Injects a second fault that exposes the damage of the first.
 //!
 //! After an expiry or a restart, the follow-up loses one request of the recovery, or its reply. A
 //! more severe one would start the recovery again, and so hide that it has failed.
@@ -6,7 +6,6 @@
 //! A clock jump ends by setting the clock back, which postpones every deadline on the wall clock.
 //! That matters only while the host waits in vain, so the follow-up silences its peers first.
 
-use super::GAP_US;
 use super::kinds::AimedKind;
 use super::odds::Odds;
 use super::site::{Class, Site};
@@ -63,18 +62,17 @@ impl FollowUp {
         self.pick(usage.kinds(copy, site.class), &RECOVERY_KINDS)
     }
 
-    /// Decides whether the peers of `copy` fall silent after its clock jumps at `now_us`. If so,
-    /// returns the times from the start of the silence until the clock is set back.
+    /// Decides whether the peers of `copy`, whose clock has jumped, fall silent at `start_us`. If
+    /// so, returns the times from then until the clock is set back.
     pub(super) fn plan_silence(
         &mut self,
         usage: &Usage,
         copy: usize,
-        now_us: u64,
+        start_us: u64,
         timeout_us: u64,
     ) -> Option<Range<u64>> {
         self.stream.per_mille(FOLLOW_PER_MILLE).then_some(())?;
         let kind = self.pick(usage.kinds(copy, Class::Timed), &SILENCING_KINDS)?;
-        let start_us = now_us + self.stream.range(GAP_US);
         // A client gives up after two thirds of its timeout.
         let times_us = start_us..start_us + 1 + self.stream.below(timeout_us * 2 / 3 + 1);
         self.silence = Some((copy, kind, times_us.clone()));

@@ -48,6 +48,7 @@ use kinds::{AimedKind, Length, Scope, Severity};
 use odds::Odds;
 use site::Class;
 use std::collections::BTreeSet;
+use std::ops::Range;
 use steering::{Moment, Steering};
 use usage::{Novelty, SiteUsage};
 use zabsim_collections::SortedMap;
@@ -354,7 +355,7 @@ impl Aimer {
         };
         let lasts_us = chooser.duration_us(length, timeout_us);
         let silence_us = match kind.name {
-            "clock-jump" => (self.follow_up).plan_silence(&self.usage, copy, now_us, timeout_us),
+            "clock-jump" if chooser.allows_expiry() => self.plan_silence(now_us, copy, timeout_us),
             _ => None,
         };
         let lasts_us = silence_us.as_ref().map_or(lasts_us, |it| it.end - now_us);
@@ -451,6 +452,13 @@ impl Aimer {
             (self.remaining, self.due_us) = (0, Some(now_us + lasts_us + REACTION_US));
         }
         Some(aim)
+    }
+
+    /// Plans the follow-up of a clock jump as the next episode, if one can still start.
+    fn plan_silence(&mut self, now_us: u64, copy: usize, timeout_us: u64) -> Option<Range<u64>> {
+        let start_us = now_us + self.gap_us();
+        (start_us < self.duration_us).then_some(())?;
+        (self.follow_up).plan_silence(&self.usage, copy, start_us, timeout_us)
     }
 
     fn chooser<'a>(&'a mut self, now_us: u64, situation: &'a Situation<'a>) -> Chooser<'a> {
