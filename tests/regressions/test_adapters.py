@@ -81,8 +81,8 @@ def adopt_and_move(kind, home):
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_regression_runs_the_current_code_of_another_checkout(kind, tmp_path):
-    if kind is Python and HERE.is_relative_to("/tmp"):
-        pytest.skip("only a .pth file names this clone, so a host's own /tmp hides it")
+    if kind is Python and any(map(HERE.is_relative_to, ["/tmp", "/var/tmp"])):
+        pytest.skip("a host's own temporary directory hides this clone, which only a .pth names")
     project = adopt_and_move(kind, tmp_path)
     verify = ["verify", "scenarios/regressions", "--runs=1"]
     if kind is Java:
