@@ -9,14 +9,17 @@ import math
 import os
 import re
 import signal
-import socket
 import subprocess
+import sys
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
 from scenario import Program, Scenario
 from timeline import Timeline
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "xtask/scripts"))
+from tasklib.servers import server_mode
 
 LOOPBACK = "127.0.0.1"
 
@@ -138,8 +141,5 @@ class Server(Host):
     def mode(self) -> str | None:
         """Returns "leader", "follower" or "standalone", or `None` if the server is not serving."""
         if self.process and not self.pauses:
-            with suppress(OSError), socket.create_connection((LOOPBACK, self.client_port), 1) as it:
-                it.sendall(b"srvr")
-                if match := re.search(r"Mode: (\w+)", it.makefile().read()):
-                    return match[1]
+            return server_mode((LOOPBACK, self.client_port))
         return None

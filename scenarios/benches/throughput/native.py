@@ -6,7 +6,6 @@ loopback address and a subdirectory of the working directory.
 
 import os
 import re
-import socket
 import subprocess
 import sys
 import time
@@ -18,6 +17,9 @@ from typing import Any
 
 import usage
 from systems import ONE_RESTART, ROOT, SYSTEMS, ZOOKEEPER, seconds
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/xtask/scripts"))
+from tasklib.servers import server_mode
 
 SUPPORTED = ("kafka", "patroni")
 COMMAND = ["unshare", "--map-root-user", "--net", "--ipc", "--mount", sys.executable, __file__]
@@ -96,10 +98,7 @@ class Host:
     def is_ready(self) -> bool:
         if "ready" in self.program:
             return bool(re.search(self.program["ready"]["line"], self.log.read_text(), re.M))
-        with suppress(OSError), socket.create_connection((self.address, 2181), 5) as server:
-            server.sendall(b"srvr")
-            return b"Mode: " in server.makefile("rb").read()
-        return False
+        return server_mode((self.address, 2181), timeout_s=5) is not None
 
 
 def supervise(hosts: list[Host], is_done: Callable[[], bool]) -> None:
