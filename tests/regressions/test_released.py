@@ -1,4 +1,4 @@
-"""The files, flags and scenario keys of commits 4fdc47ab and e232a93b keep working."""
+"""The files, flags and scenario keys of commits 4fdc47ab, e232a93b and 7133495e keep working."""
 
 import gzip
 import json
@@ -10,7 +10,7 @@ import subprocess
 import pytest
 from images import HERE
 
-FIRST, SECOND = "4fdc47ab", "e232a93b"
+FIRST, SECOND, THIRD = "4fdc47ab", "e232a93b", "7133495e"
 BUILT_IN_FAILURE = {
     FIRST: "campaign/failures/4b19828d5c7f77ee-0x000000000000002a-b39b824b",
     SECOND: "campaign/failures/4b19828d5c7f77ee-0x000000000000002a-14059385",
@@ -18,6 +18,7 @@ BUILT_IN_FAILURE = {
 PROGRAM_FAILURE = {
     FIRST: "programs/failures/c37b0c9b8e2ee3d8-0x000000000000000e-2872973f",
     SECOND: "programs/failures/73fc68d1a068edfd-0x0000000000000007-23ad8ed5",
+    THIRD: "programs/failures/37fba46fb389cf6c-0x0000000000000007-88890e19",
 }
 LITERALS = "dotenv-value file-value ${UNSET} {env:UNSET} {secret:UNSET}"
 STABLE_VALUES = {"version", "seed", "outcome", "reason", "runs"}
@@ -32,6 +33,10 @@ EXPLANATIONS = [
     (SECOND, "cargo-test", 'both hold "lock"'),
     (SECOND, "cargo-derived", "too many failovers"),
     (SECOND, "cargo-aimed", "app failed with exit code 1"),
+    (THIRD, PROGRAM_FAILURE[THIRD], 'os.mkdir("lock")'),
+    (THIRD, "writes", "error: full"),
+    (THIRD, "cargo-test", 'both hold "lock"'),
+    (THIRD, "cargo-aimed", "app failed with exit code 1"),
 ]
 
 
@@ -51,11 +56,12 @@ def zabsim(project, samples):
     # A stored run must not need the sources of its values.
     (project.directory / "app.env").unlink(missing_ok=True)
 
-    def call(line, codes=(0,)):
+    def call(line, codes=(0,), **variables):
         # stdin stays open, because `zabsim test` stops when it closes.
         with subprocess.Popen(
             [os.environ["ZABSIM"], *line.split()], cwd=project.directory, text=True,
-            env={"PATH": "/usr/bin:/bin", "XDG_CACHE_HOME": project.directory / "cache"},
+            env={"PATH": "/usr/bin:/bin", "XDG_CACHE_HOME": project.directory / "cache"}
+            | variables,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
         ) as process:
             output = process.stdout.read()
@@ -103,6 +109,13 @@ def test_a_run_without_programs_reproduces(commit, zabsim):
         zabsim(f"replay {run}")
 
 
+@written_by(THIRD)
+def test_runs_with_and_without_written_files_open(zabsim):
+    zabsim("replay built-in")
+    assert "error: full" in zabsim("logs writes")
+    assert "error: full" in zabsim("run writes.toml", (5,))
+
+
 @written_by(FIRST)
 def test_a_replay_finds_the_checkout_from_its_origin(commit, zabsim):
     # The trace hash depends on this machine's Python.
@@ -124,6 +137,7 @@ def test_literal_variables_reach_the_program(zabsim, tmp_path):
 @pytest.mark.parametrize(("commit", "campaign", "code"), [
     (FIRST, "campaign", 1), (FIRST, "programs", 5),
     (SECOND, "campaign", 1), (SECOND, "programs", 5), (SECOND, "accepted", 0),
+    (THIRD, "programs", 5),
 ])
 def test_a_campaign_merges_without_loss(commit, campaign, code, zabsim, samples, tmp_path):
     zabsim(f"report {campaign}")
@@ -135,15 +149,15 @@ def test_a_campaign_merges_without_loss(commit, campaign, code, zabsim, samples,
         lost = leaves(json.loads(moved)) - leaves(read(new / file.name))
         # `version` names the build that wrote the file.
         assert {path for path, _ in lost} <= {("wall_ms",), ("version",)}, file.name
-    if commit == SECOND:
-        # This journal has the current schema, so no run needs a conversion.
+    if commit != FIRST:
+        # These journals need no conversion of their runs.
         before, after = (journal_runs(it) for it in [old, new])
         assert len(before) == len(after) and not leaves(before) - leaves(after)
     for file in old.glob("*/**/*"):
         assert file.is_dir() or file.read_bytes() == (new / file.relative_to(old)).read_bytes()
 
 
-@written_by(FIRST, SECOND)
+@written_by(FIRST, SECOND, THIRD)
 def test_a_campaign_is_a_baseline_for_a_new_one(zabsim, tmp_path):
     zabsim("campaign app.toml --seeds 1..4 --no-shrink --after programs --out next", (5,))
     assert read(tmp_path / "next/summary.json")["new_failures"] == []
@@ -163,6 +177,16 @@ def test_a_shrunk_failure_and_its_regression_still_fail(commit, zabsim):
     assert "NOT FIXED" in zabsim("verify regressions/restart.toml --runs 2", (1,))
 
 
+@written_by(THIRD)
+def test_a_stored_behavior_is_still_accepted(zabsim, samples, tmp_path):
+    [[cause]] = read(samples / "programs/summary.json")["causes"].values()
+    entry = f'property = "program"\nbehavior = {json.dumps(cause["behavior"]["text"])}'
+    scenario = f'extends = "app.toml"\n[[accept]]\n{entry}\nreason = "Known."\n'
+    (tmp_path / "accepted.toml").write_text(scenario)
+    zabsim("run app.toml --seed 7", (5,))
+    zabsim("run accepted.toml --seed 7")
+
+
 @written_by(SECOND)
 def test_accept_entries_cover_the_same_causes(zabsim, samples, tmp_path):
     zabsim("campaign accepted.toml --seeds 1..8 --out next")
@@ -170,8 +194,12 @@ def test_accept_entries_cover_the_same_causes(zabsim, samples, tmp_path):
     assert leaves(old["properties"]) <= leaves(new["properties"])
 
 
-@written_by(SECOND)
-def test_version_1_of_the_event_stream_keeps_its_fields(zabsim, samples):
+@pytest.mark.parametrize(("commit", "seeds", "variables"), [
+    (SECOND, "4,7", {}),
+    # Only a search sends the event `found`.
+    (THIRD, "1..8", {"ZABSIM_FOR": "10m"}),
+])
+def test_version_1_of_the_event_stream_keeps_its_fields(seeds, variables, zabsim, samples):
     def fields(stream):
         events = [json.loads(it) for it in stream.splitlines()]
         return {
@@ -180,7 +208,8 @@ def test_version_1_of_the_event_stream_keeps_its_fields(zabsim, samples):
             for event in events for path, value in leaves(event)
         }
 
-    stream = zabsim("test app.toml --events 1 --seeds 4,7 --jobs 1 --out events", (1,))
+    line = f"test app.toml --events 1 --seeds {seeds} --jobs 1 --out events"
+    stream = zabsim(line, (1,), **variables)
     assert not fields((samples / "events.jsonl").read_text()) - fields(stream)
 
 

@@ -250,6 +250,8 @@ mod tests {
             ("e232a93b/cargo-test", 0),
             ("e232a93b/cargo-aimed", 8),
             ("e232a93b/cargo-derived", 0),
+            ("7133495e/cargo-test", 3),
+            ("7133495e/cargo-aimed", 2),
         ] {
             let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
                 .join(format!("../../../tests/data/released-{sample}"));
@@ -258,6 +260,7 @@ mod tests {
             let stored: serde_json::Value = text.parse().expect("valid JSON");
             assert_eq!(serde_json::json!(saved.aims), stored["aims"]);
             assert_eq!(serde_json::json!(saved.branch), stored["branch"]);
+            assert_eq!(saved.has_replaced_faults, sample == "7133495e/cargo-test");
             assert_eq!((saved.call, saved.aims.len()), (0, aims), "{sample}");
         }
     }
