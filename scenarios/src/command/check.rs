@@ -105,8 +105,6 @@ struct Checked {
     verdict: Verdict,
     /// The result as `--json` prints it.
     json: Value,
-    /// Whether stdout is still open.
-    is_stdout_open: bool,
     /// The HTML report. `None` without `--html`.
     page: Option<String>,
 }
@@ -156,9 +154,6 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
                     if !arguments.json {
                         output.print(&format!("  Report written to {}\n", out.display()));
                     }
-                }
-                if !checked.is_stdout_open {
-                    break;
                 }
             }
             Err(reason) => {

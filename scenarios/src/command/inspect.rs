@@ -41,7 +41,7 @@ pub(super) fn inspect(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     match arguments.json {
         true => output.print_json(&serde_json::to_string(&report).map_err(|it| it.to_string())?),
         false => output.print(&render(&report)),
-    };
+    }
     Ok(u8::from(report.findings.iter().any(|it| it.is_problem)))
 }
 

@@ -76,9 +76,7 @@ pub(super) fn logs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
             let text = readable_line(&line.text).replace('\n', " ");
             format!("{at:>9}  {host:<width$} {mark} {text}\n")
         });
-        if !output.print(&text.collect::<String>()) {
-            break;
-        }
+        output.print(&text.collect::<String>());
     }
     Ok(0)
 }

@@ -1,4 +1,7 @@
 //! The stdout and stderr of a command. All text is sanitized, because it may quote user input.
+//!
+//! A command cannot observe that a stream is a closed pipe, as in `zabsim check … | head`. It
+//! therefore finishes its work, writes its files and exits with its usual code.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -52,35 +55,21 @@ impl<'a> Output<'a> {
     }
 
     /// Prints text with terminal control sequences and CI workflow commands neutralized.
-    ///
-    /// Returns false if the write failed. The caller may then stop, but only once it knows its
-    /// verdict. A closed pipe (`zabsim list | head`) is not an error, but any other failure changes
-    /// the exit code.
-    pub(super) fn print(&mut self, text: &str) -> bool {
-        self.write(&shown(text))
+    pub(super) fn print(&mut self, text: &str) {
+        self.write_bytes(shown(text).as_bytes());
     }
 
-    /// Prints a line of JSON with invisible characters escaped. Returns false if the write failed.
-    pub(super) fn print_json(&mut self, json: &str) -> bool {
-        self.write(&(visible_json(json) + "\n"))
-    }
-
-    fn write(&mut self, text: &str) -> bool {
-        self.write_bytes(text.as_bytes())
+    /// Prints a line of JSON with invisible characters escaped.
+    pub(super) fn print_json(&mut self, json: &str) {
+        self.write_bytes((visible_json(json) + "\n").as_bytes());
     }
 
     /// Writes bytes without sanitizing them, which is safe only if stdout is not a terminal.
-    /// Returns false if the write failed.
-    pub(super) fn write_bytes(&mut self, bytes: &[u8]) -> bool {
-        let done = self.out.write_all(bytes);
-        match done.and_then(|()| self.out.flush()) {
-            Ok(()) => true,
-            Err(error) => {
-                if error.kind() != std::io::ErrorKind::BrokenPipe {
-                    self.write_error.get_or_insert(error);
-                }
-                false
-            }
+    pub(super) fn write_bytes(&mut self, bytes: &[u8]) {
+        if let Err(error) = self.out.write_all(bytes).and_then(|()| self.out.flush())
+            && error.kind() != io::ErrorKind::BrokenPipe
+        {
+            self.write_error.get_or_insert(error);
         }
     }
 
@@ -120,7 +109,9 @@ pub(super) struct Log<'a>(&'a mut dyn Write);
 impl Write for Log<'_> {
     fn write(&mut self, text: &[u8]) -> io::Result<usize> {
         let shown = shown(&String::from_utf8_lossy(text));
-        self.0.write_all(shown.as_bytes()).map(|()| text.len())
+        // There is no other stream on which to report a failure.
+        let _ = self.0.write_all(shown.as_bytes());
+        Ok(text.len())
     }
 
     /// Formats the whole message first, because the sanitizer must see where each line starts.
@@ -129,7 +120,8 @@ impl Write for Log<'_> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
+        let _ = self.0.flush();
+        Ok(())
     }
 }
 

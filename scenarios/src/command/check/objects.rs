@@ -90,16 +90,15 @@ pub(super) fn check(
     let noted = (assumption.as_ref()).map(|assumption| format!("  note: {assumption}\n"));
     let remarks: String = warned.into_iter().chain(noted).collect();
     let wall_ms = start.elapsed().as_secs_f64() * 1_000.0;
-    let is_stdout_open = match arguments.json {
-        true => true,
-        false => output.print(&format!(
+    if !arguments.json {
+        output.print(&format!(
             "{} ({wall_ms:.1} ms)\n{}{}",
             history.format_verdict(&found),
             hint.as_ref()
                 .map_or(String::new(), |hint| format!("  hint: {hint}\n")),
             history.format_never_dequeued(&never_dequeued) + &remarks
-        )),
-    };
+        ));
+    }
     let mut json = history.as_json(&found, wall_ms);
     if !never_dequeued.is_empty() {
         json["never_dequeued"] = never_dequeued
@@ -142,7 +141,6 @@ pub(super) fn check(
     Ok(Checked {
         verdict: run_verdict(&found),
         json,
-        is_stdout_open,
         page,
     })
 }

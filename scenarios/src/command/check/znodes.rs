@@ -70,13 +70,12 @@ pub(super) fn check(
     if let Some(warning) = warning {
         json["warning"] = warning.into();
     }
-    let is_stdout_open = match arguments.json {
-        true => true,
-        false => output.print(&format!(
+    if !arguments.json {
+        output.print(&format!(
             "  {} ({wall_ms:.1} ms)\n{warned}",
             format_verdict(&result)
-        )),
-    };
+        ));
+    }
     let page = (arguments.html.as_ref()).map(|_| {
         html::render_znode_report(
             &name,
@@ -89,7 +88,6 @@ pub(super) fn check(
         page,
         verdict: result.verdict(),
         json,
-        is_stdout_open,
     })
 }
 

@@ -22,16 +22,17 @@ pub(super) fn run(
     is_json: bool,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
-    let (started, mut counts, mut is_stdout_open) = (clock::now(), Counts::default(), Ok(true));
+    let (started, mut counts, mut printed) = (clock::now(), Counts::default(), Ok(()));
     let summary = run_set(test, selection, test.options(), &mut |event| {
         match event {
             Event::Run(result, finished) => {
                 report_warnings(result, output);
                 let line = counts.add(result, finished);
-                is_stdout_open = match is_json {
-                    true => json(finished).map(|it| output.print_json(&it)),
-                    false => Ok(line.is_none_or(|it| output.print(&it))),
-                };
+                if is_json {
+                    printed = json(finished).map(|report| output.print_json(&report));
+                } else if let Some(line) = line {
+                    output.print(&line);
+                }
             }
             Event::Failure(result, finished) => {
                 // A JSON report has this command too.
@@ -49,18 +50,14 @@ pub(super) fn run(
                 }
             }
         }
-        match is_stdout_open {
-            Ok(true) => Continue(()),
-            // Without a reader, only the exit code matters, which the first failure decides.
-            Ok(false) if counts.first_failure.is_none() && output.write_error.is_none() => {
-                Continue(())
-            }
-            _ => Break(()),
+        match printed.is_ok() && output.write_error.is_none() {
+            true => Continue(()),
+            false => Break(()),
         }
     });
     let summary = summary.map_err(|error| error.to_string())?;
     let failure_code = counts.first_failure.as_ref().map(|it| it.0);
-    is_stdout_open?;
+    printed?;
     if !is_json {
         let seconds = started.elapsed().as_secs_f64().max(1e-6);
         output.print(&format!(

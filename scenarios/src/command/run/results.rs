@@ -56,7 +56,7 @@ pub(super) fn report_conclusion(
 ) -> u8 {
     for warning in &conclusion.warnings {
         match has_text_report {
-            true => _ = output.print(&report_line(warning)),
+            true => output.print(&report_line(warning)),
             false => output.warning(warning),
         }
     }

@@ -106,10 +106,24 @@ fn an_adapter_can_stop_its_command_in_spite_of_ignored_signals() {
 
 /// The pipe is closed from the start. In each failing command, the first seed passes.
 #[test]
-fn a_closed_pipe_changes_no_exit_code() {
+fn a_closed_pipe_changes_no_exit_code_and_no_file() {
     let test_dir = TestDir::new();
+    let read = |value| format!(r#"{{"process":0,"f":"read","value":{value},"start":3,"end":4}}"#);
+    for (name, value) in [("good.jsonl", 1), ("bad.jsonl", 2)] {
+        let write = r#"{"process":0,"f":"write","value":1,"start":1,"end":2}"#;
+        let history = format!("{write}\n{}\n", read(value));
+        fs::write(test_dir.path(name), history).expect("the file is writable");
+    }
     let late = "run small.toml --bug ZOOKEEPER-4643 --seeds 2..4";
     for (arguments, code) in [
+        ("check good.jsonl".into(), 0),
+        ("check good.jsonl bad.jsonl".into(), 1),
+        ("check good.jsonl missing.jsonl".into(), 2),
+        ("check bad.jsonl --html check.html".into(), 1),
+        ("run loss.toml --out saved".into(), 3),
+        ("shrink saved --budget 3".into(), 0),
+        ("report saved --max-events 99".into(), 0),
+        ("certs keys".into(), 0),
         ("run small.toml --seeds 1..3 --json".into(), 0),
         (format!("{late} --json"), 1),
         (format!("{late} --json --account account"), 1),
@@ -128,6 +142,15 @@ fn a_closed_pipe_changes_no_exit_code() {
             .stdout(pipe);
         let status = command.status().expect("the program starts");
         assert_eq!(status.code(), Some(code), "{arguments}");
+    }
+    for file in [
+        "check.html",
+        "saved/minimal.toml",
+        "saved/report.html",
+        "keys/server.pem",
+        "campaigns/001/junit.xml",
+    ] {
+        assert!(test_dir.path(file).exists(), "{file}");
     }
 }
 

@@ -92,10 +92,10 @@ pub(super) fn forward(
             continue;
         };
         match message {
-            Message::Text(text) => _ = output.print(&text),
+            Message::Text(text) => output.print(&text),
             Message::Remark(line) => output.progress(&line),
-            Message::Stdout(bytes) if is_redirected => _ = output.write_bytes(&bytes),
-            Message::Stdout(bytes) => _ = output.print(&text_of(&bytes)),
+            Message::Stdout(bytes) if is_redirected => output.write_bytes(&bytes),
+            Message::Stdout(bytes) => output.print(&text_of(&bytes)),
             Message::Stderr(bytes) => _ = write!(output.log(), "{}", text_of(&bytes)),
         }
     }
