@@ -17,7 +17,14 @@ use zabsim_types::{ProcessId, ProgramId, ServerId, Time};
 #[serde(rename_all = "camelCase")]
 struct TraceFile {
     display_time_unit: &'static str,
+    other_data: Metadata,
     trace_events: Vec<Event>,
+}
+
+/// Marks the file as an output of zabsim.
+#[derive(Serialize)]
+struct Metadata {
+    generator: &'static str,
 }
 
 /// The event types that the export uses. The format defines the field names:
@@ -99,6 +106,9 @@ pub fn chrome_trace(recording: &Recording) -> Result<String, String> {
     builder.add_faults(recording);
     let file = TraceFile {
         display_time_unit: "ms",
+        other_data: Metadata {
+            generator: "zabsim",
+        },
         trace_events: builder.events,
     };
     serde_json::to_string(&file).map_err(|error| format!("cannot serialize the trace: {error}"))

@@ -337,7 +337,7 @@ impl<'a> Diagram<'a> {
             .map(|arrow| self.render_arrow(arrow, &x, &mut labels))
             .collect();
         html! {
-            svg xmlns="http://www.w3.org/2000/svg" viewBox=(format!("0 0 {WIDTH} {height}")) role="img" {
+            svg xmlns="http://www.w3.org/2000/svg" viewBox=(format!("0 0 {WIDTH} {height}")) role="img" data-generator="zabsim" {
                 style { (Html::from_already_escaped_const(STYLE)) }
                 rect.sheet x="0" y="0" width=(WIDTH) height=(height) rx="6" {}
                 (self.render_time_axis(&positions, height))

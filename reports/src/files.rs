@@ -183,12 +183,21 @@ struct StagedFile {
     backed_up: bool,
 }
 
+/// Returns the path of a hidden file in `dir` that does not exist.
+fn unused_path(dir: &Path, name: &str, extension: &str) -> PathBuf {
+    let process = std::process::id();
+    let mut paths =
+        (0..u32::MAX).map(|number| dir.join(format!(".{name}.{process}-{number}.{extension}")));
+    let unused = paths.find(|path| path.symlink_metadata().is_err());
+    unused.expect("a directory has fewer entries")
+}
+
 impl StagedFile {
     fn new(dir: &Path, name: &str) -> StagedFile {
         StagedFile {
             path: dir.join(name),
-            temporary: dir.join(format!(".{name}.part")),
-            backup: dir.join(format!(".{name}.earlier")),
+            temporary: unused_path(dir, name, "part"),
+            backup: unused_path(dir, name, "earlier"),
             in_place: false,
             backed_up: false,
         }
@@ -305,7 +314,8 @@ fn stage_file(
     fill: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), SaveError> {
     let staged_file = StagedFile::new(dir, name);
-    let file = File::create(&staged_file.temporary).map_err(|source| staged_file.error(source))?;
+    let file =
+        File::create_new(&staged_file.temporary).map_err(|source| staged_file.error(source))?;
     let path = staged_file.path.clone();
     staged.files.push(staged_file);
     let mut out = BufWriter::new(file);
@@ -354,10 +364,22 @@ mod tests {
         )
         .expect("a writable directory");
         // Stop the renames at the last staged file, as a kill would.
-        fs::remove_file(temp.path().join(".inputs.jsonl.part")).expect("the file was staged");
+        fs::remove_file(&staged.files[3].temporary).expect("the file was staged");
         staged.put_in_place().expect_err("a staged file is missing");
         assert!(temp.path().join("run.json").exists());
         assert!(!temp.path().join("scenario.toml").exists());
+    }
+
+    #[test]
+    fn a_failed_rename_restores_the_earlier_files() {
+        let temp = tempfile::tempdir().expect("a temporary directory");
+        let earlier = temp.path().join("run.json");
+        fs::write(&earlier, "earlier").expect("a writable directory");
+        // A file cannot replace a directory.
+        fs::create_dir(temp.path().join("scenario.toml")).expect("a writable directory");
+        save(temp.path(), &saved(&report())).expect_err("the last rename fails");
+        assert_eq!(fs::read_to_string(earlier).expect("a file"), "earlier");
+        assert_eq!(fs::read_dir(temp.path()).expect("a directory").count(), 2);
     }
 
     #[test]

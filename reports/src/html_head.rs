@@ -10,6 +10,7 @@ pub(crate) fn head(title: &Html, style: &'static str) -> Html {
     html! {
         head {
             meta charset="utf-8";
+            meta name="generator" content="zabsim";
             meta http-equiv="Content-Security-Policy" content=(POLICY);
             meta name="viewport" content="width=device-width, initial-scale=1";
             title { (title) }

@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 
@@ -55,11 +56,13 @@ class Ensemble:
     def __init__(self, zabsim, out, servers=3, options=()):
         self.zabsim, self.out = zabsim, out
         out.mkdir(parents=True, exist_ok=True)
+        # `--force` does not replace a failed recording.
+        shutil.rmtree(out / "run", ignore_errors=True)
         self.complaints = open(out / "serve.txt", "w")
         # Only the tests' end ends it; 20 minutes are for a script that was killed.
         self.process = subprocess.Popen(
             [zabsim, "serve", HERE / "ensemble.toml", "--servers", str(servers), "--port", "0", "--for", "20m", "--json",
-             "--out", out / "run", "--force", *options],
+             "--out", out / "run", *options],
             stdout=subprocess.PIPE, stderr=self.complaints, text=True)
         line = self.process.stdout.readline()
         if not line:

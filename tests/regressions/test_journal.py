@@ -42,7 +42,9 @@ def test_the_tables_are_derived_from_the_journal(project, whole):
     assert tables(project, "merged") == whole
     journal = project.directory / "whole/campaign.jsonl"
     journal.write_text("".join(journal.read_text().splitlines(keepends=True)[:4]))
-    project.write("whole/coverage.json", "damaged")
+    damaged = project.write("whole/coverage.json", "damaged")
+    assert "move or delete it" in project.zabsim("campaign", "--resume", "--out=whole", code=2)
+    damaged.unlink()
     project.zabsim("campaign", "--resume", "--out=whole")
     assert tables(project, "whole") == whole
     assert journal.read_text().count("wrote nothing to its log file") == 1

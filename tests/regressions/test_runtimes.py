@@ -184,9 +184,12 @@ def test_a_warning_of_the_compiler_can_still_be_an_error(tmp_path):
 
 
 def test_the_cache_is_bounded(python, tmp_path):
-    old = tmp_path / "cache/zabsim/old.entry"
+    old = tmp_path / f"cache/zabsim/{0:032x}.entry"
     old.parent.mkdir(0o700, parents=True)
     old.touch()
     os.truncate(old, 1 << 30)
+    foreign = old.with_name("diary.entry")
+    foreign.touch()
+    os.truncate(foreign, 1 << 30)
     python()
-    assert not old.exists()
+    assert not old.exists() and foreign.exists()

@@ -8,6 +8,7 @@ PRAGMA user_version = 1;
 
 -- The reported run, or each run of a campaign.
 CREATE TABLE runs (
+    -- Written by zabsim. SQLite stores this comment, which marks the file as an export.
     run           INTEGER PRIMARY KEY,
     scenario      TEXT NOT NULL,     -- its name; in a campaign, the name or path as passed
     seed          TEXT NOT NULL,     -- 0x and 16 digits

@@ -40,6 +40,8 @@ pub struct Baseline {
     released: BTreeMap<Symptom, BTreeSet<Option<u32>>>,
     /// The results of the properties in the last campaign that has recorded them.
     properties: BTreeMap<String, PropertyCounts>,
+    /// The canonical directories of the campaigns.
+    directories: BTreeSet<PathBuf>,
 }
 
 /// The way in which a failure matches an earlier one.
@@ -63,6 +65,7 @@ impl Baseline {
             behaviors: BTreeSet::new(),
             released: BTreeMap::new(),
             properties: BTreeMap::new(),
+            directories: BTreeSet::new(),
         };
         for campaign in campaigns {
             let file = match campaign.is_dir() {
@@ -77,8 +80,14 @@ impl Baseline {
                     other_behaviors,
                     causes,
                     properties,
+                    ..
                 },
             ) = read_summary(&file).map_err(describe_error)?;
+            let summary = file
+                .canonicalize()
+                .ok()
+                .filter(|file| file.ends_with(SUMMARY));
+            (known.directories).extend(summary.and_then(|file| file.parent().map(PathBuf::from)));
             let texts = causes
                 .values()
                 .flatten()
@@ -234,8 +243,20 @@ impl Baseline {
         }
         (results.insights.earlier_properties).clone_from(&self.properties);
         let notes = self.notes(&results.summary, &results.insights);
-        dir.map_or(Ok(()), |dir| results.write(dir, &notes))?;
+        if let Some(dir) = dir {
+            results.after = self.siblings_of(dir);
+            results.write(dir, &notes)?;
+        }
         Ok(notes)
+    }
+
+    /// Returns the names of the earlier campaigns that have the same parent directory as `dir`.
+    pub(super) fn siblings_of(&self, dir: &Path) -> Vec<String> {
+        let dir = dir.canonicalize().unwrap_or_default();
+        (self.directories.iter())
+            .filter(|earlier| **earlier != dir && earlier.parent() == dir.parent())
+            .filter_map(|earlier| Some(earlier.file_name()?.to_str()?.to_owned()))
+            .collect()
     }
 
     /// Sets `new_failures` in the summary.

@@ -11,10 +11,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use zabsim_driver::internal::Deadline;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::display_seed;
 use zabsim_runner::internal::shrink::{self, BUDGET, Goal, Kept, Request, sizes};
-use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::shown;
@@ -71,8 +71,10 @@ impl Campaign {
                     let reason = shown(&format!("{reason}\n"));
                     let saved = fs::create_dir_all(&path)
                         .map_err(|error| format!("cannot create {}: {error}", path.display()))
-                        .and_then(|()| replace(&path.join("scenario.toml"), &generated))
-                        .and_then(|()| replace(&path.join(WHY), &reason));
+                        .and_then(|()| {
+                            outputs::write(&path.join("scenario.toml"), Kind::Part, &generated)
+                        })
+                        .and_then(|()| outputs::write(&path.join(WHY), Kind::Part, &reason));
                     remarks.extend(saved.err());
                 }
             }

@@ -6,6 +6,7 @@
 use serde::de::DeserializeOwned;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
 use zabsim_support::internal::require_contained;
@@ -58,12 +59,13 @@ impl Directory {
     /// Creates the directory if necessary and locks it. Fails if another campaign holds the lock.
     pub fn open(path: &Path) -> Result<Directory, String> {
         let name = path.display();
+        require_replaceable(path)?;
         let mut campaign_files = [SUMMARY, SUMMARY_TEXT, JUNIT].into_iter();
         if !path.join(JOURNAL).exists()
             && let Some(file) = campaign_files.find(|file| path.join(file).exists())
         {
             return Err(format!(
-                "{name} contains a {file} that the campaign would overwrite\n\
+                "{name} contains a {file} of another campaign\n\
                  hint: choose another directory with --out"
             ));
         }
@@ -72,9 +74,16 @@ impl Directory {
         fs::create_dir_all(path).map_err(|error| {
             format!("cannot create {name}: {error}\nhint: choose another directory with --out")
         })?;
-        let lock = File::create(path.join(LOCK)).map_err(|error| {
-            format!("cannot write to {name}: {error}\nhint: choose another directory with --out")
-        })?;
+        let mut options = File::options();
+        let lock = options
+            .append(true)
+            .create(true)
+            .open(path.join(LOCK))
+            .map_err(|error| {
+                format!(
+                    "cannot write to {name}: {error}\nhint: choose another directory with --out"
+                )
+            })?;
         match lock.try_lock() {
             Ok(()) => Ok(Directory {
                 path: path.to_path_buf(),
@@ -154,6 +163,32 @@ impl Directory {
     pub fn journal(&self) -> PathBuf {
         self.path.join(JOURNAL)
     }
+}
+
+/// Fails if a campaign in `dir` could replace a file that zabsim must keep.
+fn require_replaceable(dir: &Path) -> Result<(), String> {
+    let is_new = !dir.join(JOURNAL).exists();
+    for name in PASSED_CAMPAIGN_FILES {
+        let file = dir.join(name);
+        let is_checked = match name {
+            // Resuming reads the header before it changes the journal.
+            JOURNAL => is_new,
+            // The lock is never written, and exists before the journal does.
+            LOCK => !file
+                .symlink_metadata()
+                .is_ok_and(|lock| lock.is_file() && lock.len() == 0),
+            _ => true,
+        };
+        if is_checked {
+            outputs::require_replaceable(&file, Kind::Part)?;
+        }
+    }
+    // A user's notes on a failure must not prevent resuming. Each write checks its own file.
+    if is_new {
+        outputs::require_replaceable_tree(&dir.join("failures"))?;
+        outputs::require_replaceable_tree(&dir.join(super::record::DERIVED))?;
+    }
+    Ok(())
 }
 
 fn numbered_path(number: u32) -> PathBuf {

@@ -10,7 +10,9 @@ pub use crate::lifecycle::{run_campaign, run_for_test};
 pub use crate::merge::merge as merge_campaigns;
 pub use crate::progress::NewFailure;
 pub use crate::record::{FailureRecord, RunRecord};
-pub use crate::results::{CampaignEnd, Results, Warnings, read_insights, shown_summary};
+pub use crate::results::{
+    CampaignEnd, Results, Warnings, read_after, read_insights, shown_summary,
+};
 pub use crate::resume::stored_scenarios;
 pub use crate::run_metrics::{Metrics, measure};
 pub use crate::search::engine::{remove_passed_search, search_campaign};

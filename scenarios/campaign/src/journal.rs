@@ -20,6 +20,7 @@ use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufWriter, Write};
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs;
 use zabsim_model::intake::json;
 use zabsim_model::intake::json_error_message;
 use zabsim_model::intake::json_lines::{JsonLines, is_surrounding_text};
@@ -241,9 +242,9 @@ fn parse(text: &[u8]) -> Result<Entry, ParseError> {
 /// converted text, which drops a torn last line.
 fn normalize(path: &Path, bytes: u64) -> Result<(), String> {
     let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
-    let new = path.with_extension("jsonl.new");
+    let new = outputs::temporary_path(path);
     let lines = io::Read::take(open(path).map_err(describe_error)?, bytes);
-    let mut file = BufWriter::new(File::create(&new).map_err(describe_error)?);
+    let mut file = BufWriter::new(File::create_new(&new).map_err(describe_error)?);
     for line in lines.split(b'\n') {
         let line = line.map_err(describe_error)?;
         let line = line.trim_ascii();
@@ -271,9 +272,9 @@ pub struct Journal {
 impl Journal {
     /// Creates a journal. The file appears atomically, with its header already in it.
     pub fn begin(path: &Path, spec: &Header) -> Result<Journal, String> {
-        let new = path.with_extension("jsonl.new");
+        let new = outputs::temporary_path(path);
         let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
-        File::create(&new).map_err(describe_error)?;
+        File::create_new(&new).map_err(describe_error)?;
         // In append mode, every write goes to the end of the file, even after a failed `append` has
         // truncated the file.
         let file = OpenOptions::new()

@@ -108,6 +108,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use totals::Totals;
 use worker_process::WorkerConfig;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::corpus::{self, Corpus};
 use zabsim_format::internal::format::{Scenario, duration_text};
 use zabsim_simulator::internal::recovery::Basis;
@@ -201,6 +202,10 @@ impl Campaign {
         dir: &Directory,
     ) -> Result<(Campaign, Vec<String>), String> {
         let path = dir.journal();
+        // An edited journal lacks the signature, but still has a header.
+        if !options.resume && resume::stored_scenarios(&dir.path).is_empty() {
+            outputs::require_replaceable(&path, Kind::Part)?;
+        }
         match (path.exists(), options.resume) {
             (true, false) => Err(format!(
                 "{} already contains a campaign\n\

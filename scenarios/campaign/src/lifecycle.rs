@@ -87,9 +87,7 @@ pub(super) fn run_with(
             campaign
         }
         Err(reason) => {
-            if !dir.journal().exists() {
-                dir.remove_if_new();
-            }
+            dir.remove_if_new();
             return Err(reason);
         }
     };

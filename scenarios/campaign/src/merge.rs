@@ -25,6 +25,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use upgrade::SavedRuns;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+use zabsim_driver::internal::outputs;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_runner::internal::host_files;
 use zabsim_simulator::internal::seed_text;
@@ -51,10 +52,11 @@ pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<(Results, Vec<Str
         return Ok((results, remarks));
     };
     let dir = Directory::open(out)?;
-    match write_campaign(&journals, &resolved, &dir, &mut remarks) {
+    let temporary_journal = outputs::temporary_path(&dir.journal());
+    match write_campaign(&journals, &resolved, &dir, &temporary_journal, &mut remarks) {
         Ok(results) => Ok((results, remarks)),
         Err(reason) => {
-            let _ = fs::remove_file(temporary_journal(&dir));
+            let _ = fs::remove_file(temporary_journal);
             dir.remove_if_new();
             Err(reason)
         }
@@ -67,9 +69,10 @@ fn write_campaign(
     journals: &[PathBuf],
     resolved: &ResolvedConflicts,
     dir: &Directory,
+    temporary_journal: &Path,
     remarks: &mut Vec<String>,
 ) -> Result<Results, String> {
-    let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
+    let merger = Merger::read(journals, resolved, Some(temporary_journal.into()))?;
     let campaign_dirs = || journals.iter().filter_map(|journal| journal.parent());
     let source = |saved: &str| {
         let mut candidates = campaign_dirs().map(|campaign_dir| campaign_dir.join(saved));
@@ -116,11 +119,6 @@ fn write_campaign(
         journal.rename(&dir.journal())?;
     }
     Ok(results)
-}
-
-/// Returns the temporary path of the merged journal.
-fn temporary_journal(dir: &Directory) -> PathBuf {
-    dir.path.join("merged.jsonl")
 }
 
 /// Returns the journals sorted by content hash, so that the order of the arguments does not matter.
@@ -533,7 +531,7 @@ fn directories(parent_dir: &Path) -> Vec<PathBuf> {
 }
 
 /// Copies the regular files in the directory `from` to the directory `to`, which it creates. Skips
-/// subdirectories.
+/// subdirectories, and the files that `to` has. The name of a run or a scenario identifies it.
 fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
     let describe_error = |error| {
         format!(
@@ -545,8 +543,12 @@ fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
     fs::create_dir_all(to).map_err(describe_error)?;
     for entry in fs::read_dir(from).map_err(describe_error)? {
         let entry = entry.map_err(describe_error)?;
-        if entry.file_type().map_err(describe_error)?.is_file() {
-            fs::copy(entry.path(), to.join(entry.file_name())).map_err(describe_error)?;
+        let copy = to.join(entry.file_name());
+        if entry.file_type().map_err(describe_error)?.is_file() && !outputs::exists(&copy) {
+            outputs::replace_atomically(&copy, |temporary| {
+                let copied = fs::copy(entry.path(), temporary);
+                copied.map(drop).map_err(describe_error)
+            })?;
         }
     }
     Ok(())

@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use zabsim_driver::internal::Symptoms;
+use zabsim_driver::internal::outputs;
 use zabsim_simulator::internal::account::CoveredBugs;
 use zabsim_simulator::internal::guide::Strategy;
 use zabsim_simulator::internal::seed_text;
-use zabsim_support::atomic_file::replace;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::internal::behavior::Behavior;
@@ -227,8 +227,8 @@ impl Derived {
 
     /// Writes the scenario into the campaign's directory.
     pub(super) fn write(self, campaign_dir: &Path, toml: &str) -> Result<(), String> {
-        // `replace` reports a missing directory.
+        // The write reports a missing directory.
         let _ = std::fs::create_dir(campaign_dir.join(DERIVED));
-        replace(&campaign_dir.join(self.file()), toml)
+        outputs::write_if_missing(&campaign_dir.join(self.file()), toml)
     }
 }

@@ -9,10 +9,10 @@ use super::record::SUSPECTED;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_reports::internal::{junit, render_campaign_briefly, render_campaign_with, typed};
 use zabsim_runner::internal::run::shell_word;
-use zabsim_support::atomic_file::replace;
 use zabsim_types::campaign::Summary;
 use zabsim_types::internal::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
 use zabsim_types::internal::run::Verdict;
@@ -27,6 +27,8 @@ pub struct Results {
     pub insights: Insights,
     /// The problems that are not failures.
     pub warnings: Warnings,
+    /// The names of the sibling directories that `--after` named.
+    pub after: Vec<String>,
 }
 
 /// The state in which a campaign ended.
@@ -80,7 +82,7 @@ pub fn read_insights(dir: &Path) -> Result<Insights, String> {
 
 /// The keys of `summary.json` that the released [`Summary`] has no fields for. `--after` needs them
 /// in that file, because nightly jobs keep no other.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct SummaryAdditions {
     /// The symptoms of the other failures in each group's runs, by the group's fingerprint.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -94,6 +96,15 @@ pub(super) struct SummaryAdditions {
     /// The results of the programs' properties, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) properties: BTreeMap<String, PropertyCounts>,
+    /// See [`Results::after`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) after: Vec<String>,
+}
+
+/// Returns the names of the sibling directories that `--after` named for the campaign in `dir`.
+pub fn read_after(dir: &Path) -> Vec<String> {
+    let additions = read_table::<SummaryAdditions>(dir, SUMMARY);
+    additions.unwrap_or_default().after
 }
 
 /// Reads the `summary.json` of any release.
@@ -173,6 +184,7 @@ impl Results {
                 .map(|(id, it)| (id.clone(), it.causes.clone()))
                 .collect(),
             properties: insights.properties.clone(),
+            after: self.after.clone(),
         };
         StoredSummary { summary, additions }
     }
@@ -183,6 +195,7 @@ impl Results {
             summary,
             insights,
             warnings,
+            ..
         } = self;
         let (stored, coverage) = (self.stored_summary(), &insights.coverage);
         for (name, is_empty, json) in [
@@ -205,15 +218,23 @@ impl Results {
         ] {
             let (file, json) = (dir.join(name), json.map_err(|error| error.to_string())?);
             if !is_empty || file.exists() {
-                replace(&file, &(visible_json(&json) + "\n"))?;
+                outputs::write(&file, Kind::Part, visible_json(&json) + "\n")?;
             }
         }
         let warnings = warnings.messages().into_iter();
         let notes = warnings.fold(notes.to_owned(), |text, it| {
             text + "\nwarning: " + &it + "\n"
         });
-        replace(&dir.join(SUMMARY_TEXT), &(self.render() + &shown(&notes)))?;
-        replace(&dir.join(JUNIT), &render_junit(summary, insights)?)
+        outputs::write(
+            &dir.join(SUMMARY_TEXT),
+            Kind::Part,
+            self.render() + &shown(&notes),
+        )?;
+        outputs::write(
+            &dir.join(JUNIT),
+            Kind::Part,
+            render_junit(summary, insights)?,
+        )
     }
 }
 

@@ -211,6 +211,7 @@ impl Totals {
     ) -> Results {
         let untested = self.unexercised.conclude();
         Results {
+            after: Vec::new(),
             summary: Summary {
                 cut_short,
                 ..self.summary(wall_ms, campaign_dir)

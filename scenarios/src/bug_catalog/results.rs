@@ -219,11 +219,14 @@ impl Results {
         self.0.insert(bug, measurement);
     }
 
-    /// Writes the results to `file` atomically.
+    /// Writes the results atomically to `file`, or to its target if it is a link.
     pub(crate) fn write(&self, file: &Path) -> Result<(), String> {
         let list: Vec<&Measurement> = self.0.values().collect();
         let json = serde_json::to_string_pretty(&list).map_err(|error| error.to_string())?;
-        replace(file, &(json + "\n"))
+        replace(
+            file.canonicalize().as_deref().unwrap_or(file),
+            &(json + "\n"),
+        )
     }
 }
 

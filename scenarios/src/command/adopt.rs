@@ -7,6 +7,7 @@ use super::saved_run::{Execution, SavedRun, reject_campaign};
 use super::scenario_setup::warn_of_credentials;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
+use zabsim_driver::internal::outputs;
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_reports::internal::in_words;
@@ -19,7 +20,6 @@ use zabsim_runner::internal::stored::legacy_header_describes;
 use zabsim_runner::internal::verify::situation_comment;
 use zabsim_simulator::internal::parse_seed;
 use zabsim_simulator::internal::spec::limits::address_space_mib;
-use zabsim_support::atomic_file::replace;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -132,7 +132,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         ),
     };
     let target = regression_path(&arguments.into, &scenario.plan.name)?;
-    if target.exists() {
+    if outputs::exists(&target) {
         let existing = read_bounded(&target, BYTES_MAX, "scenario")
             .map_err(|reason| format!("{}: {reason}", target.display()))?;
         // Compare the parsed scenarios, because an earlier release may have formatted the file
@@ -142,7 +142,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             return Err(name_is_taken(&target));
         }
     } else {
-        replace(&target, &regression)?;
+        outputs::write_if_missing(&target, regression)?;
     }
     if is_unfinished {
         output.warning(&format!(
@@ -184,9 +184,9 @@ fn adopt_test(
         .replace(|it: char| !it.is_ascii_alphanumeric() && it != '-', "_");
     let name = format!("{test}-{:.8}", run.fingerprint.unwrap_or_default());
     let target = regression_path(into, arguments.name.as_ref().unwrap_or(&name))?;
-    if !target.exists() {
+    if !outputs::exists(&target) {
         let about = arguments.about.as_deref().unwrap_or(violation);
-        replace(&target, &format!("{}{record}", comment(about)))?;
+        outputs::write_if_missing(&target, format!("{}{record}", comment(about)))?;
     } else if !read_record(&target)
         .is_ok_and(|it| it.script == record.script && it.test.has_same_test(&record.test))
     {

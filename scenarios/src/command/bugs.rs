@@ -62,7 +62,8 @@ fn print_catalog(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, S
         let named = |reason: String| format!("{}: {reason}", file.display());
         let page = read_bounded(file, PAGE_BYTES_MAX, "page").map_err(named)?;
         let page = table::put_into(&page, &results, &path_to_root(file)).map_err(named)?;
-        replace(file, &page)?;
+        // Edit the target of a link, instead of replacing the link.
+        replace(file.canonicalize().as_deref().unwrap_or(file), &page)?;
         output.print(&format!("Updated {}\n", file.display()));
     } else if arguments.markdown {
         output.print(&table::markdown(&results, ""));

@@ -14,10 +14,10 @@ use super::Output;
 use super::input::Input;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_model::intake::InputError;
 use zabsim_model::intake::bind::Object;
 use zabsim_model::intake::locks::CountingLock;
-use zabsim_support::atomic_file::replace;
 use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
@@ -124,7 +124,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
                  hint: pass one file, or combine the files with --together"
                 .to_owned());
         }
-        super::report::check_overwrite(page, super::report::Format::Html)?;
+        outputs::require_replaceable(page, Kind::Html)?;
     }
     let (mut code, mut printed) = (0, Vec::new());
     for files in histories {
@@ -150,7 +150,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
                 code = worse_exit_code(code, checked.verdict.exit_code());
                 printed.push(checked.json);
                 if let (Some(page), Some(out)) = (checked.page, &arguments.html) {
-                    replace(out, &page)?;
+                    outputs::write(out, Kind::Html, page)?;
                     if !arguments.json {
                         output.print(&format!("  Report written to {}\n", out.display()));
                     }

@@ -3,11 +3,11 @@
 
 use super::Output;
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_explore::{Bounds, Counterexample, Options, Verdict};
 use zabsim_format::internal::format::bug_named;
 use zabsim_format::internal::library::read_bounded;
 use zabsim_runner::internal::run::shell_word;
-use zabsim_support::atomic_file;
 
 /// The maximum size of a counterexample file. Real files have a few kilobytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
@@ -67,13 +67,16 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         return Ok(replay.exit_code());
     }
     let options = options(arguments)?;
+    if let Some(file) = &arguments.out {
+        outputs::require_replaceable(file, Kind::Counterexample)?;
+    }
     let mut progress = |states: u64| output.progress(&format!("{states} states"));
     let report = zabsim_explore::explore(&options, &mut progress)?;
     output.print(&report.to_string());
     if let Verdict::Violated(counterexample) = &report.verdict {
         match &arguments.out {
             Some(file) => {
-                atomic_file::replace(file, &counterexample.to_json())?;
+                outputs::write(file, Kind::Counterexample, counterexample.to_json())?;
                 let word = shell_word(file);
                 output.note(&format!("replay it with `zabsim explore --replay {word}`"));
             }

@@ -14,6 +14,7 @@ use configuration::Configuration;
 use observations::Observations;
 use starter::{COPIES, DURATION};
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
 use zabsim_simulator::internal::ProgramSpec;
@@ -32,7 +33,7 @@ pub(super) struct Arguments {
     /// Write the scenario to this file [default: NAME.toml]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Overwrite the file if it exists
+    /// Replace the scenario of an earlier `zabsim init`
     #[arg(long)]
     force: bool,
     /// Write out the workloads for this Compose file or manifest, instead of running a command
@@ -44,25 +45,14 @@ pub(super) struct Arguments {
 }
 
 impl Arguments {
-    /// Fails if `file` exists and may not be overwritten. `option` selects another file.
-    fn require_new(&self, file: &Path, option: &str) -> Result<(), String> {
-        match file.symlink_metadata() {
-            Ok(_) if !self.force => Err(format!(
-                "{} already exists\nhint: choose another file with {option}, or pass --force",
-                file.display()
-            )),
-            _ => Ok(()),
-        }
+    /// Fails if `file` exists and may not be overwritten.
+    fn require_new(&self, file: &Path) -> Result<(), String> {
+        outputs::require_new(file, Kind::Starter, self.force, "file with --out")
     }
 }
 
 fn write(file: &Path, text: &str) -> Result<(), String> {
-    std::fs::write(file, text).map_err(|error| {
-        format!(
-            "cannot write {}: {error}\nhint: choose another file with --out",
-            file.display()
-        )
-    })
+    outputs::write(file, Kind::Starter, text)
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
@@ -90,7 +80,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         .out
         .clone()
         .unwrap_or_else(|| format!("{name}.toml").into());
-    arguments.require_new(&file, "--out")?;
+    arguments.require_new(&file)?;
     let table = |may_copy: &dyn Fn(&str) -> bool| {
         let (table, files) = command_line::program_table(
             &name,
@@ -120,7 +110,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         }
     }
     for configuration in &configurations {
-        arguments.require_new(configuration.template_path(&name).as_ref(), "--name")?;
+        configuration.require_free_path(&name)?;
     }
     let alone = Observations::of(&finished, 1);
     let replicated = alone.coordinates().then(|| {

@@ -40,7 +40,7 @@ pub(super) struct Arguments {
     /// Write the clients' history to this file, for `zabsim check`
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Overwrite the --out file if it exists
+    /// Replace an earlier history in --out
     #[arg(long, requires = "out")]
     force: bool,
 }

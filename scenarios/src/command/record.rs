@@ -71,7 +71,7 @@ pub(super) struct Arguments {
     /// directory
     #[arg(long, value_name = "DIR")]
     tls: Option<PathBuf>,
-    /// Overwrite the --out file if it exists
+    /// Replace an earlier history in --out
     #[arg(long)]
     force: bool,
     /// Record for this time, as in 30s or 5m [default: until Ctrl-C]
@@ -165,7 +165,7 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
              Next       zabsim check {file}\n",
             counts.sessions, counts.requests, counts.answers, counts.notifications
         )),
-    };
+    }
     Ok(0)
 }
 

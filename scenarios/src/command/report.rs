@@ -8,17 +8,14 @@ mod sqlite_export;
 
 use super::Output;
 use super::saved_run::{Execution, SavedRun, lacks_report};
-use std::fs::File;
-use std::io::Read;
 use std::num::NonZeroUsize;
 use std::path::{Component, Path, PathBuf};
 use zabsim_campaign::internal::require_contained_campaign;
 use zabsim_campaign::{SUMMARY, journal_in};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::format::time_span_us;
 use zabsim_format::internal::library::has_extension;
-use zabsim_reports::internal::{SHIVIZ_PARSER, Scene};
-use zabsim_support::atomic_file::replace_with;
-use zabsim_support::internal::require_contained;
+use zabsim_reports::internal::Scene;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -90,14 +87,13 @@ impl Format {
         }
     }
 
-    /// The prefix that identifies a file that zabsim wrote in this format.
-    fn signature(self) -> &'static [u8] {
+    fn kind(self) -> Kind {
         match self {
-            Format::Html => b"<!DOCTYPE html>",
-            Format::Sqlite => b"SQLite format 3\0",
-            Format::Chrome => b"{\"displayTimeUnit\"",
-            Format::Shiviz => SHIVIZ_PARSER.as_bytes(),
-            Format::Svg => b"<svg xmlns",
+            Format::Html => Kind::Html,
+            Format::Sqlite => Kind::Sqlite,
+            Format::Chrome => Kind::Chrome,
+            Format::Shiviz => Kind::Shiviz,
+            Format::Svg => Kind::Svg,
         }
     }
 }
@@ -117,17 +113,14 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         true => path,
         false => parent_dir(path),
     };
-    if out.is_none() {
-        require_contained(campaign_dir, &[format.file()])?;
-    }
     let out = out
         .clone()
         .unwrap_or_else(|| campaign_dir.join(format.file()));
     // Fail before doing any work.
-    check_overwrite(&out, *format)?;
+    outputs::require_replaceable(&out, format.kind())?;
     let source = identify_source(path, arguments.execution)?;
     let mut remarks = Vec::new();
-    replace_with(&out, |file| match &source {
+    outputs::write_with(&out, format.kind(), |file| match &source {
         Source::Run(saved) => {
             remarks.extend(run::write(saved, arguments, file)?);
             Ok(())
@@ -147,27 +140,6 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
 fn parent_dir(file: &Path) -> &Path {
     let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty());
     dir.unwrap_or(Path::new("."))
-}
-
-/// Fails if `out` exists and is not an earlier report, so that no unrelated file is overwritten.
-pub(super) fn check_overwrite(out: &Path, format: Format) -> Result<(), String> {
-    if !out.exists() {
-        return Ok(());
-    }
-    let signature = format.signature();
-    let mut existing = Vec::new();
-    let read = File::open(out).and_then(|file| {
-        let length = signature.len() as u64;
-        file.take(length).read_to_end(&mut existing)
-    });
-    match read {
-        Ok(_) if existing == signature => Ok(()),
-        _ => Err(format!(
-            "{} already exists and is not a zabsim report\n\
-             hint: remove it, or choose another output file",
-            out.display()
-        )),
-    }
 }
 
 /// Resolves `named`, a path from a campaign's summary, relative to `campaign_dir`. Returns `None`

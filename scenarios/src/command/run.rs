@@ -14,9 +14,11 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::{Outcome, Purpose, Reason, Selection};
 use zabsim_format::internal::corpus::Corpus;
+use zabsim_format::internal::format::Scenario;
 use zabsim_reports::internal::{Detail, overwrite_error, render};
 use zabsim_runner::internal::run::leak_confirmation::confirmed_leaks;
 use zabsim_runner::internal::run::shell_word;
+use zabsim_runner::internal::run_directory;
 use zabsim_runner::internal::saving::{Kept, save};
 use zabsim_simulator::internal::account::Conclusion;
 use zabsim_simulator::internal::{declares_claims, parse_seeds, seed_text, unchecked_lock};
@@ -60,7 +62,7 @@ pub(super) struct Arguments {
     /// scenario and seed is overwritten without --force
     #[arg(long, value_name = "DIR", conflicts_with = "seeds")]
     out: Option<PathBuf>,
-    /// Overwrite the files in --out even if they do not belong to this run
+    /// Replace a different run in --out, unless it is a failed recording of external clients
     #[arg(long, requires = "out")]
     force: bool,
     /// Also save every simulator event to trace.txt in --out, so that `replay` can show the first
@@ -133,13 +135,8 @@ fn run_one(
 ) -> Result<u8, String> {
     let scenario = &test.scenario;
     let seed = options::seed(arguments.seed.as_deref(), scenario)?;
-    if let Some(dir) = &arguments.out
-        && !arguments.force
-        && let Some(reason) = overwrite_error(dir, &scenario.plan.name, &seed_text(seed))
-    {
-        return Err(format!(
-            "{reason}\nhint: choose another directory with --out, or pass --force"
-        ));
+    if let Some(dir) = &arguments.out {
+        require_out_dir(dir, scenario, seed, arguments.force)?;
     }
     let purpose = arguments
         .out
@@ -219,6 +216,23 @@ fn run_one(
         }
         _ => exit_code(&finished).max(u8::from(!errors.is_empty())),
     })
+}
+
+/// Fails if saving this run to `dir` would replace a file that zabsim must keep, or a different run
+/// without `force`.
+pub(super) fn require_out_dir(
+    dir: &Path,
+    scenario: &Scenario,
+    seed: u64,
+    force: bool,
+) -> Result<(), String> {
+    run_directory::require_replaceable(dir, scenario.has_processes())?;
+    match overwrite_error(dir, &scenario.plan.name, &seed_text(seed)) {
+        Some(reason) if !force => Err(format!(
+            "{reason}\nhint: choose another directory with --out, or pass --force"
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Renders where a run was saved and which commands to try next.

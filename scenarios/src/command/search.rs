@@ -137,7 +137,14 @@ fn create_directory(out: Option<&Path>) -> Result<PathBuf, String> {
         remove_passed_search(dir);
         let mut entries = fs::read_dir(dir).map_err(|error| cannot_use(dir, &error))?;
         return match entries.next() {
-            Some(_) => Err(cannot_use(dir, &"the directory is not empty")),
+            Some(entry) => {
+                let name = entry.map_err(|error| cannot_use(dir, &error))?.file_name();
+                let reason = format!(
+                    "the directory is not empty, because it has {}",
+                    name.display()
+                );
+                Err(cannot_use(dir, &reason))
+            }
             // In the commands that the summary prints, a path that starts with `-` would be parsed
             // as an option.
             None if dir.to_string_lossy().starts_with('-') => Ok(Path::new(".").join(dir)),

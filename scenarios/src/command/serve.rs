@@ -7,7 +7,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::run::{exit_code, json, saved_in};
+use super::run::{exit_code, json, require_out_dir, saved_in};
 use super::scenario_setup::inject_bugs;
 use super::{Output, options};
 use std::ffi::{OsStr, OsString};
@@ -17,15 +17,16 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 use zabsim_campaign::stop::Stop;
 use zabsim_format::internal::format::Scenario;
-use zabsim_reports::internal::{Detail, in_words, overwrite_error, render};
+use zabsim_reports::internal::{Detail, in_words, render};
 use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, shell_word};
+use zabsim_runner::internal::run_directory;
 use zabsim_security::{Requirement, Security, Settings};
 use zabsim_serve::internal::setup::{self, Overrides, Setup};
 use zabsim_serve::internal::{ServeEvent, drive};
 use zabsim_serve::limits::ConnectionLimits;
 use zabsim_serve::sockets::Sockets;
 use zabsim_serve::{RECORD_BYTES_MAX, Ready, tree};
-use zabsim_simulator::internal::{ExternalSettings, Live, RecordedInputs, seed_text};
+use zabsim_simulator::internal::{ExternalSettings, Live, RecordedInputs};
 use zabsim_support::clock;
 use zabsim_types::internal::run::{CheckKind, Class, Finding, RunReport, Verdict};
 use zabsim_types::{Time, diagnosis};
@@ -98,10 +99,11 @@ pub(super) struct Arguments {
     /// Print JSON: one line when clients can connect, and the report at the end
     #[arg(long)]
     json: bool,
-    /// Save the run to this directory [default: zabsim-serve, which the next run overwrites]
+    /// Save the run to this directory [default: zabsim-serve, or zabsim-serve-2, -3, … if that has
+    /// a failed recording]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Overwrite the files in --out even if they do not belong to this run
+    /// Replace a different run in --out, unless it is a failed recording of external clients
     #[arg(long, requires = "out")]
     force: bool,
 }
@@ -127,30 +129,54 @@ struct ServedRun<'a> {
     /// The scenario's name or path, as the user passed it.
     named: &'a str,
     seed: u64,
-    dir: &'a Path,
+    /// The value of `--out`.
+    out: Option<&'a Path>,
 }
 
 impl ServedRun<'_> {
-    /// Saves the run, with `replay` as the command that reproduces it.
-    fn save(&self, finished: &mut Finished) -> Result<(), String> {
-        let dir = shell_word(self.dir);
-        finished.report.reproduce = format!("cargo run --release -- replay {dir}");
-        finished.save(self.dir).map_err(|error| error.to_string())
+    /// Saves the run, with `replay` as the command that reproduces it. Returns the directory.
+    fn save(&self, finished: &mut Finished, output: &mut Output<'_>) -> Result<PathBuf, String> {
+        let dir = self.choose_dir(output);
+        finished.report.reproduce = format!("cargo run --release -- replay {}", shell_word(&dir));
+        finished.save(&dir).map_err(|error| error.to_string())?;
+        Ok(dir)
+    }
+
+    /// Returns `--out`, or else the first default directory without a file that zabsim must keep.
+    /// The choice is made when serving ends, because another `serve` may have saved a failure since
+    /// the start, and this recording cannot be recreated either.
+    fn choose_dir(&self, output: &mut Output<'_>) -> PathBuf {
+        let mut dir = self.out.unwrap_or(Path::new(DEFAULT_OUT_DIR)).to_path_buf();
+        let mut number = 1;
+        while let Err(refusal) = run_directory::require_replaceable(&dir, false) {
+            output.note(&format!(
+                "{} {}, so this run is saved in another directory",
+                refusal.path.display(),
+                refusal.reason()
+            ));
+            number += 1;
+            dir = format!("{DEFAULT_OUT_DIR}-{number}").into();
+        }
+        dir
     }
 
     /// Replays, checks and saves the input that was recorded before the size limit was reached.
-    fn check_recorded(&self, recorded: RecordedInputs) -> Result<Finished, String> {
+    fn check_recorded(
+        &self,
+        recorded: RecordedInputs,
+        output: &mut Output<'_>,
+    ) -> Result<(Finished, PathBuf), String> {
         let options = RunSettings {
             input: Some(InputSource::Recorded(recorded)),
             ..RunSettings::default()
         };
         let mut finished = run_as(self.scenario, self.named, self.seed, options);
-        self.save(&mut finished)?;
+        let dir = self.save(&mut finished, output)?;
         // The history, the log and the inputs are on disk now, so free their memory.
         finished.history = Vec::new();
         finished.log = None;
         finished.inputs = None;
-        Ok(finished)
+        Ok((finished, dir))
     }
 }
 
@@ -194,7 +220,9 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         output.warning(warning);
     }
     let nodes = read_tree(arguments, &mut scenario, output)?;
-    let dir = out_dir(arguments, &scenario.plan.name, seed)?;
+    if let Some(dir) = &arguments.out {
+        require_out_dir(dir, &scenario, seed, arguments.force)?;
+    }
     let servers = scenario.plan.ensemble.servers();
     let control = arguments
         .control
@@ -262,7 +290,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         scenario: &scenario,
         named: named.as_deref().unwrap_or("serve"),
         seed,
-        dir: &dir,
+        out: arguments.out.as_deref(),
     };
     let (mut failure, mut checked) = (None, None);
     let finished = std::thread::scope(|scope| {
@@ -283,15 +311,15 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
                         arguments.record_limit, recorded.end
                     ));
                     let end = recorded.end;
-                    match served_run.check_recorded(recorded) {
-                        Ok(mut finished) => {
+                    match served_run.check_recorded(recorded, output) {
+                        Ok((mut finished, dir)) => {
                             output.note(&format!(
                                 "checked the recorded part ({}) and saved it to {}",
                                 finished.report.verdict().word(),
                                 dir.display()
                             ));
                             mark_undecided(&mut finished.report, end);
-                            checked = Some(finished);
+                            checked = Some((finished, dir));
                         }
                         Err(reason) => {
                             output.error(&reason);
@@ -309,7 +337,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     if let Some(reason) = failure {
         return Err(reason);
     }
-    let finished = match checked {
+    let (finished, dir) = match checked {
         Some(checked) => {
             if finished.report.verdict() == Verdict::Crashed
                 && let Some(violation) = &finished.report.violation
@@ -324,8 +352,8 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         }
         None => {
             let mut finished = finished;
-            served_run.save(&mut finished)?;
-            finished
+            let dir = served_run.save(&mut finished, output)?;
+            (finished, dir)
         }
     };
     print_report(&finished, &dir, arguments.json, output)?;
@@ -412,20 +440,6 @@ fn print_report(
     output.print(&render(&finished.report, Detail::Short));
     output.print(&saved_in(dir));
     Ok(())
-}
-
-/// Returns the output directory. This is called at startup, so that an unusable directory is
-/// reported before anything is recorded.
-fn out_dir(arguments: &Arguments, scenario: &str, seed: u64) -> Result<PathBuf, String> {
-    let Some(dir) = &arguments.out else {
-        return Ok(PathBuf::from(DEFAULT_OUT_DIR));
-    };
-    match overwrite_error(dir, scenario, &seed_text(seed)) {
-        Some(reason) if !arguments.force => Err(format!(
-            "{reason}\nhint: choose another directory with --out, or pass --force"
-        )),
-        _ => Ok(dir.clone()),
-    }
 }
 
 /// Returns the initial content of `/zookeeper/config`. It must list reachable client addresses

@@ -9,6 +9,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
 use zabsim_driver::internal::cargo::{self, Task};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library;
 use zabsim_reports::internal::in_words;
@@ -56,8 +57,8 @@ pub(super) struct Arguments {
     /// Write to this file [default: minimal.toml next to run.json, or ./NAME-SEED-minimal.toml]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Start again if the output file exists, and overwrite it if the result is smaller or fails
-    /// differently
+    /// Start again if the output file has a shrunk scenario, and overwrite it if the result is
+    /// smaller or fails differently
     #[arg(long)]
     force: bool,
 }
@@ -99,6 +100,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         require_new(arguments.out.as_ref().unwrap_or(&failure.file), arguments)?;
     }
     let file = arguments.out.as_ref().unwrap_or(&failure.file);
+    outputs::require_replaceable(file, Kind::Shrunk)?;
     let threads = arguments.jobs.map_or_else(cores, usize::from);
     // A library caller has no `zabsim` binary to spawn as a worker, so use threads.
     if !output.is_binary {
@@ -121,13 +123,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
 }
 
 fn require_new(file: &Path, arguments: &Arguments) -> Result<(), String> {
-    if file.exists() && !arguments.force {
-        return Err(format!(
-            "{} already exists\nhint: choose another file with --out, or pass --force",
-            file.display()
-        ));
-    }
-    Ok(())
+    outputs::require_new(file, Kind::Shrunk, arguments.force, "file with --out")
 }
 
 /// Continues to shrink the smallest script of a Cargo test, and by default replaces that script.
@@ -147,6 +143,7 @@ fn shrink_test(
         None if failure.file.ends_with(cargo::SCRIPT_FILE) => failure.file.with_file_name(MINIMAL),
         None => require_new(&failure.file, arguments).map(|()| failure.file.clone())?,
     };
+    outputs::require_replaceable(&file, Kind::Shrunk)?;
     let result: cargo::ShrinkResponse = failure.ask(&cargo::Request {
         file: cargo_test::absolute(&file)?,
         runs: arguments.budget,

@@ -8,6 +8,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
+use zabsim_driver::internal::outputs;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::commands;
 use zabsim_simulator::internal::ProgramSpec;
@@ -208,6 +209,6 @@ fn build_go_test(package: &Path, flags: &str) -> Result<PathBuf, String> {
         let output = [built.stdout, built.stderr].concat();
         return Err(failed(String::from_utf8_lossy(&output).trim()));
     }
-    fs::write(binary.with_file_name(".gitignore"), "*\n").map_err(|it| failed(&it.to_string()))?;
+    outputs::write_if_missing(&binary.with_file_name(".gitignore"), "*\n")?;
     Ok(binary)
 }

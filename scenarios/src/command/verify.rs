@@ -12,6 +12,7 @@ use zabsim_campaign::internal::{read_insights, saved_run_dir};
 use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
 use zabsim_driver::internal::Verified;
 use zabsim_driver::internal::cargo::{Request, Task};
+use zabsim_driver::internal::outputs;
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_runner::internal::divergence;
@@ -21,7 +22,6 @@ use zabsim_runner::internal::verify::{self, KnownFailure};
 use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_simulator::internal::spec::prepare_new_runs;
 use zabsim_simulator::internal::verification::DEFAULT_RUNS;
-use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 use zabsim_types::internal::circumstances::Acceptance;
 use zabsim_types::internal::run::{RunReport, Verdict};
@@ -72,7 +72,7 @@ enum Failure {
 
 pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let mut out = arguments.out.as_deref();
-    if let Some(file) = out.filter(|file| file.exists()) {
+    if let Some(file) = out.filter(|file| outputs::exists(file)) {
         return Err(format!(
             "{} already exists\nhint: choose another file with --out",
             file.display()
@@ -142,7 +142,7 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         if let Some(failed) = &result.text.file
             && let Some(file) = out.take()
         {
-            match replace(file, failed) {
+            match outputs::write_if_missing(file, failed) {
                 Ok(()) => reproduce = format!("{command} {}", shell_word(file)),
                 Err(reason) => output.warning(&reason),
             }
@@ -150,7 +150,7 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         match arguments.json {
             true => output.print_json(&to_json(path, &result)),
             false => output.print(&render(path, &result, &reproduce)),
-        };
+        }
         results.push(result);
     }
     let worst = results.iter().max_by_key(|result| result.severity());

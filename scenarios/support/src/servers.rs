@@ -3,10 +3,11 @@
 
 use super::clock;
 use std::fs::File;
-use std::io::{BufWriter, ErrorKind};
+use std::io::BufWriter;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_model::znode::{Recorded, Writer};
 use zabsim_model::{Options, Settings};
 
@@ -65,34 +66,15 @@ pub fn not_empty_error(node: &str) -> String {
 /// A writer for the history of a live ensemble's clients.
 pub type History = Writer<BufWriter<File>>;
 
-/// Fails if `out` exists, unless `force` is set.
+/// Fails if `out` exists, unless it is a recorded history and `force` is set.
 pub fn may_write(out: &Path, force: bool) -> Result<(), String> {
-    match !force && out.exists() {
-        true => Err(already_exists(out)),
-        false => Ok(()),
-    }
+    outputs::require_new(out, Kind::History, force, "file with --out")
 }
 
-fn already_exists(out: &Path) -> String {
-    format!(
-        "{} already exists\nhint: choose another file with --out, or pass --force",
-        out.display()
-    )
-}
-
-/// Creates the history file for `servers` and writes its header. Overwrites only if `force` is set.
+/// Creates the history file for `servers` and writes its header, if [`may_write`] allows that.
 pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<History, String> {
+    may_write(out, force)?;
     let describe_error = |error| format!("cannot write {}: {error}", out.display());
-    let mut open_options = File::options();
-    open_options.write(true);
-    match force {
-        true => open_options.create(true).truncate(true),
-        false => open_options.create_new(true),
-    };
-    let file = open_options.open(out).map_err(|error| match error.kind() {
-        ErrorKind::AlreadyExists => already_exists(out),
-        _ => describe_error(error),
-    })?;
     let options = Options {
         settings: Settings::zookeeper_3_9_5(),
         ..Options::default()
@@ -101,6 +83,15 @@ pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<
         servers: servers.len() as u32,
         loopback: servers.iter().all(|address| address.ip().is_loopback()),
     };
+    // The header marks the file, so the file appears with it. The buffered writer then starts with
+    // the same bytes.
+    let mut header = Vec::new();
+    Writer::begin(&mut header, &options, Some(recorded)).map_err(describe_error)?;
+    outputs::write(out, Kind::History, header)?;
+    let file = File::options()
+        .write(true)
+        .open(out)
+        .map_err(describe_error)?;
     Writer::begin(BufWriter::new(file), &options, Some(recorded)).map_err(describe_error)
 }
 

@@ -31,14 +31,19 @@ for = \"2s\"
 /// history check.
 const BUG: &str = "fear#34";
 
-/// Two consecutive campaigns, the second of which fails, and a separately saved failing run.
+/// Two consecutive campaigns, the second of which fails, an unrelated one, and a failing run.
 static CAMPAIGNS: LazyLock<Campaigns> = LazyLock::new(|| {
     let temp_dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(temp_dir.path().join("small.toml"), SCENARIO).expect("the file is writable");
     let campaigns = Campaigns { temp_dir };
     campaigns.assert_exit(0, "campaign small.toml --seeds 1..6 --out nights/9");
-    let second =
-        format!("campaign small.toml --seeds 1..4 --bug {BUG} --no-shrink --out nights/10");
+    campaigns.assert_exit(
+        0,
+        "campaign small.toml --seeds 1..1 --out nights/1-unrelated",
+    );
+    let second = format!(
+        "campaign small.toml --seeds 1..4 --bug {BUG} --no-shrink --after nights/9 --out nights/10"
+    );
     campaigns.assert_exit(1, &second);
     let run = format!("run small.toml --seed 1 --bug {BUG} --out run");
     campaigns.assert_exit(1, &run);
@@ -99,8 +104,9 @@ fn a_campaign_report_has_its_failure_and_earlier_campaigns() {
     }
     assert!(
         page.contains("Comparison with earlier campaigns"),
-        "campaign 9 sorts before campaign 10"
+        "--after names campaign 9"
     );
+    assert!(!page.contains("1-unrelated"));
     assert!(
         !read(&CAMPAIGNS.report("nights/9", "html")).contains("Comparison with earlier campaigns")
     );
@@ -290,10 +296,13 @@ fn invalid_report_input_is_rejected_and_leaves_no_file() {
         ("report nowhere", "nowhere"),
         ("report torn --format chrome", "truncated"),
         ("report nights/9 --format chrome", "requires a single run"),
-        ("report nights/9 --out notes.html", "is not a zabsim report"),
+        (
+            "report nights/9 --out notes.html",
+            "is not an HTML report that zabsim wrote",
+        ),
         (
             "report nights/9 --out nights/9/summary.json",
-            "is not a zabsim report",
+            "is not an HTML report that zabsim wrote",
         ),
         ("report nights/9 --out no/where.html", "no/where.html"),
     ] {

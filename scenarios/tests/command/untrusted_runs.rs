@@ -182,7 +182,7 @@ fn links_out_of_a_run_are_refused() {
         symlink(&outside, &link).expect("the directory is writable");
         let ran = saved.zabsim(line);
         assert!(
-            ran.code == 2 && ran.err.contains("is a symbolic link"),
+            ran.code == 2 && ran.err.contains("a symbolic link"),
             "{line}: {ran:?}"
         );
         fs::rename(&outside, &link).expect("the directory is writable");

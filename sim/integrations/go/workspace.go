@@ -46,7 +46,16 @@ func newWorkspace(test string) (*workspace, error) {
 	return w, errors.Join(
 		preventCaching(filepath.Join(root, "no-cache")),
 		replace(w.binary, binary, 0o777),
-		os.WriteFile(filepath.Join(root, ".gitignore"), []byte("*\n"), 0o666))
+		ignoreInGit(root))
+}
+
+// ignoreInGit makes Git ignore the contents of a directory, unless it already has its own rules.
+func ignoreInGit(directory string) error {
+	path := filepath.Join(directory, ".gitignore")
+	if _, err := os.Lstat(path); err == nil {
+		return nil
+	}
+	return os.WriteFile(path, []byte("*\n"), 0o666)
 }
 
 // preventCaching keeps `go test` from reusing a pass, because it tracks neither the files that

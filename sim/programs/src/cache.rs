@@ -59,10 +59,15 @@ pub(crate) fn get_or_build(
         {
             trim(&directory, "entry", BYTES_MAX);
         }
-        fs::write(
-            path,
-            [&contents[..], &xxh3_64(&contents).to_le_bytes()].concat(),
-        )
+        // A rename does not write through a link. `trim` removes the file if the process is killed.
+        let temporary = directory.join(format!("{}-{key:032x}.entry", std::process::id()));
+        let entry = [&contents[..], &xxh3_64(&contents).to_le_bytes()].concat();
+        fs::write(&temporary, entry)?;
+        match fs::rename(&temporary, path) {
+            // Another thread has stored the same entry.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            renamed => renamed,
+        }
     });
     if let Err(error) = stored {
         report(format!(
@@ -110,14 +115,27 @@ fn make_private(directory: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes the least recently used files with `extension` until the others fit in `bytes_max`.
+/// Whether `path` is a regular file with `extension`, whose name ends with the hash of a key.
+fn is_entry(path: &Path, extension: &str) -> bool {
+    const HASH_DIGITS_MIN: usize = 16;
+    let stem = path.file_stem().unwrap_or_default().as_encoded_bytes();
+    let digits = stem
+        .iter()
+        .rev()
+        .take_while(|byte| byte.is_ascii_hexdigit());
+    digits.count() >= HASH_DIGITS_MIN
+        && path.extension().is_some_and(|found| found == extension)
+        && path.symlink_metadata().is_ok_and(|found| found.is_file())
+}
+
+/// Removes the least recently used entries with `extension` until the others fit in `bytes_max`.
 pub fn trim(directory: &Path, extension: &str, bytes_max: u64) {
     let paths = fs::read_dir(directory)
         .into_iter()
         .flatten()
         .flatten()
         .map(|it| it.path());
-    let paths = paths.filter(|it| it.extension().is_some_and(|it| it == extension));
+    let paths = paths.filter(|path| is_entry(path, extension));
     let mut files = Vec::from_iter(paths.filter_map(|path| Some((path.metadata().ok()?, path))));
     files.sort_by_key(|(it, _)| std::cmp::Reverse(it.atime().max(it.mtime())));
     let mut bytes = 0;

@@ -396,7 +396,7 @@ fn an_output_directory_under_a_file_is_rejected() {
     let dir = temp_dir();
     let file = dir.path().join("file");
     fs::write(&file, "kept").expect("the file is writable");
-    assert_out_rejected(&file, &["cannot write", "file"]);
+    assert_out_rejected(&file, &["file already exists and is not a directory"]);
     assert_out_rejected(&file.join("below"), &["cannot write", "below"]);
     assert_eq!(entries(dir.path()), ["file"]);
     assert_eq!(
@@ -405,39 +405,35 @@ fn an_output_directory_under_a_file_is_rejected() {
     );
 }
 
-/// If one of a run's files cannot be written to its temporary `.part` name or renamed, the save
-/// leaves no file behind.
 #[test]
-fn a_partly_failed_save_leaves_no_files() {
-    for blocked_name in [
-        ".run.json.part",
-        ".scenario.toml.part",
-        ".trace.txt.part",
-        "run.json",
-        "scenario.toml",
-        "trace.txt",
-    ] {
+fn a_directory_in_place_of_a_file_is_rejected() {
+    for blocked_name in ["run.json", "scenario.toml", "trace.txt"] {
         let dir = temp_dir();
-        // A non-empty directory cannot be replaced by a file.
         fs::create_dir_all(dir.path().join(blocked_name).join("x")).expect("the path is created");
-        assert_out_rejected(dir.path(), &["cannot write", "nothing was left behind"]);
+        assert_out_rejected(dir.path(), &[blocked_name, "already exists"]);
         assert_eq!(entries(dir.path()), [blocked_name]);
     }
 }
 
-/// A failed save leaves the earlier run intact.
+/// A refused save leaves the earlier run intact.
 #[test]
-fn a_failed_save_keeps_the_earlier_run() {
+fn a_refused_save_keeps_the_earlier_run() {
     let dir = temp_dir();
     let file = saved_run(dir.path());
     let before = fs::read_to_string(&file).expect("the file is readable");
     fs::create_dir_all(dir.path().join("trace.txt/x")).expect("the path is created");
-    assert_out_rejected(dir.path(), &["cannot write"]);
+    assert_out_rejected(dir.path(), &["trace.txt already exists"]);
     assert_eq!(
         fs::read_to_string(&file).expect("the earlier run is intact"),
         before
     );
-    let names = ["history.jsonl", "run.json", "scenario.toml", "trace.txt"];
+    let names = [
+        ".zabsim-files",
+        "history.jsonl",
+        "run.json",
+        "scenario.toml",
+        "trace.txt",
+    ];
     assert_eq!(entries(dir.path()), names);
 }
 
@@ -451,15 +447,19 @@ fn a_later_run_replaces_an_earlier_one() {
     assert_eq!(ran.code, 0, "{ran:?}");
     let ran = zabsim(["run", "zookeeper-335", "--out", out]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    let names = ["history.jsonl", "run.json", "scenario.toml"];
+    let names = [
+        ".zabsim-files",
+        "history.jsonl",
+        "run.json",
+        "scenario.toml",
+    ];
     assert_eq!(entries(dir.path()), names);
     assert_eq!(zabsim(["replay", out]).code, 0);
 }
 
-/// Overwriting unrelated files needs `--force`, because another run may be the only record of a
-/// failure, and a `scenario.toml` may be the user's own work.
+/// Overwriting another run needs `--force`, because it may be the only record of a failure.
 #[test]
-fn overwriting_unrelated_files_requires_force() {
+fn overwriting_another_run_requires_force() {
     let dir = temp_dir();
     let out = path_str(dir.path());
     let other = ["run", "zookeeper-335", "--out", out, "--seed", "2"];
@@ -479,7 +479,7 @@ fn overwriting_unrelated_files_requires_force() {
         let dir = temp_dir();
         let user_file = dir.path().join(name);
         fs::write(&user_file, "{\"mine\": 1}").expect("the file is writable");
-        assert_out_rejected(dir.path(), &[name, "not part of a saved run", "--force"]);
+        assert_out_rejected(dir.path(), &[name, "not a file that zabsim wrote"]);
         assert_eq!(entries(dir.path()), [name]);
         assert_eq!(
             fs::read_to_string(&user_file).expect("the file is readable"),

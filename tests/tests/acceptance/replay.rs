@@ -40,7 +40,13 @@ fn a_saved_run_reproduces_exactly() {
     save_run(&dir, true);
     assert_eq!(
         file_names(&dir),
-        ["history.jsonl", "run.json", "scenario.toml", "trace.txt"]
+        [
+            ".zabsim-files",
+            "history.jsonl",
+            "run.json",
+            "scenario.toml",
+            "trace.txt"
+        ]
     );
     // The directory and its `run.json` are interchangeable.
     for path in [dir.clone(), dir.join("run.json")] {
@@ -56,7 +62,12 @@ fn saved_files_are_human_readable() {
     save_run(temp.path(), false);
     assert_eq!(
         file_names(temp.path()),
-        ["history.jsonl", "run.json", "scenario.toml"]
+        [
+            ".zabsim-files",
+            "history.jsonl",
+            "run.json",
+            "scenario.toml"
+        ]
     );
     let run = fs::read_to_string(temp.path().join("run.json")).expect("run.json was saved");
     assert!(run.lines().count() > 50, "run.json is on one line");

@@ -38,6 +38,7 @@ impl Known {
             summary: summary.clone(),
             insights: read_insights(dir)?,
             warnings: Warnings::read(dir)?,
+            after: self.0.siblings_of(dir),
         };
         results.write(dir, &self.0.notes(summary, insights))
     }

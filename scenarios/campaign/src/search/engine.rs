@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
 use std::path::Path;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_simulator::internal::parse_seed;
-use zabsim_support::atomic_file::replace;
 
 /// The subdirectory with the scenarios of each failure's first runs.
 const FAILED_RUNS: &str = "failed-runs";
@@ -80,10 +80,12 @@ pub fn remove_passed_search(dir: &Path) {
         _ => Err(String::new()),
     });
     if is_passed_search.is_ok_and(|it| it.bytes > 0 && it.damaged.is_empty())
+        // The final slash follows a link to the directory.
+        && outputs::require_replaceable_tree(&dir.join("")).is_ok()
         && let Ok(_lock) = Directory::open(dir)
     {
-        for name in PASSED_CAMPAIGN_FILES {
-            let _ = fs::remove_file(dir.join(name));
+        for name in PASSED_CAMPAIGN_FILES.into_iter().chain([outputs::MANIFEST]) {
+            outputs::remove(&dir.join(name), Kind::Part);
         }
     }
 }
@@ -91,16 +93,15 @@ pub fn remove_passed_search(dir: &Path) {
 /// Builds the summary, and writes the scenarios of the failed runs under their released names.
 fn summarize(campaign: &Campaign, ended: &CampaignEnd) -> Result<SearchSummary, String> {
     let dir = &ended.dir;
-    let write_scenario = |to: &Path, derived_file: Option<String>, seed| match derived_file {
-        Some(file) => fs::copy(dir.join(file), to)
-            .map(drop)
-            .map_err(|error| format!("cannot write {}: {error}", to.display())),
-        None => replace(
-            to,
-            &campaign
+    let write_scenario = |to: &Path, derived_file: Option<String>, seed| {
+        let text = match derived_file.map(|file| dir.join(file)) {
+            Some(file) => fs::read_to_string(&file)
+                .map_err(|error| format!("cannot read {}: {error}", file.display()))?,
+            None => campaign
                 .generate(&campaign.spec.scenarios[0], seed)?
                 .to_toml(),
-        ),
+        };
+        outputs::write_if_missing(to, text)
     };
     let mut summary = SearchSummary {
         wall_ms: ended.results.summary.wall_ms,

@@ -23,8 +23,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
+use zabsim_driver::internal::outputs;
 use zabsim_simulator::internal::Stream;
-use zabsim_support::atomic_file::replace;
 use zabsim_support::streams;
 
 /// The number of seeds per 1,000 that generate a scenario from scratch.
@@ -83,7 +83,7 @@ impl Corpus {
     /// fail only at its end.
     pub fn may_grow(&self) -> Result<(), String> {
         create_directory(&self.dir)?;
-        let probe = self.dir.join(".may-grow");
+        let probe = outputs::temporary_path(&self.dir.join("may-grow"));
         let written = fs::write(&probe, "").and_then(|()| fs::remove_file(&probe));
         written.map_err(|error| format!("cannot write into {}: {error}", self.dir.display()))
     }
@@ -118,7 +118,7 @@ impl Corpus {
     pub fn freeze(&self, dir: &Path) -> Result<Corpus, String> {
         create_directory(dir)?;
         for entry in &self.entries {
-            replace(&dir.join(&entry.name), &entry.text)?;
+            outputs::write_if_missing(&dir.join(&entry.name), &entry.text)?;
         }
         Ok(Corpus {
             dir: dir.to_path_buf(),
@@ -135,7 +135,7 @@ impl Corpus {
                 .is_some_and(|seed| seeds.contains(&seed))
             {
                 create_directory(dir)?;
-                replace(&dir.join(&entry.name), &entry.text)?;
+                outputs::write_if_missing(&dir.join(&entry.name), &entry.text)?;
             }
         }
         Ok(())
@@ -228,7 +228,7 @@ pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(),
     // description would otherwise change which entry a seed selects.
     scenario.plan.about.clear();
     let name = entry_file_name(&scenario.to_toml_in(KeyNames::Released));
-    replace(&dir.join(name), &scenario.to_toml())
+    outputs::write_if_missing(&dir.join(name), scenario.to_toml())
 }
 
 /// Undoes a campaign's additions to the corpus in `dir`. The directory `added` holds a copy of each
@@ -236,8 +236,10 @@ pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(),
 /// `added`, and from `dir` unless `frozen` already had it.
 pub fn undo_additions(dir: &Path, added: &Path, frozen: &Path) -> Result<(), String> {
     for entry in &Corpus::read(added)?.entries {
-        if !frozen.join(&entry.name).exists() {
-            remove(&dir.join(&entry.name))?;
+        // The hash in an entry's name is its mark, and reading the entry verifies that hash.
+        let file = dir.join(&entry.name);
+        if !frozen.join(&entry.name).exists() && Entry::read(&file).is_ok() {
+            remove(&file)?;
         }
         remove(&added.join(&entry.name))?;
     }

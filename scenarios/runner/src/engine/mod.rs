@@ -7,6 +7,7 @@ mod header;
 pub mod host_files;
 pub mod location;
 pub mod run;
+pub mod run_directory;
 pub mod saved_recording;
 pub mod saving;
 pub mod shrink;

@@ -28,6 +28,7 @@ use std::ffi::OsStr;
 use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
 use zabsim_model::internal::{Start, write_history};
@@ -99,6 +100,18 @@ impl Finished {
 
     /// Saves the run to `dir`, including its trace if one was kept.
     pub fn save(&self, dir: &Path) -> Result<(), SaveError> {
+        let mut own_files = self.files.keys().map(|name| dir.join(name));
+        super::run_directory::require_replaceable(dir, false)
+            .and_then(|()| {
+                own_files.try_for_each(|file| outputs::require_replaceable(&file, Kind::Part))
+            })
+            .map_err(|refusal| SaveError {
+                source: std::io::Error::other(format!(
+                    "it {}, so move or delete it",
+                    refusal.reason()
+                )),
+                path: refusal.path,
+            })?;
         let trace = self.trace.as_ref().map(|trace| trace.to_string());
         let loaded = self.generated.load_tree().ok().flatten();
         let tree = loaded.as_ref().map(|loaded| &**loaded.start.tree());
@@ -121,7 +134,11 @@ impl Finished {
         let inputs = self.inputs.as_ref();
         let write = inputs.map(|inputs| move |out: &mut dyn Write| inputs::write(out, inputs));
         let inputs = write.as_ref().map(|write| (inputs::FILE, write as _));
-        save_with(dir, &saved, inputs.as_slice()).map(drop)
+        for file in save_with(dir, &saved, inputs.as_slice())? {
+            // The run is complete without its marks. At worst, a later save refuses to replace it.
+            let _ = outputs::mark(&file);
+        }
+        Ok(())
     }
 }
 

@@ -11,11 +11,11 @@ use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 use zab::InjectedBugs;
 use zabsim_bugs::internal::Bug;
 use zabsim_campaign::ShrinkRuns;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::{self, LIBRARY};
 use zabsim_runner::internal::shrink::{Attempt, Runner};
 use zabsim_simulator::internal::spec::limits::address_space_mib;
-use zabsim_support::atomic_file::replace;
 use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
@@ -53,6 +53,10 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         bugs.retain(|bug| results.of(*bug).scenario.is_none());
     }
     require_directory(&arguments.into, "a directory with --into")?;
+    let file_of = |bug| arguments.into.join(format!("{}.toml", scripts::name(bug)));
+    for bug in &bugs {
+        outputs::require_replaceable(&file_of(*bug), Kind::BugScript)?;
+    }
     let stop = output.stop_for_workers()?;
     let shrink_runs = ShrinkRuns::with_workers(
         arguments.jobs.map_or_else(cores, usize::from),
@@ -73,8 +77,8 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             unscripted.push(bug.entry().id);
             continue;
         };
-        let file = arguments.into.join(format!("{}.toml", scripts::name(bug)));
-        replace(&file, &script.text)?;
+        let file = file_of(bug);
+        outputs::write(&file, Kind::BugScript, &script.text)?;
         output.print(&format!(
             "{bug}: {} of 20 seeds fail {check}; {}\n",
             script.failing_seeds, script.size

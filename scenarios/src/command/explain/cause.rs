@@ -11,6 +11,7 @@ use crate::command::saved_run::{Rerun, SavedRun};
 use crate::command::{Output, cores};
 use std::path::Path;
 use zabsim_campaign::ShrinkRuns;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_runner::internal::cause::{
     Analysis, BUDGET_MAX, BUDGET_MIN, Request, analyze, default_budget,
 };
@@ -18,7 +19,6 @@ use zabsim_runner::internal::run::{Finished, RunSettings, run_scenario, shell_wo
 use zabsim_runner::internal::shrink::{Runner, Threads};
 use zabsim_simulator::internal::spec::limits::address_space_mib;
 use zabsim_simulator::internal::spec::prepare_new_runs;
-use zabsim_support::atomic_file;
 
 /// The name of the saved branch in the run's directory.
 const BRANCH_FILE: &str = "branch.toml";
@@ -60,6 +60,8 @@ pub(super) fn explain(
     options: &SearchOptions,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
+    let branch_file = saved.file.with_file_name(BRANCH_FILE);
+    outputs::require_replaceable(&branch_file, Kind::Branch)?;
     let mut run = reproduce(saved)?;
     let scenario = saved.pinned_scenario();
     // The branches mask their secrets, which can change the fingerprint of an earlier release's run.
@@ -106,7 +108,7 @@ pub(super) fn explain(
         &mut branch.plan,
         &mut branch.programs,
     );
-    save_example(&analysis, &saved.file.with_file_name(BRANCH_FILE), output);
+    save_example(&analysis, &branch_file, output);
     output.print(&format!(
         "Report     zabsim report {}    interactive timeline of every message\n",
         shell_word(path)
@@ -154,7 +156,7 @@ fn save_example(analysis: &Analysis, file: &Path, output: &mut Output<'_>) {
          # With the seed below, the run {what}.\n{}",
         example.scenario.to_toml()
     );
-    match atomic_file::replace(file, &text) {
+    match outputs::write(file, Kind::Branch, text) {
         Ok(()) => {
             let file = shell_word(file);
             output.print(&format!("Branch     zabsim run {file}    {what}\n"));

@@ -9,6 +9,7 @@ use regex::Regex;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::sync::LazyLock;
+use zabsim_driver::internal::outputs;
 use zabsim_format::internal::library::read_bounded;
 use zabsim_types::text::quoted;
 
@@ -119,20 +120,39 @@ impl Configuration {
         )
     }
 
+    /// Fails if the template's path has a file with other contents. A template has no mark, because
+    /// its format is the application's, so zabsim never replaces one.
+    pub(super) fn require_free_path(&self, name: &str) -> Result<(), String> {
+        let path = self.template_path(name);
+        let is_same = || {
+            Path::new(&path).is_file()
+                && fs::read(&path).is_ok_and(|bytes| bytes == self.template.as_bytes())
+        };
+        match outputs::exists(path.as_ref()) && !is_same() {
+            true => Err(format!(
+                "{path} already exists\nhint: move or delete it, or choose another name with --name"
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// Writes the template, and returns the line of `[[program]]` that uses it.
     pub(super) fn write_template(&self, name: &str) -> Result<String, String> {
         let path = self.template_path(name);
-        let write = || {
+        let write = |temporary: &Path| {
             if self.is_private {
                 create_ignored_directory(PRIVATE.as_ref())?;
             }
-            let mut file = fs::File::create(&path)?;
+            let mut file = fs::File::create_new(temporary)?;
             file.set_permissions(fs::metadata(&self.path)?.permissions())?;
             std::io::Write::write_all(&mut file, self.template.as_bytes())
         };
-        write().map_err(|error| {
-            format!("cannot write {path}: {error}\nhint: run this in a writable directory")
-        })?;
+        if !outputs::exists(path.as_ref()) {
+            outputs::replace_atomically(path.as_ref(), |temporary| {
+                let hint = "hint: run this in a writable directory";
+                write(temporary).map_err(|error| format!("{error}\n{hint}"))
+            })?;
+        }
         let (key, path) = (
             quoted(&self.path_on_host()),
             quoted(&format!("{{here}}/{path}")),

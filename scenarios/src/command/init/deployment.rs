@@ -22,7 +22,7 @@ pub(super) fn init(
         ));
     }
     let file = (arguments.out.clone()).unwrap_or_else(|| source.with_extension("toml"));
-    arguments.require_new(&file, "--out")?;
+    arguments.require_new(&file)?;
     let scenario = library::find_named(source.as_os_str()).map_err(|it| it.to_string())?;
     let workloads = match survey::survey(source.as_os_str(), &mut |note| output.note(note)) {
         Ok(found) => {
@@ -37,7 +37,10 @@ pub(super) fn init(
             survey::untried_workloads(&scenario)?
         }
     };
-    let head = format!("extends = {}\n", quoted(&reference(source, &file)));
+    let head = format!(
+        "# Written by `zabsim init`.\nextends = {}\n",
+        quoted(&reference(source, &file))
+    );
     write(&file, &(head + &workloads))?;
     let name = shell_word(&file);
     output.print(&format!("Wrote      {name}\n"));

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::{fs, io};
+use zabsim_driver::internal::outputs;
 
 /// Whether Git ignores `path`, or the file that it links to. If Git cannot decide, as for a file
 /// outside the repository, the result is whether the project uses Git.
@@ -27,5 +28,5 @@ pub(super) fn may_be_ignored(path: &Path) -> bool {
 /// Creates a directory whose contents Git ignores, without changing the project's own rules.
 pub(super) fn create_ignored_directory(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)?;
-    fs::write(path.join(".gitignore"), "*\n")
+    outputs::write_if_missing(&path.join(".gitignore"), "*\n").map_err(io::Error::other)
 }

@@ -1,20 +1,20 @@
 //! Reports on a campaign. The HTML report shows the summary, the minimal scenarios and the trend
-//! over earlier campaigns, and links to a report of each saved run.
+//! over the campaigns of `--after`, and links to a report of each saved run.
 
 use super::page::without_credentials;
-use super::{
-    Format, check_overwrite, page::page as page_of_run, parent_dir, resolve_within, sqlite_export,
-};
+use super::{Format, page::page as page_of_run, parent_dir, resolve_within, sqlite_export};
 use crate::command::saved_run::excerpt;
 use crate::command::saved_run::{Execution, Reopened, SavedRun, lacks_report};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
-use zabsim_campaign::internal::{Warnings, merge_campaigns, read_insights, shown_summary};
+use zabsim_campaign::internal::{
+    Warnings, merge_campaigns, read_after, read_insights, shown_summary,
+};
 use zabsim_campaign::{MINIMAL, SUMMARY, read_summary};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_reports::internal::{CampaignPage, campaign_page_with};
-use zabsim_support::atomic_file::replace;
 use zabsim_support::internal::require_contained;
 use zabsim_types::campaign::Summary;
 
@@ -122,14 +122,16 @@ fn write_run_reports(
             continue;
         };
         let file = dir.join(Format::Html.file());
-        let written = check_overwrite(&file, Format::Html).and_then(|()| {
-            let saved = SavedRun::read(&dir, execution)?;
-            let focus = excerpt::focus(&saved.report);
-            let (Reopened { finished, remark }, window) =
-                saved.recorded(excerpt::VIEWER_EVENTS, focus);
-            remarks.extend(remark);
-            replace(&file, &page_of_run(&saved, finished, window)?)
-        });
+        let written = outputs::require_replaceable(&file, Kind::Html)
+            .map_err(String::from)
+            .and_then(|()| {
+                let saved = SavedRun::read(&dir, execution)?;
+                let focus = excerpt::focus(&saved.report);
+                let (Reopened { finished, remark }, window) =
+                    saved.recorded(excerpt::VIEWER_EVENTS, focus);
+                remarks.extend(remark);
+                outputs::write(&file, Kind::Html, page_of_run(&saved, finished, window)?)
+            });
         match written {
             Ok(()) => {
                 rendered.insert(failure.fingerprint.clone());
@@ -147,17 +149,20 @@ fn read_minimal(campaign_dir: &Path, named: &str) -> Option<String> {
     is_minimal.then(|| read_bounded(&file, MINIMAL_BYTES_MAX, "scenario").ok())?
 }
 
-/// Returns the sibling campaign directories whose names sort before `canonical_dir`, oldest first.
+/// Returns the sibling directories that the campaign's `--after` named, oldest first.
 fn earlier_campaigns(canonical_dir: &Path) -> Vec<PathBuf> {
+    // The summary may come from an untrusted source, so its names are not used as paths.
+    let named = read_after(canonical_dir);
     let siblings = canonical_dir
         .parent()
         .and_then(|parent| fs::read_dir(parent).ok());
     let entries = siblings.into_iter().flatten().flatten();
     let mut dirs: Vec<PathBuf> = entries
+        .filter(|entry| named.iter().any(|name| entry.file_name() == **name))
         .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
         .map(|entry| entry.path())
         .filter(|dir| require_contained(dir, &[SUMMARY]).is_ok())
-        .filter(|dir| natural_order(dir, canonical_dir).is_lt() && dir.join(SUMMARY).is_file())
+        .filter(|dir| dir.join(SUMMARY).is_file())
         .collect();
     dirs.sort_by(|one, other| natural_order(one, other));
     dirs.split_off(dirs.len().saturating_sub(EARLIER_MAX))

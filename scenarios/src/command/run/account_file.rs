@@ -11,6 +11,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{BufReader, Write};
 use std::ops::ControlFlow::{Break, Continue};
 use std::path::Path;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_driver::internal::{Event, RunResult, Selection, Tally, run_set};
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::Finished;
@@ -34,6 +35,10 @@ pub(super) fn append(result: &RunResult, file: &Path) -> Result<(), String> {
         warnings: result.warnings.clone(),
     };
     let line = serde_json::to_string(&entry).map_err(|error| error.to_string())? + "\n";
+    // An adapter may create the file before the first run.
+    if !file.metadata().is_ok_and(|metadata| metadata.len() == 0) {
+        outputs::require_replaceable(file, Kind::Account)?;
+    }
     let opened = OpenOptions::new().create(true).append(true).open(file);
     let written = opened.and_then(|mut opened| opened.write_all(line.as_bytes()));
     written.map_err(|error| format!("cannot write {}: {error}", file.display()))

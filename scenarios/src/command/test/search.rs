@@ -12,13 +12,14 @@ use std::path::Path;
 use std::time::Duration;
 use zabsim_campaign::internal::run_for_test;
 use zabsim_campaign::{CampaignOptions, Seeds, Stop};
+use zabsim_driver::internal::outputs;
 use zabsim_driver::internal::{Reason, RunResult};
 use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_simulator::internal::spec::limits::address_space_mib;
 use zabsim_types::campaign::Failure;
 
-/// Searches from the seed `first` for `duration`, or until a run fails. Replaces the directory
-/// `out` with the campaign. Adds its runs and remarks to `result`.
+/// Searches from the seed `first` for `duration`, or until a run fails. Replaces the campaign
+/// in `out`. Adds its runs and remarks to `result`.
 pub(super) fn run(
     test: &ScenarioTest,
     (first, duration): (u64, Duration),
@@ -38,7 +39,7 @@ pub(super) fn run(
         &mut Output::new(&mut sink(), &mut sink()),
     )?;
     // The campaign reports any problem with the directory.
-    let _ = std::fs::remove_dir_all(out);
+    outputs::remove_tree(out);
     let options = CampaignOptions {
         scenarios: Some(vec![scenario]),
         seeds: Some(Seeds {

@@ -4,6 +4,7 @@ use super::events::{FailedRun, Message, Problem, Status, TestResult, Text};
 use crate::command::scenario_test::ScenarioTest;
 use std::ops::ControlFlow::Continue;
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs;
 use zabsim_driver::internal::{
     Event, Job, Options, Outcome, Purpose, RunResult, Selection, SetOutcome, Summary, in_order,
     run_set,
@@ -74,10 +75,10 @@ fn report_run(result: &RunResult, finished: &Finished, send: &dyn Fn(Message)) {
     }
 }
 
-/// Replaces `dir` with a saved run. Returns `None`, after a warning, if that fails.
+/// Replaces the saved run in `dir`. Returns `None`, after a warning, if that fails.
 fn replace(finished: &mut Finished, dir: PathBuf, send: &dyn Fn(Message)) -> Option<PathBuf> {
     // Saving reports any problem with the directory.
-    let _ = std::fs::remove_dir_all(&dir);
+    outputs::remove_tree(&dir);
     let (warnings, saved) = match save(finished, &dir) {
         Ok(kept) => (kept.warnings, Some(dir)),
         Err(problem) => (vec![format!("cannot save the run: {problem}")], None),

@@ -143,7 +143,7 @@ fn an_unusable_corpus_or_directory_is_rejected_at_startup() {
     fs::write(test_dir.path("b").join("summary.json"), "precious").expect("the file is writable");
     test_dir.assert_rejected(
         "campaign small.toml --seeds 1..2 --out b",
-        "contains a summary.json",
+        "summary.json already exists and is not a file that zabsim wrote",
     );
     let existing =
         fs::read_to_string(test_dir.path("b").join("summary.json")).expect("the file exists");

@@ -24,6 +24,10 @@ pub mod edit {
     pub use crate::edit::*;
 }
 
+pub mod outputs {
+    pub use crate::outputs::*;
+}
+
 pub mod shrink {
     pub use crate::shrink::*;
 }

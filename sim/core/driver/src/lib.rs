@@ -18,6 +18,7 @@ mod groups;
 mod host_lines;
 #[doc(hidden)]
 pub mod internal;
+mod outputs;
 mod pool;
 mod result;
 mod seeds;

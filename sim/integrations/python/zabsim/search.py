@@ -52,7 +52,8 @@ def _search(
     digest = hashlib.sha256(_test_id(item, root).encode()).hexdigest()
     directory = root / ".zabsim" / f"{name}-{digest[:8]}"
     directory.mkdir(parents=True, exist_ok=True)
-    (directory.parent / ".gitignore").write_text("*\n")
+    with contextlib.suppress(FileExistsError), (directory.parent / ".gitignore").open("x") as file:
+        file.write("*\n")
     toolchain.record(root)
     scenario = directory / "scenario.toml"
     scenario.write_text(text, encoding="utf-8")

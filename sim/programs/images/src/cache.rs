@@ -49,7 +49,10 @@ impl Cache {
 
     /// Waits for the exclusive right to change the cache, and removes leftover temporary files.
     pub fn lock(&self) -> io::Result<Writer<'_>> {
-        let lock = File::create(self.directory.join("lock"))?;
+        let lock = File::options()
+            .append(true)
+            .create(true)
+            .open(self.directory.join("lock"))?;
         lock.lock()?;
         let work = self.directory.join("work");
         if work.exists() {
@@ -145,7 +148,9 @@ impl Writer<'_> {
         for entry in self.cache.directory.read_dir()? {
             let path = entry?.path();
             let usage = path.join(USAGE);
-            if let (Ok(metadata), Ok(bytes)) = (usage.metadata(), fs::read_to_string(&usage)) {
+            if is_image_path(&path)
+                && let (Ok(metadata), Ok(bytes)) = (usage.metadata(), fs::read_to_string(&usage))
+            {
                 let last_use = (metadata.mtime(), metadata.mtime_nsec());
                 images.push((Reverse(last_use), path, bytes.parse::<u64>().unwrap_or(0)));
             }
@@ -189,6 +194,12 @@ impl Drop for Writer<'_> {
         // Closing the file would not release the lock if another thread has forked.
         let _ = self.lock.unlock();
     }
+}
+
+/// Whether `path` is named after the digest of an image.
+fn is_image_path(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+    name.len() == NAME_DIGITS && name.iter().all(u8::is_ascii_hexdigit) && !path.is_symlink()
 }
 
 /// Removes a tree that may contain read-only directories. Does not follow links.

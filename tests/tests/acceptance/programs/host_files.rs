@@ -43,11 +43,10 @@ fn only_a_failed_run_keeps_the_files_of_its_hosts() {
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{}", ran.out);
     assert!(!hosts.exists(), "the earlier run's files are removed");
 
-    // If the user has a file where the hosts' directory belongs, zabsim warns and keeps that file.
-    // The run's exit code is unchanged.
+    // If the user has a file where the hosts' directory belongs, zabsim refuses to start.
     fs::write(&hosts, "mine").expect("the directory is writable");
     let ran = run(temp.path(), &writer(1), &out);
-    assert_eq!(ran.code, 5, "{ran:?}");
-    assert!(ran.err.starts_with("warning: cannot keep"), "{ran:?}");
+    assert_eq!(ran.code, 2, "{ran:?}");
+    assert!(ran.err.contains("hosts already exists"), "{ran:?}");
     assert_eq!(fs::read_to_string(&hosts).expect("a file"), "mine");
 }

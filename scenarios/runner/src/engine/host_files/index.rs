@@ -1,9 +1,8 @@
 //! The index of a saved run's `hosts/` directory. The index shows the user which files were
 //! truncated or omitted. A later save uses the index to decide which files it may remove.
 
-use super::listing::{Listing, Skipped};
+use super::listing::Skipped;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::Path;
 use zabsim_format::internal::library::read_bounded;
@@ -87,15 +86,5 @@ impl Index {
     pub(super) fn omit(&mut self, failed: OmittedFile) {
         self.files.retain(|file| file.path != failed.path);
         self.omitted.push(failed);
-    }
-
-    /// Returns an entry of the directory's `listing` that zabsim did not write, if there is one.
-    pub(super) fn first_unlisted<'a>(&self, listing: &'a Listing) -> Option<&'a Path> {
-        let mut listed: BTreeSet<&str> = self.files.iter().map(|file| file.path.as_str()).collect();
-        listed.insert(FILE);
-        let files = listing.files.iter().map(|file| file.path.as_path());
-        let unlisted = files.filter(|path| !listed.contains(&*path.to_string_lossy()));
-        let others = listing.skipped.iter().map(|entry| entry.path.as_path());
-        unlisted.chain(others).min()
     }
 }

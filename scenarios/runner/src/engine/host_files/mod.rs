@@ -24,6 +24,7 @@ use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs;
 use zabsim_simulator::internal::spec::limits::HostDirectories;
 use zabsim_types::internal::counted;
 use zabsim_types::internal::run::{RunReport, Verdict};
@@ -104,17 +105,11 @@ pub fn copy_saved(from: &Path, to: &Path) -> Result<(), String> {
 /// Removes `target` if an earlier [`keep`] wrote it. Fails, and removes nothing, if other files
 /// were added to it since.
 fn remove_earlier(target: &Path) -> Result<(), String> {
-    let Some(index) = Index::read(target) else {
+    if Index::read(target).is_none() {
         return Ok(());
-    };
-    let name = target.display();
-    if let Some(added) = index.first_unlisted(&Listing::of(target, &[""])) {
-        return Err(format!(
-            "{name} still has the files of an earlier run, because zabsim did not write {}\n\
-             hint: move or delete {name}, and save the run again",
-            target.join(added).display()
-        ));
     }
+    outputs::require_replaceable_tree(target)?;
+    let name = target.display();
     fs::remove_dir_all(target).map_err(|error| {
         format!("cannot remove {name}: {error}\nhint: delete it, and save the run again")
     })

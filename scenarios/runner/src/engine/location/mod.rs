@@ -9,9 +9,9 @@ mod sources;
 
 use super::host_files::dump_stacks;
 use super::run::{Finished, RunSettings, run_as};
-use std::fs;
 use std::path::Path;
 use std::sync::mpsc;
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::read_bounded;
 use zabsim_simulator::internal::ExternalInput;
@@ -19,7 +19,6 @@ use zabsim_simulator::internal::debugger::{Debugger, Hold, StoppedRun};
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::secrets::Mask;
 use zabsim_simulator::internal::{Printed, RunContext, parse_seed, read_stacks};
-use zabsim_support::atomic_file::replace;
 use zabsim_types::Time;
 use zabsim_types::internal::behavior::{Location, Site, Step};
 use zabsim_types::internal::stack::Stack;
@@ -47,11 +46,11 @@ pub fn read(dir: &Path) -> Option<Location> {
 pub(super) fn save(finished: &Finished, dir: &Path) -> Result<(), String> {
     let file = dir.join(Location::FILE);
     let Some(location) = locate(finished) else {
-        _ = fs::remove_file(file);
+        outputs::remove(&file, Kind::Part);
         return Ok(());
     };
     let json = serde_json::to_string(&location).map_err(|error| error.to_string())?;
-    replace(&file, &visible_json(&json))
+    outputs::write(&file, Kind::Part, visible_json(&json))
 }
 
 fn locate(finished: &Finished) -> Option<Location> {

@@ -5,9 +5,9 @@ use super::comments::{MINIMAL, UNFINISHED};
 use super::{Attempt, Runner, Shrunk, State, header_fingerprint, remarks, text};
 use crate::engine::stored::legacy_header_describes;
 use std::path::{Path, PathBuf};
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::read_bounded;
-use zabsim_support::atomic_file::replace;
 
 /// The size of a scenario. Sizes are compared field by field. Workloads come first because one
 /// workload outweighs any list of explicit operations.
@@ -64,7 +64,7 @@ impl<'a> Kept<'a> {
             }
         };
         if is_better {
-            replace(file, &text(shrunk))?;
+            outputs::write(file, Kind::Shrunk, text(shrunk))?;
             self.existing = Some(ExistingFile::Replaceable);
         }
         Ok(is_better)

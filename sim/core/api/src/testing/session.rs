@@ -8,6 +8,7 @@ use super::{branch, regressions, requests, shrinking, store, verify};
 use std::panic::{Location, resume_unwind};
 use std::path::Path;
 use zabsim_driver::internal::cargo::{Case, Code, REQUEST_VARIABLE, Run, Runs, Script};
+use zabsim_driver::internal::outputs;
 use zabsim_driver::internal::{
     Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
     Summary, Variables, cores,
@@ -333,7 +334,7 @@ fn replace_repeated(reporter: &Reporter, result: &RunResult, failure: Failure) {
         .filter(|old| Some(old) != failure.saved.as_ref())
     {
         // A run that cannot be deleted only takes space.
-        let _ = std::fs::remove_dir_all(directory);
+        outputs::remove_tree(&directory);
     }
     reporter.has_repeated_failure.set(true);
 }

@@ -10,6 +10,7 @@ use zabsim_driver::internal::Deadline;
 use zabsim_driver::internal::cargo::{
     Code, Limits, MINIMAL_FILE, Record, Run, Script, TestCall, shrink,
 };
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_types::internal::counted;
 
 /// The maximum number of runs for a test's first failure.
@@ -85,7 +86,9 @@ pub(super) fn report(record: &Record, saved: Option<&Path>) -> String {
         text += &format!("{advice}:\n{}", record.script.to_rust());
     }
     if let Some(saved) = saved {
-        if let Err(problem) = std::fs::write(saved.join(MINIMAL_FILE), record.to_string()) {
+        if let Err(problem) =
+            outputs::write(&saved.join(MINIMAL_FILE), Kind::Shrunk, record.to_string())
+        {
             text += &format!("\ncannot save the script: {problem}");
         }
         text += &format!("\nshrink further with: zabsim shrink {}", saved.display());

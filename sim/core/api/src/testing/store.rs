@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use zabsim_driver::internal::cargo::{
     Case, MINIMAL_FILE, REGRESSIONS, Record, SCRIPT_FILE, TestCall,
 };
+use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_engine::internal::record::recording::PICTURE;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_guarantees::internal::history_file;
@@ -120,18 +121,22 @@ pub(super) fn save(
     if let Some(programs) = case.test_programs()
         && let Some(activity) = programs.activity(outcome)
     {
-        fs::write(location.join(programs.activity_file()), activity)?;
+        save_file(location, programs.activity_file(), |file| {
+            file.write_all(&activity)
+        })?;
     }
     if let Some(code) = super::location::of(outcome) {
-        fs::write(location.join(Location::FILE), serde_json::to_string(&code)?)?;
+        save_file(location, Location::FILE, |file| {
+            Ok(serde_json::to_writer(file, &code)?)
+        })?;
     }
     let (call, aims) = (record.test.call, Case::aims(outcome));
     let mut test = serde_json::json!({ "schema": 1, "call": call, "aims": aims, "branch": branch });
     if outcome.test.has_replaced_faults {
         test["replaced_faults"] = true.into();
     }
-    fs::write(location.join(TEST_FILE), test.to_string())?;
-    fs::write(location.join(SCRIPT_FILE), record.to_string())
+    save_file(location, TEST_FILE, |file| write!(file, "{test}"))?;
+    save_file(location, SCRIPT_FILE, |file| write!(file, "{record}"))
 }
 
 /// Returns `location` relative to the working directory, or unchanged if it is outside that
@@ -142,27 +147,42 @@ pub(super) fn relative_to_working_dir(location: &Path) -> PathBuf {
     short.unwrap_or_else(|| location.to_path_buf())
 }
 
-/// Writes the run's files to the directory `location`, replacing its contents.
+/// Writes the run's files to the directory `location`, in place of an earlier run.
 fn save_into(location: &Path, report: &RunReport, outcome: &RunOutcome) -> io::Result<()> {
     // Remove the files that an earlier build saved, because they belong to a different run.
-    if location.exists() {
-        fs::remove_dir_all(location)?;
-    }
+    outputs::remove_tree(location);
     fs::create_dir_all(location)?;
-    let mut file = BufWriter::new(File::create(location.join("history.jsonl"))?);
-    history_file::write(
-        &mut file,
-        &outcome.options,
-        &outcome.history,
-        outcome.log.as_ref(),
-    )?;
-    file.flush()?;
+    save_file(location, "history.jsonl", |file| {
+        history_file::write(
+            file,
+            &outcome.options,
+            &outcome.history,
+            outcome.log.as_ref(),
+        )
+    })?;
     if let Some(recording) = &outcome.recording {
-        let mut file = BufWriter::new(File::create(location.join(PICTURE))?);
-        serde_json::to_writer(&mut file, recording)?;
-        file.flush()?;
+        save_file(location, PICTURE, |file| {
+            Ok(serde_json::to_writer(file, recording)?)
+        })?;
     }
-    let mut file = BufWriter::new(File::create(location.join("run.json"))?);
-    serde_json::to_writer_pretty(&mut file, report)?;
-    file.flush()
+    save_file(location, "run.json", |file| {
+        Ok(serde_json::to_writer_pretty(file, report)?)
+    })
+}
+
+/// Writes one file of the run in `location`.
+fn save_file(
+    location: &Path,
+    name: &str,
+    fill: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
+) -> io::Result<()> {
+    let create = |temporary: &Path| {
+        let mut file = BufWriter::new(File::create_new(temporary)?);
+        fill(&mut file)?;
+        file.flush()
+    };
+    outputs::write_with(&location.join(name), Kind::Part, |temporary| {
+        create(temporary).map_err(|error| error.to_string())
+    })
+    .map_err(io::Error::other)
 }

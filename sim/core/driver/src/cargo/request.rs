@@ -8,6 +8,7 @@ use super::record::Record;
 use super::script::Script;
 use super::shrinking::{Limits, Shrunk, shrink};
 use super::verifying::{Effort, verify};
+use crate::outputs::{self, Kind};
 use crate::pool;
 use crate::syntax::field;
 use crate::syntax::reader::read_script;
@@ -186,14 +187,13 @@ impl Request {
             threads,
             ..Limits::default()
         };
-        let (mut written, partial) = (Ok(()), format!("{}.{}", self.file, std::process::id()));
+        let mut written = Ok(());
         let best = shrink(case, &failure, code, limits, &mut |best: &Shrunk| {
             let record = Record::new(&self.record.test, best.case.script(), Some(&best.failure));
-            written = fs::write(&partial, record.to_string())
-                .and_then(|()| fs::rename(&partial, &self.file));
+            written = outputs::write(self.file.as_ref(), Kind::Shrunk, record.to_string());
             written.is_ok()
         });
-        written.map_err(|it| format!("cannot write {}: {it}", self.file))?;
+        written?;
         Ok(json!(ShrinkResponse {
             violation: in_words(&best.failure.violation),
             runs: best.runs,
