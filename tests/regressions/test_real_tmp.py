@@ -64,10 +64,11 @@ def test_the_directories_of_zabsim_itself_expose_nothing(project, data, here):
     subprocess.run(command, cwd=here, env=os.environ | {"TMPDIR": str(data)}, check=True)
 
 
-def test_a_project_below_tmp_is_writable_but_its_siblings_are_not(project, real_directory):
+def test_writing_through_to_a_project_below_tmp_spares_its_siblings(project, real_directory):
     parent = real_directory("/tmp")
     project.directory = parent / "project"
-    project.scenario(without_image(job("cd {here}; touch a ../b c; ls a ../b c")))
+    script = "cd {here}; touch a ../b c; ls a ../b c"
+    project.scenario(without_image(job(script, copy_on_write=False)))
     assert f"changed a private copy of {parent}" in project.zabsim("run", "app.toml")
     assert sorted(parent.rglob("[abc]")) == [parent / "project/a", parent / "project/c"]
 
@@ -86,10 +87,10 @@ def test_results_can_be_renamed_and_linked_into_the_project(project):
     script = """import os; os.chdir('{here}'); open('/tmp/zabsim-t', 'w').close()
 os.link('/tmp/zabsim-t', 'a'); os.rename('/tmp/zabsim-t', 'b')
 os.rename('a', '/host/a'); os.link('/host/a', 'c'); os.rename('/host/a', 'd')"""
-    project.run(without_image(job(run=["python3", "-Sc", script])))
+    project.run(without_image(job(run=["python3", "-Sc", script], copy_on_write=False)))
     assert sorted(it.name for it in project.directory.glob("?")) == ["b", "c", "d"]
 
 
 def test_a_directory_that_moves_to_the_project_has_real_files(project, data):
-    project.run(without_image(job(f"mv {data} {{here}}/kept")))
+    project.run(without_image(job(f"mv {data} {{here}}/kept", copy_on_write=False)))
     assert (project.directory / "kept/a").read_text() == "old\n"

@@ -38,7 +38,6 @@ def app(request, project, real_directory):
     def create(script, **keys):
         if request.param in in_image:
             return service(f"cd /data; {script}", **in_image[request.param], **keys)
-        keys["copy_on_write"] = request.param != "tmp"
         return without_image(service(f"cd {data}; {script}", **keys))
 
     yield create
@@ -133,9 +132,9 @@ def test_a_single_bound_file(project, sync, expected):
 def test_python_leaves_no_bytecode_that_a_power_loss_could_tear(project):
     project.write("module.py", "print('imported')")
     script = "cd {here}; touch log; python3 -Sc 'import module'; find . -name 'module*.pyc'"
-    assert project.run(without_image(service(script, copy_on_write=True))) == ["imported"]
+    assert project.run(without_image(service(script))) == ["imported"]
 
 
 def test_python_can_compile_explicitly(project):
     project.write("module.py", "")
-    project.run(without_image(job("python3 -Sm py_compile {here}/module.py", copy_on_write=True)))
+    project.run(without_image(job("python3 -Sm py_compile {here}/module.py")))

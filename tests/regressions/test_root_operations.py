@@ -47,7 +47,7 @@ def test_random_operations(project, tmp_path, real_directory, feature, root, see
     elif root == "tmp":
         program = without_image(job(run=[*command, str(trees), feature]))
     else:
-        program = without_image(job(run=[*command, "{here}/trees", feature], copy_on_write=True))
+        program = without_image(job(run=[*command, "{here}/trees", feature]))
     simulated = project.run(program)
     assert snapshot(trees) == before
 

@@ -100,6 +100,7 @@ def test_the_templates_upload_no_secret(project, system):
 def test_a_variable_that_disappears_is_no_verdict(project):
     project.write("app.env", "MODE=a")
     program = without_image(job("rm {here}/app.env", environment={"MODE": "{variable:MODE}"}))
+    program["copy_on_write"] = False
     project.scenario(program, variables={"MODE": {"env_file": "app.env"}})
     error = project.zabsim("campaign", "app.toml", "--seeds", "1..2", "--jobs", "1", code=2)
     assert "the variable MODE is not set" in error

@@ -58,14 +58,15 @@ def assert_same_with_images(project, seeds):
     assert project.hashes("--seed", str(seeds)) == hashes[-1:]
 
 
-@pytest.mark.parametrize("has_root", [False, True])
-def test_runs_share_the_imports_of_python(project, has_root):
+@pytest.mark.parametrize("has_copies", [False, True])
+def test_runs_share_the_imports_of_python(project, has_copies):
     table = project.write("code/table.txt", "data")
     text = f"import json, selectors, socket\nos.close(os.open('{table}', os.O_RDONLY))"
-    program = python_app(project, text, copy_on_write=has_root)
+    program = python_app(project, text + "\ntime.sleep(1); open('/new', 'w').close()" * has_copies)
     project.scenario(program, duration="60s", fault=RESTARTS)
     opens = count_opens(table, lambda: project.hashes("--seeds", "1..10", "--jobs", "1"))
-    assert opens == 5, "one for each hash seed, instead of three in each run"
+    # A host has other images before and after its first copy.
+    assert opens == 5 * (1 + has_copies), "one for each hash seed, instead of three in each run"
 
 
 @pytest.mark.parametrize(("finalizer", "opens"), [("pass", 5), ("time.monotonic()", 7)])
@@ -154,7 +155,7 @@ def test_a_jvm_behind_a_script_is_preloaded_only_if_nothing_differs(
     shutil.copytree(classes, project.directory / "classes")
     java = f"{shutil.which('java')} -cp {{here}}/classes:/extra App"
     program = {
-        "name": "app", "kind": "service", "ready": {"line": "^started"}, "copy_on_write": True,
+        "name": "app", "kind": "service", "ready": {"line": "^started"},
         "run": ["/bin/sh", "-c", f"echo >>starts; count=$(wc -l <starts); {script}"], "user": "0",
         "environment": {
             "PATH": "/usr/bin:/bin", "java": java,
@@ -233,7 +234,7 @@ def test_a_jvm_can_install_a_part_of_its_class_path(project, classes):
         (classes / "Installer.class").read_bytes())
     subprocess.run(["jar", "cf", project.directory / "a.jar", "App.class"], cwd=classes, check=True)
     run = ["java", "-cp", "{here}/classes:/b.jar", "Installer", "{here}/a.jar", "/b.jar", "App"]
-    project.scenario({"name": "app", "run": run, "copy_on_write": True, "user": "0"})
+    project.scenario({"name": "app", "run": run, "user": "0"})
     project.zabsim("run", "app.toml", "--seed", "3")
 
 
@@ -244,6 +245,6 @@ def test_a_rehearsal_changes_no_file_outside_its_hosts(project, classes, real_di
     run = ["java", "-cp", "{here}/classes", "Installer", "{here}/classes/App.java", str(copy)]
     if is_linked:
         run = ["sh", "-c", f'ln -s {copy.parent} link; exec "$@"', "sh", *run[:-1], "link/copy"]
-    project.scenario({"name": "app", "run": run})
+    project.scenario({"name": "app", "run": run, "copy_on_write": False})
     project.zabsim("run", "app.toml", "--seed", "3")
     assert copy.read_text() == JAVA_APP

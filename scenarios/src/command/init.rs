@@ -82,17 +82,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         .unwrap_or_else(|| format!("{name}.toml").into());
     arguments.require_new(&file)?;
     let table = |may_copy: &dyn Fn(&str) -> bool| {
-        let (table, files) = command_line::program_table(
-            &name,
-            &arguments.command,
-            &arguments.environment,
-            may_copy,
-        );
-        (
-            table
-                + "# Changes to this machine's files go to private copies.\ncopy_on_write = true\n",
-            files,
-        )
+        command_line::program_table(&name, &arguments.command, &arguments.environment, may_copy)
     };
     let (mut program, mut configurations) = table(&|_| true);
     let is_guessing = configurations.is_empty() && !program.contains("{servers}");

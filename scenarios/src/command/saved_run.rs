@@ -169,7 +169,14 @@ impl SavedRun {
         let inputs = match report.inputs {
             // A test saves no inputs, because only that test can execute the run again.
             Some(_) if report.scenario_toml == TEST_SCENARIO => None,
-            Some(count) => Some(inputs::read(&file.with_file_name(inputs::FILE), count)?),
+            Some(count) => {
+                let file = file.with_file_name(inputs::FILE);
+                let (inputs, schema) = inputs::read_with_schema(&file, count)?;
+                if schema == 1 {
+                    scenario.use_former_file_rules(&toml);
+                }
+                Some(inputs)
+            }
             None => None,
         };
         let mut replayed = scenario.clone();

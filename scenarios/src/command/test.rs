@@ -41,7 +41,7 @@ pub(super) struct Arguments {
     /// Execute this number of runs in parallel [default: one per core]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
-    /// Repeat the seeds with this scenario, whose hosts measure code coverage
+    /// Repeat the seeds with this scenario, whose hosts write code coverage to its directory
     #[arg(long, value_name = "FILE")]
     coverage: Option<PathBuf>,
     /// Start the time of ZABSIM_FOR only after the declared seeds
@@ -119,7 +119,7 @@ fn run(
     let coverage = arguments
         .coverage
         .as_ref()
-        .map(|it| load(arguments, it))
+        .map(|file| load_instrumented(arguments, file))
         .transpose()?;
     let warnings = test.scenario.warnings.0.iter().cloned();
     warnings
@@ -165,6 +165,14 @@ fn load(arguments: &Arguments, file: &Path) -> Result<ScenarioTest, Problem> {
         hosts_report_progress: arguments.hosts_report_progress,
         ..ScenarioTest::new(scenario, file.display().to_string(), threads)
     })
+}
+
+/// Loads the scenario that measures coverage. Its hosts leave their data in its directory.
+fn load_instrumented(arguments: &Arguments, file: &Path) -> Result<ScenarioTest, Problem> {
+    let mut test = load(arguments, file)?;
+    let file = file.canonicalize().ok();
+    test.scenario.plan.relocation.results = file.and_then(|file| file.parent().map(Path::to_owned));
+    Ok(test)
 }
 
 /// Calls `work` on another thread, and forwards its events. A run cannot be canceled, so an

@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use zabsim_shim::protocol::{Mount, Root};
+use zabsim_shim::protocol::Mount;
 
 /// The temporary directories, and their names in the scratch directory.
 const TEMPORARY: [(&str, &str); 3] = [
@@ -57,6 +57,10 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
             .iter()
             .map(|path| mount(path, path, false)),
     );
+    mounts.extend(options.project_directory.iter().map(|path| Mount {
+        reports_writes: options.protects_machine,
+        ..mount(path, path, false)
+    }));
 
     if let Some(scratch) = &options.scratch_directory {
         fs::DirBuilder::new()
@@ -69,7 +73,8 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
             executable.canonicalize()?,
             working_directory,
         ];
-        let paths = paths.iter().chain(&options.shared_directories);
+        let paths =
+            (paths.iter().chain(&options.shared_directories)).chain(&options.project_directory);
         // Collect the strings that may contain a path in a real temporary directory. Such a path
         // must stay visible to the program.
         let mut texts: Vec<&str> = paths.filter_map(|path| path.to_str()).collect();
@@ -137,38 +142,10 @@ pub fn protect_whole_directories(mounts: &mut Vec<Mount>) {
         if let Some(whole) = mounts.iter_mut().find(is_shared) {
             whole.reports_writes = true;
             let prefix = format!("{directory}/");
-            mounts.retain(|it| it.private || !it.visible.starts_with(prefix.as_bytes()));
+            mounts.retain(|mount| {
+                !mount.reports_writes || !mount.visible.starts_with(prefix.as_bytes())
+            });
         }
-    }
-}
-
-/// Makes the machine's directories in `mounts` part of a copy-on-write root.
-pub fn bind_shared(root: &mut Root, mounts: &mut Vec<Mount>, options: &Options) {
-    let path_of = |bytes: &[u8]| PathBuf::from(OsStr::from_bytes(bytes));
-    let shared = Vec::from_iter(mounts.extract_if(.., |it| !it.private));
-    for Mount {
-        visible, native, ..
-    } in shared
-    {
-        let current = options.relocation.current_path(&native).unwrap_or(native);
-        let Ok(native) = path_of(&current).canonicalize() else {
-            continue;
-        };
-        let path = path_of(&visible);
-        // The changes must survive a power loss, unlike the host's own temporary files.
-        if native.is_dir()
-            && TEMPORARY
-                .iter()
-                .any(|(it, _)| path.parent() == Some(Path::new(it)))
-        {
-            mounts.push(mount(
-                &path,
-                &path_of(&root.upper).with_file_name(path.to_string_lossy().replace('/', "%")),
-                true,
-            ));
-        }
-        root.binds
-            .push((visible, native.into_os_string().into_encoded_bytes()));
     }
 }
 

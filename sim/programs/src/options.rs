@@ -98,7 +98,7 @@ pub struct Options {
     /// must have this machine's paths, and all other settings those of the saved run.
     #[doc(hidden)]
     pub relocation: Relocation,
-    /// The program's copy-on-write root. In an image, the command is a visible path or a name.
+    /// The copy-on-write root of the program's image. The command is then a visible path or a name.
     #[doc(hidden)]
     pub root: Option<Root>,
     /// The real directory for private copies of the machine's files. If it is set, the visible
@@ -106,6 +106,17 @@ pub struct Options {
     /// first such copy creates the directory.
     #[doc(hidden)]
     pub changes_directory: Option<PathBuf>,
+    /// Whether all files of the machine outside `shared_directories` are copied on write. Needs
+    /// `changes_directory`.
+    #[doc(hidden)]
+    pub protects_machine: bool,
+    /// A directory whose files the program owns, like those of `shared_directories`. With
+    /// `protects_machine`, they are copied on write.
+    #[doc(hidden)]
+    pub project_directory: Option<PathBuf>,
+    /// The stream of the first tapped file that a full disk affects. With `None`, it affects none.
+    #[doc(hidden)]
+    pub first_log_stream: Option<u32>,
     /// The visible paths of an image's further temporary directories.
     #[doc(hidden)]
     pub temporary_directories: Vec<PathBuf>,
@@ -146,9 +157,9 @@ pub struct Options {
 }
 
 impl Options {
-    /// Returns the root if its files are those of an image.
+    /// Returns the root of the program's image, or `None` if it has no image.
     #[doc(hidden)]
     pub fn image(&self) -> Option<&Root> {
-        self.root.as_ref().filter(|it| !it.lower.is_empty())
+        self.root.as_ref()
     }
 }

@@ -80,7 +80,7 @@ fn races_on_real_files_and_writes_to_the_real_tmp_cause_warnings() {
     ] {
         let scenario = format!(
             "name = 'files'\nservers = 0\n[[program]]\nname = 'app'\ncopies = 2\n\
-             run = ['sh', '-c', 'echo >>{file}']\n"
+             copy_on_write = false\nrun = ['sh', '-c', 'echo >>{file}']\n"
         );
         fs::write(here.path().join("files.toml"), scenario).expect("the directory is writable");
         let (code, out) = zabsim_with(here.path(), &[], "run files.toml --json");

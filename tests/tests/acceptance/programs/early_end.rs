@@ -77,7 +77,11 @@ fn a_run_that_may_meet_its_expectations_is_complete() {
 fn saving_a_failure_executes_it_once() {
     let temp = tempfile::tempdir().unwrap();
     let (starts, saved) = (temp.path().join("starts"), temp.path().join("saved"));
-    let idle = shell("idle", "", "echo >>{here}/starts; sleep 99");
+    let idle = shell(
+        "idle",
+        "copy_on_write = false",
+        "echo >>{here}/starts; sleep 99",
+    );
     let app = shell("app", "", "sleep 1; exit 3");
     let scenario = format!("name = 'once'\nduration = '10s'\n{idle}{app}");
     std::fs::write(temp.path().join("once.toml"), scenario).unwrap();

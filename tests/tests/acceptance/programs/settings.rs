@@ -63,12 +63,12 @@ fn a_program_can_share_the_host_of_another() {
 }
 
 #[test]
-fn copy_on_write_protects_the_files_of_this_machine() {
+fn a_program_changes_only_copies_of_the_files_of_this_machine() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let file = temp.path().join("file");
     fs::write(&file, "old").expect("the directory is writable");
     let script = format!("echo new >{0}; cat {0}", path_str(&file));
-    let app = shell("app", "copy_on_write = true", &script);
+    let app = shell("app", "", &script);
     assert_eq!(output_of(&format!("servers = 0\n{app}")), ["0 new"]);
     assert_eq!(fs::read_to_string(file).expect("the file exists"), "old");
 }

@@ -60,7 +60,7 @@ pub(super) fn read(
         host.deliberate_exits = exits.one_or_more(read_exit)?;
     }
     host.kind = table.optional("kind", |value| value.word(&KINDS))?;
-    host.copy_on_write = flag("copy_on_write")?;
+    host.copy_on_write = table.optional("copy_on_write", Value::bool)? != Some(false);
     host.shared_with = table.optional("host", Value::string)?;
     host.protected = flag("protected")?;
     (host.directory_sync, host.file_system) = read_file_system(table)?;
@@ -198,7 +198,10 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("deliberate_exits", write_exits(&host.deliberate_exits)),
         ("kind", kind.map(|(word, _)| quoted(word))),
         ("volumes", list(&host.volumes)),
-        ("copy_on_write", flag(host.copy_on_write)),
+        (
+            "copy_on_write",
+            (!host.copy_on_write).then(|| "false".into()),
+        ),
         ("host", host.shared_with.as_deref().map(quoted)),
         ("protected", flag(host.protected)),
         ("directory_sync", flag(host.directory_sync)),

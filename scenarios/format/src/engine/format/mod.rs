@@ -19,6 +19,7 @@ mod expect;
 mod extends;
 mod fault_origin;
 mod fault_selection;
+mod former_defaults;
 mod hints;
 mod host;
 mod java_properties;

@@ -25,7 +25,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use zabsim_driver::internal::outputs;
-use zabsim_simulator::internal::spec::limits::HostDirectories;
+use zabsim_simulator::internal::spec::limits::{CHANGES_SUFFIX, HostDirectories};
 use zabsim_types::internal::counted;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
@@ -62,7 +62,8 @@ impl fmt::Display for Summary {
 }
 
 /// Removes the hosts' files that an earlier run left in `dir`. Then copies this run's hosts' files
-/// there, unless the run passed as expected. Returns `None` if there was nothing to keep.
+/// there. If the run passed as expected, those are only its copies of the machine's files. Returns
+/// `None` if there was nothing to keep.
 ///
 /// # Errors
 /// Fails if [`DIRECTORY`] cannot be replaced. The saved run stays valid, so the caller should
@@ -75,10 +76,13 @@ pub fn save(
     let target = dir.join(DIRECTORY);
     remove_earlier(&target)?;
     let has_failed = report.verdict() != Verdict::Pass || !report.as_expected();
-    match hosts {
-        Some(hosts) if has_failed => keep(hosts.root(), hosts.names(), &target, LIMITS),
-        _ => Ok(None),
-    }
+    let Some(hosts) = hosts else {
+        return Ok(None);
+    };
+    // A program's changes to real files exist nowhere else, so even a passing run keeps them.
+    let mut names = hosts.names().to_vec();
+    names.retain(|name| has_failed || name.ends_with(CHANGES_SUFFIX));
+    keep(hosts.root(), &names, &target, LIMITS)
 }
 
 /// Copies the hosts' files of the saved run in `from` to the saved run in `to`. Does nothing if

@@ -22,8 +22,9 @@ use zabsim_types::{ClaimEnd, ClientFrame, ProgramId, ServerId, SessionId, Time};
 /// The file name in the directory of a saved run.
 pub const FILE: &str = "inputs.jsonl";
 
-/// The format version that this build writes and reads.
-const SCHEMA: u32 = 1;
+/// The format version that this build writes. Version 1 has the same lines, but is from a run whose
+/// programs could change real files.
+const SCHEMA: u32 = 2;
 
 /// The maximum file size, in bytes.
 const BYTES_MAX: u64 = 4 << 30;
@@ -176,6 +177,11 @@ pub(crate) fn write(out: &mut dyn Write, recorded: &RecordedInputs) -> io::Resul
 
 /// Reads an input file. Fails unless it has `count` inputs, the number in the run's report.
 pub fn read(file: &Path, count: u64) -> Result<RecordedInputs, String> {
+    Ok(read_with_schema(file, count)?.0)
+}
+
+/// Like [`read`], but also returns the file's format version.
+pub fn read_with_schema(file: &Path, count: u64) -> Result<(RecordedInputs, u32), String> {
     let name = file.display();
     let text = read_bounded(file, BYTES_MAX, "input recording").map_err(|reason| {
         format!(
@@ -205,7 +211,7 @@ fn read_line(line: &str) -> serde_json::Result<Line> {
 }
 
 /// Parses a file that must have `count` inputs. An error has a line number and a message.
-fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
+fn parse(text: &str, count: u64) -> Result<(RecordedInputs, u32), (usize, String)> {
     let text = to_json_lines(text).map_err(|error| (0, error.to_string()))?;
     let mut lines = (1..)
         .zip(text.lines())
@@ -223,10 +229,13 @@ fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
         })?;
         Ok((number, line))
     };
-    let settings = match next("a line of type `settings`")? {
-        (_, Line::Settings { schema, settings }) if schema == SCHEMA => settings,
+    let (schema, settings) = match next("a line of type `settings`")? {
+        (_, Line::Settings { schema, settings }) if (1..=SCHEMA).contains(&schema) => {
+            (schema, settings)
+        }
         (number, Line::Settings { schema, .. }) => {
-            let reason = format!("written with schema {schema}; this build reads schema {SCHEMA}");
+            let reason =
+                format!("written with schema {schema}; this build reads schemas 1 to {SCHEMA}");
             return Err((number, reason));
         }
         (number, _) => {
@@ -288,11 +297,12 @@ fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
             Line::Heal { at_us } => (at_us, ExternalInput::Heal),
             Line::End { at_us } if inputs.len() as u64 == count => {
                 let end = Time(at_us);
-                return Ok(RecordedInputs {
+                let recorded = RecordedInputs {
                     settings,
                     inputs,
                     end,
-                });
+                };
+                return Ok((recorded, schema));
             }
             Line::End { .. } => {
                 let found = inputs.len();
@@ -383,7 +393,7 @@ mod tests {
     fn inputs_round_trip() {
         let recorded = recorded();
         let text = text_of(&recorded);
-        assert_eq!(parse(&text, 9), Ok(recorded));
+        assert_eq!(parse(&text, 9), Ok((recorded, SCHEMA)));
     }
 
     #[test]
@@ -395,10 +405,10 @@ mod tests {
             list,
             format!("```json\n{text}```\n"),
             format!("// Of Monday\n\n{text}"),
-            text.replace("\"schema\":1,", "\"schema\":1.0,"),
+            text.replace("\"schema\":2,", "\"schema\":2.0,"),
             text.replace('\n', "\r\n"),
         ] {
-            assert_eq!(parse(&saved, 9).as_ref(), Ok(&recorded), "{saved}");
+            assert_eq!(parse(&saved, 9), Ok((recorded.clone(), SCHEMA)), "{saved}");
         }
     }
 

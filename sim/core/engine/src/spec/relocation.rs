@@ -22,6 +22,9 @@ pub struct Relocation {
     pub bytecode: BTreeMap<PathBuf, (u64, u64)>,
     /// The current path of the file that has the contents of `bytecode`.
     pub bytecode_file: PathBuf,
+    /// A real directory in which the hosts leave results that zabsim reads, such as coverage data.
+    /// Changes to its files are never copied.
+    pub results: Option<PathBuf>,
     /// Lines that describe the differences that zabsim cannot hide.
     pub mismatches: String,
 }

@@ -58,7 +58,7 @@ encode_as_current!(Setup {
     instruments ip_family name_server machine_id relocation has_simulator preloaded_classes root
     changes probes health_interval_ns has_neighbors initial_time_s container has_embedded_dns
     forwards namespace full_name kubelet reports_listeners standbys pauses_python protects_outside_files
-    spin_limit_ns
+    spin_limit_ns protects_machine first_log_stream
 });
 
 /// See [`frames::Request`].

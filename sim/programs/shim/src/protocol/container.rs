@@ -14,12 +14,12 @@ pub const END_OF_PROBE: &str = "\x1e";
 #[doc(hidden)]
 pub const END_OF_FAILED_CHECK: &str = "\x1f";
 
-/// A private copy-on-write root file system. Paths have no trailing slash.
+/// The private copy-on-write root file system of an image. Paths have no trailing slash.
 #[derive(Clone, Debug, Default)]
 pub struct Root {
     /// The native directory with the host's changes. The shim creates it if it is missing.
     pub upper: Vec<u8>,
-    /// The native directory of an image's files, or an empty path for the machine's own files.
+    /// The native directory of the image's files.
     pub lower: Vec<u8>,
     /// The user and group of each path in the image whose parent has another owner, sorted by path.
     pub owners: Vec<(Vec<u8>, (u32, u32))>,
@@ -28,7 +28,7 @@ pub struct Root {
     pub binds: Vec<(Vec<u8>, Vec<u8>)>,
     /// The visible path of the initial working directory.
     pub directory: Vec<u8>,
-    /// For an image, the initial `USER[:GROUP]`, as names or numbers. Empty means root.
+    /// The initial `USER[:GROUP]`, as names or numbers. Empty means root.
     pub user: String,
 }
 encode_struct!(Root { upper lower owners binds directory user });

@@ -80,10 +80,14 @@ pub struct Setup {
     /// The modeled CPU time for which a thread may repeat a call on a closed descriptor, in
     /// nanoseconds. Other failing calls get a multiple of it. `None` means no limit.
     pub spin_limit_ns: Option<u64>,
-    /// The host's root file system. With `None`, the program uses the machine's files directly.
+    /// Whether changes outside all mounts go to copies in `changes`.
+    pub protects_machine: bool,
+    /// The stream of the first tapped file that a full disk affects. With `None`, it affects none.
+    pub first_log_stream: Option<u32>,
+    /// The root of the host's image. With `None`, the program sees the machine's files.
     pub root: Option<Root>,
     /// The native directory for the host's copies of the machine's files, which is part of its
-    /// disk. With `None`, changes to the visible entries of the real `/tmp` are real.
+    /// disk. With `None`, all changes to them are real.
     pub changes: Option<Vec<u8>>,
     /// The commands that run alongside the program.
     pub probes: Vec<Probe>,
@@ -116,7 +120,7 @@ encode_struct!(Setup {
     tapped_files pause_before preloaded_classes instruments relocation root changes probes
     health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwards namespace
     full_name kubelet reports_listeners
-    standbys pauses_python protects_outside_files spin_limit_ns
+    standbys pauses_python protects_outside_files spin_limit_ns protects_machine first_log_stream
 });
 
 impl Setup {
@@ -143,7 +147,8 @@ pub struct Mount {
     pub private: bool,
     /// Whether changes bypass the simulated disk, as on a `tmpfs`.
     pub volatile: bool,
-    /// Whether a change is unexpected, and causes an [`Event::WroteOutside`].
+    /// Whether a change is unexpected. It then goes to a copy in [`Setup::changes`], or else causes
+    /// an [`Event::WroteOutside`].
     pub reports_writes: bool,
 }
 encode_struct!(Mount { visible native private volatile reports_writes });

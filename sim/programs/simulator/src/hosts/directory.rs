@@ -10,6 +10,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use zabsim_engine::internal::spec::limits::CHANGES_SUFFIX;
 use zabsim_programs::internal::machine_problem;
 use zabsim_programs::{empty_directory, remove_directory};
 
@@ -27,6 +28,11 @@ pub(super) const VOLUMES: &str = "_volumes";
 /// Returns the subdirectory of a run's directory that holds the temporary files of `host`.
 pub(super) fn scratch_name(host: &str) -> String {
     format!("{host}.tmp")
+}
+
+/// Returns the subdirectory of a run's directory that holds `host`'s copies of the machine's files.
+pub(super) fn changes_name(host: &str) -> String {
+    format!("{host}{CHANGES_SUFFIX}")
 }
 
 /// The directories that this process has locked.

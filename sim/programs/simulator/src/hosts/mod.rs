@@ -252,7 +252,11 @@ impl Hosts {
         let root = self.directory.path();
         let mut names = vec![VOLUMES.to_string()];
         for name in &self.names {
-            names.extend([name.clone(), scratch_name(name)]);
+            names.extend([
+                name.clone(),
+                scratch_name(name),
+                directory::changes_name(name),
+            ]);
         }
         // A built-in server has no directory, and a run may have no volumes.
         names.retain(|name| root.join(name).is_dir());

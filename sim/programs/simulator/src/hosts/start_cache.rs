@@ -62,9 +62,7 @@ impl StartImages {
         directory: &Arc<RunDirectory>,
     ) -> Result<Option<Started>, Error> {
         let without_image = || Ok(start.run_alone()?.0);
-        let Some(settings) = start.key() else {
-            return without_image();
-        };
+        let settings = start.key();
         let repeat = |image: StartImage| {
             let started = image.repeat(start)?;
             self.insert(Entry {

@@ -157,16 +157,17 @@ fn stamp(path: &Path) -> Stamp {
 }
 
 impl Start {
-    /// Returns the hash of the command and its settings, or `None` if the host can have no image.
-    pub(super) fn key(&self) -> Option<u128> {
+    /// Returns the hash of the command and its settings.
+    pub(super) fn key(&self) -> u128 {
         let Start {
             launch, options, ..
         } = self;
-        // Without a root, an image does not record which files the host has copied since.
-        let has_copies =
-            options.root.is_none() && options.changes_directory.iter().any(|it| it.exists());
-        (!has_copies)
-            .then(|| xxh3_128(format!("{:?}", (launch, options, self.start_date_us)).as_bytes()))
+        // A host without copies of the machine's files does not look for any.
+        let has_copies = options
+            .changes_directory
+            .as_deref()
+            .is_some_and(Path::exists);
+        xxh3_128(format!("{:?}", (launch, options, self.start_date_us, has_copies)).as_bytes())
     }
 
     /// Turns the results of [`Self::run_alone`] into an image. Returns `None` if that fails.

@@ -10,7 +10,7 @@ use zabsim_engine::internal::spec::{FileSystem, select_file_system};
 use zabsim_properties::{ClaimOptions, Expectation, HistorySpec};
 
 /// How each copy of a program is provisioned and supervised.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct HostOptions {
     /// Files to place in the host's directory before the first start, by relative path.
@@ -96,12 +96,64 @@ pub struct HostOptions {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Layers::is_empty")]
     pub layers: Layers,
-    /// Whether changes to the machine's files go to private copies.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Whether changes to the machine's files go to private copies, as they do by default. With
+    /// `false`, the program changes real files, and a simulated crash can leave them damaged.
+    #[serde(default = "yes", skip_serializing_if = "is_true")]
     pub copy_on_write: bool,
+    /// Whether writes to `logs` succeed on a full disk, as in the runs that 0.1 has saved.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub logs_ignore_full_disk: bool,
     /// The program whose machines this one shares, copy by copy. `None` gives each copy its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shared_with: Option<String>,
+}
+
+impl Default for HostOptions {
+    fn default() -> HostOptions {
+        HostOptions {
+            files: Vec::new(),
+            setup: Vec::new(),
+            after: Vec::new(),
+            ready: None,
+            start_timeout_us: None,
+            stop_timeout_us: None,
+            restart_on: Default::default(),
+            kind: None,
+            volumes: Vec::new(),
+            protected: false,
+            directory_sync: false,
+            file_system: None,
+            hints: Vec::new(),
+            inferred_levels: Vec::new(),
+            health_retries: 0,
+            health_every_us: None,
+            health_start_us: None,
+            ports: Vec::new(),
+            deliberate_exits: Vec::new(),
+            user: None,
+            memory_mib: None,
+            watchdog_us: None,
+            cpus: None,
+            logs: Vec::new(),
+            expectations: Vec::new(),
+            history: None,
+            claims: Vec::new(),
+            security: Default::default(),
+            layers: Default::default(),
+            copy_on_write: true,
+            logs_ignore_full_disk: false,
+            shared_with: None,
+        }
+    }
+}
+
+fn yes() -> bool {
+    true
+}
+
+fn is_true(flag: &bool) -> bool {
+    *flag
 }
 
 fn is_zero(number: &u32) -> bool {

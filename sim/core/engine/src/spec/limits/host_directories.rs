@@ -6,6 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zabsim_types::Time;
 
+/// The end of the name of the directory with a host's copies of the machine's files.
+pub const CHANGES_SUFFIX: &str = ".changes";
+
 /// The thread stacks of one host.
 #[derive(Clone, Debug)]
 pub struct HostStacks {
@@ -58,7 +61,8 @@ impl HostDirectories {
     }
 
     /// Returns the names of the directories in [`root`](Self::root): `NAME` for a host's own files,
-    /// `NAME.tmp` for its temporary files, and `_volumes` for the volumes.
+    /// `NAME.tmp` for its temporary files, `NAME.changes` for its copies of the machine's files, and
+    /// `_volumes` for the volumes.
     pub fn names(&self) -> &[String] {
         &self.names
     }

@@ -12,7 +12,7 @@ pub mod opportunity;
 
 pub use activity::{HOST_ACTIONS_MAX, HostAction, HostActivity};
 pub use capture::{Capture, Captured, StepWindow, TRACE_CHECKPOINT_EVENTS};
-pub use host_directories::HostDirectories;
+pub use host_directories::{CHANGES_SUFFIX, HostDirectories};
 pub use landmarks::{LANDMARKS_MAX, Landmark, LandmarkEvent, Process};
 
 use std::num::NonZeroU32;

@@ -86,7 +86,7 @@ impl Task {
             }
             link | linkat => self.changeable(path)?,
             mkdir | mkdirat | mknod | mknodat | symlink | symlinkat => self.creatable(path)?,
-            unlink | unlinkat | rmdir => self.replaceable(path)?,
+            unlink | unlinkat | rmdir => self.removable(path)?,
             _ => path,
         };
         let second = |task: &mut Self| match call {

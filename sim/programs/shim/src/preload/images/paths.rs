@@ -79,7 +79,7 @@ impl Task {
     /// lookup showing that.
     fn can_change(&self, path: &Path, is_opened: bool) -> bool {
         match path.area {
-            Area::Private if self.setup.root.is_some() && path.node.is_none() => {
+            Area::Private if self.has_copies() && path.node.is_none() => {
                 path.stat(0).is_ok_and(|it| is_opened || !it.is(S_IFDIR))
             }
             Area::Private => is_opened || path.visible != self.fs.home,

@@ -16,9 +16,9 @@ const START: usize = crate::protocol::HEAP_ADDRESS;
 /// The address of the allocator's state, which follows 64 bytes for the watchdog's words.
 const STATE: *mut State = (START + 64) as *mut State;
 /// The address of the `Kernel` struct.
-pub const KERNEL: usize = START + 1024;
+pub const KERNEL: usize = (START + 64 + size_of::<State>()).next_multiple_of(64);
 /// The number of bytes that are reserved for the `Kernel` struct.
-pub const KERNEL_SIZE: usize = PAGE - 1024;
+pub const KERNEL_SIZE: usize = START + PAGE - KERNEL;
 const SIZE: usize = crate::protocol::HEAP_BYTES;
 
 /// The allocator's state.

@@ -34,19 +34,12 @@ pub(crate) fn placed_executable<'a>(
     (is_placed && executable.contains('/')).then_some(path)
 }
 
-/// Creates the volumes of a host without an image, and their mount points in `root`. Those are
-/// links if `are_followed`, because Linux then resolves the host's paths.
-pub(crate) fn create_volumes(
-    root: &Path,
-    volumes: &[String],
-    are_followed: bool,
-) -> io::Result<()> {
+/// Creates the volumes of a host without an image, and a link to each in `root`.
+pub(crate) fn create_volumes(root: &Path, volumes: &[String]) -> io::Result<()> {
     for volume in volumes {
         let shared = volume_directory(root, volume);
         zabsim_machine::internal::create_for_host(&shared)?;
-        if are_followed {
-            symlink(shared, create_parents(root, volume)?)?;
-        }
+        symlink(shared, create_parents(root, volume)?)?;
     }
     Ok(())
 }

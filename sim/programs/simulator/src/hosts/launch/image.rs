@@ -3,7 +3,7 @@
 
 use super::files::{template, volume_directory, write_text};
 use super::image_cache::open_image;
-use super::{HOST_DIRECTORY, set};
+use super::set;
 use crate::hosts::host::Host;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -123,7 +123,7 @@ pub(crate) fn configure(
         ))),
         user: chosen(&settings.user, &config.user),
     });
-    options.relocation = Default::default();
+    (options.relocation, options.protects_machine) = (Default::default(), false);
     if let (None, Some(signal)) = (&settings.stop_signal, &config.stop_signal) {
         host.stop_signal = signal_number(signal).unwrap_or(host.stop_signal);
     }
@@ -243,20 +243,7 @@ pub(crate) fn wipe(directory: &Path) -> io::Result<()> {
     remove_directory(&directory.join("root")).and(remove_directory(&directory.join("volumes")))
 }
 
-/// Discards the copies of the machine's files that a host without an image has made. With
-/// `copy_on_write`, also gives the host a root that protects all of the machine's files.
-pub(crate) fn protect_machine(host: &mut Host, copy_on_write: bool) -> io::Result<()> {
-    let Some(changes) = &host.options.changes_directory else {
-        return Ok(());
-    };
-    remove_directory(changes)?;
-    if copy_on_write {
-        fs::create_dir(changes)?;
-        host.options.root = Some(Root {
-            upper: bytes(&changes.join("root")),
-            directory: HOST_DIRECTORY.into(),
-            ..Root::default()
-        });
-    }
-    Ok(())
+/// Discards the copies of the machine's files that a host without an image has made.
+pub(crate) fn discard_copies(host: &Host) -> io::Result<()> {
+    (host.options.changes_directory.as_deref()).map_or(Ok(()), remove_directory)
 }

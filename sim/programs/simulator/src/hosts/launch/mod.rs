@@ -56,7 +56,7 @@ pub(super) fn new_host(
 ) -> io::Result<Host> {
     // `kept` preserves removed and replaced files, so that a crash can restore them. `scratch`
     // holds the temporary files of the host, and `changes` its copies of the machine's files.
-    let changes = root.join(format!("{name}.changes"));
+    let changes = root.join(super::directory::changes_name(name));
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
     let scratch = root.join(super::directory::scratch_name(name));
     zabsim_machine::internal::create_for_host(&directory)?;
@@ -89,8 +89,9 @@ pub(super) fn new_host(
     options.visible_directory = Some(HOST_DIRECTORY.into());
     options.scratch_directory = Some(scratch.clone());
     options.changes_directory = Some(changes.clone());
-    let here = Some(plan.relocation.here()).filter(|here| here.is_absolute());
-    options.shared_directories.extend(here);
+    options.protects_machine = true;
+    options.project_directory = Some(plan.relocation.here()).filter(|here| here.is_absolute());
+    (options.shared_directories).extend(plan.relocation.results.clone());
     options.relocation = shim_relocation(&plan.relocation);
     let files = Files {
         directory,

@@ -51,10 +51,7 @@ pub(crate) fn program_host(
     set_cpu_limits(&mut host, plan, options.cpus, options.watchdog_us);
     let launch = &mut host.launch;
     sample_hash_seed(launch, &mut stream);
-    if options.copy_on_write && !options.layers.has_image() {
-        // Python never syncs its caches, so a power loss could tear one and break a correct program.
-        set(launch, "PYTHONDONTWRITEBYTECODE".into(), "1".into());
-    }
+    host.options.protects_machine = options.copy_on_write;
     host.options.user = Some(DEFAULT_USER);
     if options.protected || options.kind == Some(ProgramKind::Check) {
         host.exempt_from_preemptions();
@@ -103,7 +100,7 @@ pub(crate) fn provision(
     placeholders: &Placeholders<'_>,
 ) -> io::Result<Vec<PathBuf>> {
     let (root, volumes) = (&host.launch.folder, &settings.volumes);
-    files::create_volumes(root, volumes, host.options.root.is_none())?;
+    files::create_volumes(root, volumes)?;
     let paths = |it: &String| {
         (
             Path::new(HOST_DIRECTORY).join(it),

@@ -114,7 +114,7 @@ impl Hosts {
             }
         }
         if is_new && !has_image {
-            image::protect_machine(machine, instance.options.copy_on_write)?;
+            image::discard_copies(machine)?;
             let sources = provision(machine, settings, &placeholders)?;
             capture.update_activity(|activity| activity.files.extend(sources));
         }

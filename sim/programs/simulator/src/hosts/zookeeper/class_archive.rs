@@ -219,8 +219,8 @@ fn loaded_classes(command: &[String], base_path: &Path, run: RunOnce) -> io::Res
     );
     let mut plan = Plan::of(3, 1);
     (plan.safety_us, plan.has_random_preemptions) = (TRAINING_US, false);
-    // The cache may be below `/tmp`, where only writes to `{here}` reach the real files.
     plan.relocation.saved_here = base_path.parent().map(Path::to_owned);
+    plan.relocation.results = plan.relocation.saved_here.clone();
     plan.ensemble.real_servers = Some(RealServerSettings::new(ServerProgram::Command(command)));
     let training: Program = Box::new(|context| {
         Box::pin(async move {

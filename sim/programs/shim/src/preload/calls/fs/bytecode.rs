@@ -36,11 +36,12 @@ fn is_current(cache: &Path, source: &fs::Stat) -> bool {
 impl Task {
     /// Whether creating `path` would add to a bytecode cache among the machine's files. Python
     /// never syncs its caches, so a power loss could tear a private one and break a correct
-    /// program. A host with its own root may compile explicitly, so this does not apply there.
+    /// program. This does not apply in an image, or if the program compiles explicitly.
     pub(super) fn adds_machine_bytecode(&self, path: &Path) -> bool {
         // Python writes `NAME.pyc.NUMBER`, and then renames it.
         let is_new_bytecode = || file_name(&path.visible).windows(5).any(|it| it == b".pyc.");
         self.setup.root.is_none()
+            && !self.fs.python.compiles_explicitly
             && path.is_in_python_cache()
             && (self.is_lower(path.area) || self.is_copy(path.native()))
             && (!self.has_copies() || is_new_bytecode())
@@ -71,10 +72,9 @@ impl Task {
         if !is_opened || !file_name(&python).starts_with(b"python") {
             return;
         }
-        self.fs
-            .python
-            .unexamined
-            .insert(source.clone().unwrap_or_else(|| path.visible.clone()));
+        let module = source.clone().unwrap_or_else(|| path.visible.clone());
+        self.fs.python.compiles_explicitly |= file_name(&module) == b"py_compile.py";
+        self.fs.python.unexamined.insert(module);
         let is_supplied = path.node.is_none()
             && (path.area.is_outside() || self.is_copy(path.native()))
             && self.area_of(&python).is_outside();

@@ -185,7 +185,7 @@ impl Task {
 
     /// Whether a mount hides the generated file at a visible path.
     pub(super) fn hides_generated(&self, visible: &[u8]) -> bool {
-        self.setup.container.is_some() && self.mounted_at(visible).is_some()
+        self.setup.container.is_some() && self.mounted_in_image(visible).is_some()
     }
 
     /// Whether the process may edit the generated file at a visible path.

@@ -115,27 +115,6 @@ impl Task {
         }))
     }
 
-    /// Returns the output stream number of `file`, or `None` if the file is not tapped. Writes to a
-    /// tapped file are also reported as text, like writes to stdout.
-    fn tapped_stream(&self, file: &Identity) -> Option<u32> {
-        let mut streams = (3..).zip(&self.setup.tapped_files);
-        let (stream, _) = streams.find(|(_, path)| path.as_bytes() == file.path)?;
-        Some(stream)
-    }
-
-    /// Reports the `length` bytes that were written if `file` is tapped, and returns `length`.
-    fn report_text(&mut self, file: &Identity, buffers: &Buffers, length: usize) -> SysResult {
-        const CHUNK_BYTES: usize = 4 << 20;
-        if let Some(stream) = self.tapped_stream(file) {
-            for done in (0..length).step_by(CHUNK_BYTES) {
-                let bytes = buffers.gather(done, CHUNK_BYTES.min(length - done))?;
-                self.queue_output(Output::Text { stream, bytes });
-                self.hand_over_text();
-            }
-        }
-        Ok(length)
-    }
-
     /// Writes to a native file at `offset`, or at the file position if `offset` is `None`. `flags`
     /// are the flags of `pwritev2`.
     pub fn write_native(
@@ -178,7 +157,8 @@ impl Task {
                 self.fsync(fd, WHOLE_FILE, is_data_only)?;
             }
             self.contents_changed(fd, &file);
-            return self.report_text(&file, buffers, length);
+            self.report_text(&file, buffers, (length, length))?;
+            return Ok(length);
         }
         if let delay @ (_, 1..) = self.fs.disk.write_delay {
             let delay = self.disk_latency.between(delay);
@@ -198,14 +178,16 @@ impl Task {
         }
         let old_within = |length: usize| old_contents(fd, at, length.min(size.saturating_sub(at)));
         let room = self.with_blocks(&file, size, |it| it.length_from(at as u64)) as usize;
-        // Tapped files are exempt from a full disk. The simulator's checks read them, so a failed
-        // write could hide a violation. They also take no time, like other output.
-        let is_tapped = self.tapped_stream(&file).is_some();
+        let tap = self.tapped_stream(&file);
+        let is_full = self.fs.disk.is_full && tap.is_none_or(|stream| self.is_log(stream));
         let (old, length) = match room {
-            _ if !self.fs.disk.is_full || is_tapped || room >= buffers.length => {
+            _ if !is_full || room >= buffers.length => {
                 (old_within(buffers.length), write(buffers)?)
             }
-            0 => return Err(ENOSPC),
+            0 => {
+                self.report_text(&file, buffers, (0, buffers.length))?;
+                return Err(ENOSPC);
+            }
             _ => {
                 let fitting = buffers.gather(0, room)?;
                 let fitting_buffer = Buffers::single(fitting.as_ptr() as usize, room);
@@ -222,9 +204,11 @@ impl Task {
             size: size as u64,
             old,
         });
-        self.report_text(&file, buffers, length)?;
+        let attempted = if is_full { buffers.length } else { length };
+        self.report_text(&file, buffers, (length, attempted))?;
         self.contents_changed(fd, &file);
-        if !is_tapped {
+        // Output takes no time.
+        if tap.is_none() {
             self.fs.disk.unpaid_ns += self.disk_latency.between(WRITE_NS);
         }
         if mode & O_DIRECT != 0 {

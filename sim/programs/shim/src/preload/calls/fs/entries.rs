@@ -221,13 +221,13 @@ impl Task {
     fn update_open_paths(&mut self, from: &Path, to: &Path) {
         let moved =
             |path: &[u8]| Some([&to.visible, strip_directory(path, &from.visible)?].concat());
-        let has_root = self.setup.root.is_some();
-        for file in self.files.values_mut() {
+        let kernel = &mut **self;
+        for file in kernel.files.values_mut() {
             if let Kind::Native(file) = &mut file.kind
                 && let Some(path) = moved(&file.identity.path)
             {
                 file.identity.path = path;
-                if !file.identity.area.is_lower(has_root) {
+                if !file.identity.area.is_lower(&kernel.setup) {
                     file.identity.area = to.area;
                 }
             }

@@ -22,3 +22,4 @@ mod procfs;
 mod relocation;
 mod root;
 mod sync;
+mod taps;

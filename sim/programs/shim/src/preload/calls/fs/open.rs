@@ -152,6 +152,11 @@ impl Task {
         if flags & O_PATH == 0 && existing.is_some_and(|it| it.is(S_IFREG) || !writes) {
             self.authorize(&path, if writes { Use::Write } else { Use::Read })?;
         }
+        let reads = flags & O_ACCMODE != O_WRONLY && flags & O_TRUNC == 0;
+        if reads && writes && existing.is_some() && self.is_lower(path.area) {
+            // The copy starts with the contents of the real file.
+            self.report_read(&path.visible);
+        }
         let path = &match existing {
             None if !is_unnamed => self.creatable(path)?,
             Some(stat) if !writes || !stat.is(S_IFREG) => path,
@@ -201,7 +206,9 @@ impl Task {
                 let has_left = is_own && storage == Storage::Machine && !self.has_copies();
                 outside = has_left.then(|| self.visible_path(&native));
             }
-            let reads = flags & O_ACCMODE != O_WRONLY && flags & O_TRUNC == 0;
+            if writes {
+                self.find_linked_tap(path);
+            }
             if reads && !self.was_modified(identity.key) {
                 self.report_read(outside.as_ref().unwrap_or(&path.visible));
             }

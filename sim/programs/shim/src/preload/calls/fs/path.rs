@@ -187,7 +187,7 @@ impl Kernel {
 
     /// Whether a symbolic link may lead `path` out of the host's own directories. A dangling link
     /// counts, because a write would create its target.
-    fn is_linked_outside(&self, path: &Path) -> bool {
+    pub(super) fn is_linked_outside(&self, path: &Path) -> bool {
         if path.spelling.is_none() || !matches!(path.area, Area::Private | Area::Temporary) {
             return false;
         }
@@ -271,7 +271,7 @@ impl Kernel {
     /// Translates a native path to the one that the program sees.
     pub fn visible_path(&self, native: &[u8]) -> Vec<u8> {
         if let Some(visible) = self.protected_original(native) {
-            return visible.to_vec();
+            return visible;
         }
         let layers = self
             .setup
@@ -523,6 +523,7 @@ impl Task {
         if is_outside {
             self.report_outside_write(path.visible.clone());
         }
+        self.report_private_change(path);
         Ok(result)
     }
 

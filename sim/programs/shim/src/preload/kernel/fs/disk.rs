@@ -15,6 +15,15 @@ pub struct MappedFile {
     pub has_sync_error: bool,
 }
 
+/// The state of the tapped files that are the program's logs.
+#[derive(Default)]
+pub struct Logs {
+    /// For each stream, the bytes that were reported although the full disk rejected them.
+    pub unwritten: BTreeMap<u32, Vec<u8>>,
+    /// The stream of each log that has been opened, by its visible path without links.
+    pub streams: BTreeMap<Vec<u8>, u32>,
+}
+
 /// The state of the simulated disk, including the faults that the simulator has injected.
 #[derive(Default)]
 pub struct Disk {
@@ -24,6 +33,7 @@ pub struct Disk {
     pub write_delay: (u64, u64),
     pub next_sync_fails: bool,
     pub is_full: bool,
+    pub logs: Box<Logs>,
     /// The number of reads that succeed before one returns wrong data, or `None` if all succeed.
     pub reads_before_bad: Option<u32>,
     /// The duration of the current call's changes, in nanoseconds. It passes when the call returns.

@@ -1,6 +1,7 @@
 //! The identity and the virtual metadata of native files.
 
 use crate::preload::sys::fs::InodeKey;
+use crate::protocol::internal::Setup;
 
 /// The kind of directory that contains a file.
 #[derive(Clone, Copy, PartialEq)]
@@ -9,10 +10,10 @@ pub enum Area {
     Private,
     /// A private directory that bypasses the simulated disk, or an anonymous file.
     Temporary,
-    /// A directory of the machine that the program is expected to write to.
+    /// A directory of the machine that the program is expected to write to, or a bind in an image.
     Shared,
-    /// A visible entry of one of the machine's temporary directories. It looks like a shared
-    /// directory, but is copied before a change.
+    /// The project's directory, or a visible entry of one of the machine's temporary directories.
+    /// It looks like a shared directory, but is copied before a change.
     Protected,
     /// `/proc`, `/sys` and `/dev`.
     System,
@@ -21,11 +22,16 @@ pub enum Area {
 }
 
 impl Area {
-    /// Whether the files must be copied up before a change. `has_root` is set if the host has a
-    /// copy-on-write root.
-    pub fn is_lower(self, has_root: bool) -> bool {
-        self == Area::Protected || has_root && self.is_outside()
+    /// Whether the files must be copied up before a change, on a host with this `setup`.
+    pub fn is_lower(self, setup: &Setup) -> bool {
+        match self {
+            Area::Protected => true,
+            Area::Machine => setup.root.is_some() || setup.protects_machine,
+            Area::Shared => setup.root.is_some(),
+            Area::Private | Area::Temporary | Area::System => false,
+        }
     }
+
     /// Whether the files are the user's, such as those of a project.
     pub fn is_users(self) -> bool {
         matches!(self, Area::Shared | Area::Protected)

@@ -48,4 +48,6 @@ pub struct Modules {
     /// The source files that have not been passed to `compiles_modules_itself`.
     pub unexamined: BTreeSet<Vec<u8>>,
     pub has_import_hook: bool,
+    /// Whether the program has imported `py_compile`, and so needs the bytecode that it writes.
+    pub compiles_explicitly: bool,
 }

@@ -18,7 +18,7 @@ fn split_ending(path: &Path) -> (&[u8], &[u8]) {
 
 impl Task {
     fn is_in_root(&self, path: &Path) -> bool {
-        (self.has_copies() || path.area == Area::Protected)
+        (self.has_copies() || self.is_lower(path.area))
             && path.node.is_none()
             && path.area != Area::System
     }
@@ -101,6 +101,14 @@ impl Task {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Like [`Task::replaceable`], but a missing entry does not start the copying.
+    pub fn removable(&mut self, path: Path) -> SysResult<Path> {
+        if self.is_lower(path.area) && path.node.is_none() && !self.has_copies() {
+            path.stat(AT_SYMLINK_NOFOLLOW)?;
+        }
+        self.replaceable(path)
     }
 
     /// Returns a path through which a new entry can be created at `path`.

@@ -4,7 +4,6 @@
 use super::super::directory::visible_names;
 use super::super::inodes::stamp;
 use super::super::path::{Path, file_name, join, parent};
-use crate::preload::kernel::fs::inodes::Area;
 use crate::preload::kernel::fs::root::Place;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, nul_terminated};
@@ -134,9 +133,9 @@ impl Task {
     /// Copies up the directory of a visible path, and returns the place of the path's entry there.
     pub(super) fn upper_entry(&mut self, visible: &[u8]) -> SysResult<Place> {
         if let Some(place) = self.mounted_at(visible) {
-            return match place.area {
-                Area::Protected => self.detach(&place),
-                _ => Ok(place),
+            return match self.is_lower(place.area) {
+                true => self.detach(&place),
+                false => Ok(place),
             };
         }
         let directory = self.copy_up(parent(visible))?;

@@ -3,7 +3,7 @@
 
 use super::super::path::{Storage, strip_directory};
 use crate::preload::kernel::Kernel;
-use crate::preload::kernel::fs::inodes::Identity;
+use crate::preload::kernel::fs::inodes::{Area, Identity};
 use crate::preload::kernel::fs::open::NativeFile;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey};
@@ -29,10 +29,12 @@ impl Task {
     pub fn forget_entry(&mut self, entry: &Identity) {
         self.fs.root.directories.clear();
         if self.has_copies() {
-            let has_root = self.setup.root.is_some();
+            let is_directory = entry.file_type == S_IFDIR;
+            let lower = [Area::Machine, Area::Shared, Area::Protected];
+            let lower = lower.map(|area| self.is_lower(area).then_some(area));
             for (_, NativeFile { identity, .. }) in self.descriptions(entry.key) {
                 if identity.path == entry.path
-                    && (entry.file_type == S_IFDIR || identity.area.is_lower(has_root))
+                    && (is_directory || lower.contains(&Some(identity.area)))
                 {
                     identity.path.extend(b" (deleted)");
                 }
@@ -65,10 +67,9 @@ impl Task {
         }
         if self.fs.root.copied.contains(&file.key)
             && self.fs.key(&fs::fstat(fd as i32)?) != file.key
-            && let Ok(copy) = fs::open(
-                &self.native_path(&file.path),
-                O_RDONLY | O_NOFOLLOW | O_NONBLOCK,
-            )
+            // The file may have been opened through a link, before the host had copies.
+            && let Ok(place) = self.locate(&file.path, true)
+            && let Ok(copy) = fs::open(&place.native, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
             && self.fs.key(&fs::fstat(copy.0)?) == file.key
         {
             let _ =
@@ -86,13 +87,13 @@ impl Task {
         })
     }
 
-    /// Attempts `flock` without blocking. Linux cannot hold the lock of a file in a copy-on-write
-    /// root, because the file may be shared with other runs, and may be copied later.
+    /// Attempts `flock` without blocking. Linux cannot hold the lock of a lower file, because the
+    /// file may be shared with other runs, and may be copied later.
     pub fn try_flock(&mut self, fd: i32, operation: usize) -> SysResult {
         let (id, file) = (self.file_id(fd)?, self.native_file(fd, EINVAL)?);
         if self.setup.root.is_none() || self.is_in_volume(&file.path) {
-            if self.has_copies() && self.is_lower(file.area) {
-                self.copy_up(&file.path)?;
+            if self.is_lower(file.area) {
+                self.changeable(self.descriptor_path(fd)?)?;
             }
             return native!(flock, fd, operation | LOCK_NB);
         }

@@ -7,7 +7,8 @@
 //!
 //! The shim follows all symbolic links itself, so a native path never contains one.
 //!
-//! A host without a root uses the same mechanism for the real `/tmp` only (`protected.rs`).
+//! A host with an image has such a root from its start. Any other host builds one at its first
+//! change to a real file (`protected.rs`).
 
 mod changes;
 mod copy_up;
@@ -31,14 +32,14 @@ pub(super) fn stat_of_stub(directory: i32, name: &[u8]) -> Option<Stat> {
 }
 
 impl Kernel {
-    /// Returns the root if its files are those of an image.
+    /// Returns the root of the host's image, or `None` if it has no image.
     pub fn image(&self) -> Option<&Root> {
-        self.setup.root.as_ref().filter(|it| !it.lower.is_empty())
+        self.setup.root.as_ref()
     }
 
     /// Whether the files of `area` must be copied up before a change.
-    pub(super) fn is_lower(&self, area: Area) -> bool {
-        area.is_lower(self.setup.root.is_some())
+    pub fn is_lower(&self, area: Area) -> bool {
+        area.is_lower(&self.setup)
     }
 
     /// Whether the host may have copies and stubs, so that the shim must resolve paths itself.

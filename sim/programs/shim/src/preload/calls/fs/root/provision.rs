@@ -70,16 +70,14 @@ impl Task {
         for (visible, step) in steps {
             let placed = match step {
                 Ok(mount) => self.mount(mount),
-                Err(native) => self.bind_file(&visible, &native, is_new && !root.lower.is_empty()),
+                Err(native) => self.bind_file(&visible, &native, is_new),
             };
             placed.map_err(failed_to("mount", &visible))?;
             self.fs.root.directories.clear();
         }
-        if self.image().is_some() {
-            self.create_system_directories(&root)
-                .map_err(failed_to("create", &root.upper))?;
-            self.log_in(&root.user)?;
-        }
+        self.create_system_directories(&root)
+            .map_err(failed_to("create", &root.upper))?;
+        self.log_in(&root.user)?;
         let directory = self.create_directories(&root.directory);
         let directory = directory.map_err(failed_to("enter", &root.directory))?;
         self.fs.home.clone_from(&directory.visible);
@@ -131,7 +129,7 @@ impl Task {
             None => native!(mkdir, path.as_ptr(), 0o755),
         };
         let names = || visible_names(fs::open(&mount.native, O_RDONLY)?.0, Area::Private);
-        if is_new && self.image().is_some() && names().is_ok_and(|it| it.is_empty()) {
+        if is_new && names().is_ok_and(|it| it.is_empty()) {
             let covered = self.locate(&mount.visible, true)?;
             if covered.area == Area::Machine && is_directory(&covered.native) {
                 // A volume outlives its image, so it must have no stubs.

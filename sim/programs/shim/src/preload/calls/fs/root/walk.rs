@@ -56,21 +56,25 @@ impl Task {
         Ok(path)
     }
 
+    /// Returns the place of `/`.
+    fn top(&mut self) -> Place {
+        match self.image() {
+            Some(root) => Place {
+                visible: b"/".to_vec(),
+                native: root.upper.clone(),
+                area: Area::Private,
+            },
+            None => self.top_of_tree(b"/"),
+        }
+    }
+
     fn walk(&mut self, path: &[u8], follows: bool, walk: &mut Walk) -> SysResult<Place> {
         let name = file_name(path);
         let directory = &path[..path.len() - name.len()];
         let place = match self.fs.root.directories.get(directory) {
             Some(place) => place.clone(),
             None => {
-                let (native, area) = match &self.setup.root {
-                    Some(root) => (root.upper.clone(), Area::Private),
-                    None => (b"/".to_vec(), Area::Machine),
-                };
-                let mut place = Place {
-                    visible: b"/".to_vec(),
-                    native,
-                    area,
-                };
+                let mut place = self.top();
                 for name in directory.split(|byte| *byte == b'/') {
                     place = self.step(place, name, true, walk)?;
                     if place.area == Area::System && file_name(parent(&place.visible)) == b"fd" {
@@ -148,10 +152,15 @@ impl Task {
     }
 
     /// Returns the place of the mount at exactly this visible path. It may be a stub.
-    pub fn mounted_at(&self, visible: &[u8]) -> Option<Place> {
-        if self.setup.root.is_none() {
-            return self.mounted_without_root(visible);
+    pub fn mounted_at(&mut self, visible: &[u8]) -> Option<Place> {
+        match self.image() {
+            Some(_) => self.mounted_in_image(visible),
+            None => self.mounted_without_root(visible),
         }
+    }
+
+    /// Implements [`Task::mounted_at`] for a host with an image.
+    pub fn mounted_in_image(&self, visible: &[u8]) -> Option<Place> {
         let mount = self
             .setup
             .mounts
@@ -189,13 +198,13 @@ impl Task {
 
     /// Classifies a lower file. The user's own files count as shared.
     fn lower_area(&self, native: &[u8]) -> Area {
-        let is_in = |directory: &[u8]| strip_directory(native, directory).is_some();
-        let mut binds = self.setup.root.iter().flat_map(|root| &root.binds);
         match self.image() {
-            None if self.setup.root.is_none() => Area::Protected,
-            Some(image) if is_in(&image.lower) => Area::Machine,
-            None if !binds.any(|(_, bound)| is_in(bound)) => Area::Machine,
-            _ => Area::Shared,
+            Some(image) if strip_directory(native, &image.lower).is_some() => Area::Machine,
+            Some(_) => Area::Shared,
+            None => match self.lexical_area(&self.setup.relocation.saved_path(native)) {
+                Area::Machine if self.setup.protects_machine => Area::Machine,
+                _ => Area::Protected,
+            },
         }
     }
 }
