@@ -178,6 +178,13 @@ fn write_summary(report: &RunReport, detail: Detail<'_>, shows_hints: bool, out:
         );
         line!(out, "Speed      {}", describe_speed(report));
     }
+    if !report.credentials_in.is_empty() {
+        let files = report.credentials_in.join(", ");
+        line!(
+            out,
+            "Secrets    remain in {files}, because a replay needs them"
+        );
+    }
     line!(out, "Reproduce  {}", typed(&report.reproduce));
 }
 

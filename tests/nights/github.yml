@@ -29,7 +29,8 @@ jobs:
             --shard ${{ matrix.shard }}/4 --no-shrink --out shard || code=$?
           case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
           test -s shard/summary.json
-      # The hosts' files can contain secrets, and names that an artifact cannot have.
+      # The hosts' files and Python's caches can contain secrets. The former can also have names
+      # that an artifact cannot have.
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -37,6 +38,7 @@ jobs:
           path: |
             shard
             !shard/**/hosts/**
+            !shard/**/bytecode.bin
           overwrite: true
   merge:
     runs-on: ubuntu-latest

@@ -30,8 +30,8 @@ zabsim-shard:
   artifacts:
     when: always
     paths: [shards]
-    # The hosts' files can contain secrets.
-    exclude: ["shards/**/hosts/**"]
+    # The hosts' files and Python's caches can contain secrets.
+    exclude: ["shards/**/hosts/**", "shards/**/bytecode.bin"]
 
 zabsim-merge:
   extends: .zabsim

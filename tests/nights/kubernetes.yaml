@@ -4,8 +4,8 @@
 # Afterward, this command gives the result. It exits with 2 if a shard is missing or unfinished:
 #   zabsim merge /nights/DATE/part-* --require-complete --out /nights/DATE/all
 # Add `--after /nights/LAST/all --allow-known` to exit with 0 if no failure is new. LAST is the
-# latest complete campaign. The hosts' files can contain secrets, so share only this archive:
-#   tar -czf /nights/DATE/night.tar.gz -C /nights/DATE/all --exclude=hosts .
+# latest complete campaign. Some files can contain secrets, so share only this archive:
+#   tar -czf /nights/DATE/night.tar.gz -C /nights/DATE/all --exclude=hosts --exclude=bytecode.bin .
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -11,8 +11,8 @@
 #   sbatch --wait --output=night-%a.txt slurm.sh swarm --seeds "$(date +%s)00000.." --for 8h
 # Afterward, this command gives the result. It exits with 2 if a shard is missing or unfinished:
 #   zabsim merge "$NIGHT"/part-* --require-complete --out "$NIGHT/all"
-# The hosts' files can contain secrets, so share only this archive:
-#   tar -czf "$NIGHT/night.tar.gz" -C "$NIGHT/all" --exclude=hosts .
+# The hosts' files and Python's caches can contain secrets, so share only this archive:
+#   tar -czf "$NIGHT/night.tar.gz" -C "$NIGHT/all" --exclude=hosts --exclude=bytecode.bin .
 out=${NIGHT:?set it to a shared directory}/part-$SLURM_ARRAY_TASK_ID
 # A shard that loses its machine is requeued and resumes.
 zabsim campaign "$@" --resume --shard "$SLURM_ARRAY_TASK_ID/$SLURM_ARRAY_TASK_COUNT" \

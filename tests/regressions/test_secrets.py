@@ -263,11 +263,6 @@ zk.get("/a")
     assert not is_real or "=***PASSWORD***" in (project.directory / "saved/s1.log").read_text()
 
 
-def test_a_secret_in_a_znode_gets_a_warning(project):
-    kazoo(project, 'zk.create("/settings", sys.argv[2].encode()); sys.exit(1)')
-    assert "the secret PASSWORD is in a znode" in project.zabsim("run", "app.toml", code=5)
-
-
 @pytest.mark.parametrize(
     ("variables", "message"),
     [

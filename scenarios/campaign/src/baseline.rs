@@ -22,6 +22,7 @@ use zabsim_types::internal::circumstances::circumstance_hash;
 use zabsim_types::internal::insights::{
     FailureCause, Insights, Member, OtherFailure, PropertyCounts,
 };
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::internal::symptom::{has_other_failures, symptom};
 use zabsim_types::text::quoted;
 use zabsim_types::visible::shown;
@@ -167,12 +168,19 @@ impl Baseline {
     }
 
     fn knows(&self, symptom: &str) -> bool {
-        Symptom::parse(symptom).is_some_and(|it| self.symptoms.contains(&it))
+        (self.known_symptom(symptom)).is_some()
+    }
+
+    /// Returns the earlier form of a symptom. An earlier release may not have masked its secrets.
+    fn known_symptom(&self, text: &str) -> Option<&Symptom> {
+        let symptom = Symptom::parse(text)?;
+        let unmasked = || self.symptoms.iter().find(|known| known.is_same(&symptom));
+        self.symptoms.get(&symptom).or_else(unmasked)
     }
 
     /// Returns the circumstances of a symptom that was listed without a behavior.
     fn released(&self, symptom: &str) -> Option<&BTreeSet<Option<u32>>> {
-        self.released.get(&Symptom::parse(symptom)?)
+        self.released.get(self.known_symptom(symptom)?)
     }
 
     /// Whether an earlier release has listed a run like `member`.
@@ -182,7 +190,7 @@ impl Baseline {
     }
 
     fn knows_behavior(&self, text: &str, symptom: &str) -> bool {
-        self.behaviors.contains(text)
+        self.behaviors.iter().any(|known| is_same_text(known, text))
             && Symptom::parse(symptom).is_none_or(|symptom| !symptom.is_truncation())
     }
 

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Instant;
 use zabsim_model::znode::Writer;
+use zabsim_simulator::internal::Tokens;
 use zabsim_types::authentication::certificate_login;
 use zabsim_types::{
     CallId, ClientFrame, ConnectReply, ConnectRequest, ErrorCode, HistoryEvent, HistoryKind,
@@ -35,6 +36,8 @@ pub struct Counts {
 /// Decodes proxied traffic and writes the history as it happens.
 pub struct Recorder<W: Write> {
     writer: Writer<W>,
+    /// Replaces the credentials in the clients' requests and responses.
+    tokens: Tokens,
     began: Instant,
     connections: BTreeMap<u64, Connection>,
     clients: BTreeMap<SessionId, Client>,
@@ -108,6 +111,7 @@ impl<W: Write> Recorder<W> {
     pub fn new(writer: Writer<W>) -> Recorder<W> {
         Recorder {
             writer,
+            tokens: Tokens::default(),
             began: clock::now(),
             connections: BTreeMap::new(),
             clients: BTreeMap::new(),
@@ -239,12 +243,13 @@ impl<W: Write> Recorder<W> {
         let Some(client) = self.clients.get(&session) else {
             return;
         };
-        let event = HistoryEvent {
+        let mut event = HistoryEvent {
             time: self.now(),
             process: client.process,
             session,
             kind,
         };
+        self.tokens.apply(&mut event.kind);
         let written = self.writer.event(&event);
         self.write_error = self.write_error.take().or(written.err());
     }

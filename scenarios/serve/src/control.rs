@@ -16,6 +16,7 @@ use zabsim_model::checks::first_violation;
 use zabsim_simulator::internal::spec::{Action, ProgramFault};
 use zabsim_simulator::internal::{ExternalInput, Live};
 use zabsim_support::USAGE;
+use zabsim_types::internal::redaction::Redactor;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::{ClaimEnd, SessionId, Time};
 
@@ -218,10 +219,11 @@ impl Control {
         let (reports, _) = live.check_since(since);
         let examined: u64 = reports.iter().map(|report| report.examined).sum();
         let holders_checked = live.has_claims_since(since);
-        let first = first_violation(&reports);
-        let verdict = match &first {
-            Some(_) => Verdict::Fail,
-            None => Verdict::Pass,
+        let mut first = json!(first_violation(&reports));
+        Redactor::default().edit_all(&mut first);
+        let verdict = match first {
+            Value::Null => Verdict::Pass,
+            _ => Verdict::Fail,
         };
         let word = verdict.word();
         self.release_all(live, now);

@@ -1,11 +1,12 @@
 //! `zabsim diff`: shows the first difference between two saved runs, and its consequences.
 
 use super::Output;
-use super::saved_run::{Execution, Reopened, SavedRun, counts, first_difference};
+use super::saved_run::{Execution, Reopened, SavedRun, first_difference};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use zabsim_reports::internal::in_words;
 use zabsim_runner::internal::run::RunSettings;
+use zabsim_runner::internal::run::counts;
 use zabsim_simulator::internal::spec::limits::{Capture, Captured, TRACE_CHECKPOINT_EVENTS};
 use zabsim_simulator::internal::{RunContext, TraceLine};
 use zabsim_types::internal::run::{RunReport, TimelineEntry};

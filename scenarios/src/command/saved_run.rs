@@ -21,7 +21,7 @@ use zabsim_model::{Options, znode};
 use zabsim_reports::internal::RUN_BYTES_MAX;
 use zabsim_runner::internal::run::znodes::znodes;
 use zabsim_runner::internal::run::{
-    Finished, InputSource, RunSettings, commands, inputs, run_as, shell_word,
+    Finished, InputSource, RunSettings, commands, counts, inputs, run_as, shell_word,
 };
 use zabsim_runner::internal::version::build;
 use zabsim_runner::internal::{divergence, saved_recording};
@@ -255,6 +255,7 @@ impl SavedRun {
         current.reproduce.clone_from(&saved.reproduce);
         current.trace_hash.clone_from(&saved.trace_hash);
         current.version.clone_from(&saved.version);
+        current.credentials_in.clone_from(&saved.credentials_in);
         Rerun::Reproduced { finished, by }
     }
 
@@ -467,6 +468,7 @@ impl SavedRun {
             captured,
             circumstances: Default::default(),
             extra_runs: Default::default(),
+            redaction: Default::default(),
         };
         let remark = remark.map(|remark| format!("{}: {remark}", self.file.display()));
         Reopened { finished, remark }
@@ -479,16 +481,6 @@ fn describe_builds(report: &RunReport) -> String {
         "saved by zabsim {}, and this is {}",
         report.version,
         build()
-    )
-}
-
-/// Returns the counters of a run, such as its numbers of events and elections. If the counters of
-/// two runs differ, one run does not reproduce the other.
-pub(super) fn counts(report: &RunReport) -> impl PartialEq + use<> {
-    let faults: Vec<u64> = report.faults.iter().map(|fault| fault.at_ms).collect();
-    (
-        (report.events, report.virtual_ms, report.elections),
-        (report.client_ops, faults),
     )
 }
 

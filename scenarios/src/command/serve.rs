@@ -138,6 +138,7 @@ impl ServedRun<'_> {
     fn save(&self, finished: &mut Finished, output: &mut Output<'_>) -> Result<PathBuf, String> {
         let dir = self.choose_dir(output);
         finished.report.reproduce = format!("cargo run --release -- replay {}", shell_word(&dir));
+        finished.note_remaining_credentials();
         finished.save(&dir).map_err(|error| error.to_string())?;
         Ok(dir)
     }

@@ -24,6 +24,7 @@ use zabsim_simulator::internal::spec::prepare_new_runs;
 use zabsim_simulator::internal::verification::DEFAULT_RUNS;
 use zabsim_support::clock;
 use zabsim_types::internal::circumstances::Acceptance;
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
 const EXIT_CODES: &str = "\
@@ -308,7 +309,8 @@ fn covers(entry: &Acceptance, report: &RunReport) -> bool {
             || &report.circumstances,
             || report.behavior.as_ref(),
         )
-    }) || entry.behavior.is_some() && entry.behavior.as_deref() == report.bug()
+    }) || (entry.behavior.as_deref().zip(report.bug()))
+        .is_some_and(|(own, bug)| is_same_text(own, bug))
 }
 
 /// Reads an application's saved run, whose scenario still has its random faults. Warns if the user

@@ -428,6 +428,7 @@ impl Programs {
             ..Requirements::default()
         };
         conclude(&required, comparison, &mut outcome, |_, _| {});
+        outcome.redact();
         outcome
     }
 }

@@ -6,6 +6,7 @@
 //! and does not depend on the wording of any message.
 
 use crate::cause::{Cause, PHASE};
+use crate::redaction::is_same_text;
 use crate::report::timeline::TimelineEvent;
 use crate::report::{CheckId, CheckKind, RunReport, TimelineEntry, Topic, Verdict};
 use crate::text_shape;
@@ -114,6 +115,13 @@ impl Fingerprint {
             self.phase
         };
         crate::cause::digest([&self.check, &self.shape, phase.word()])
+    }
+
+    /// Whether two fingerprints are equal, apart from the secrets that only one of them masks.
+    #[doc(hidden)]
+    pub fn is_same(&self, other: &Fingerprint) -> bool {
+        (&self.check, self.phase) == (&other.check, other.phase)
+            && is_same_text(&self.shape, &other.shape)
     }
 
     /// The kind of the failed check.

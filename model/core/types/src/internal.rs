@@ -25,3 +25,8 @@ pub mod machine {
 pub mod stack_traces {
     pub use crate::stack_traces::*;
 }
+
+/// Masks secrets.
+pub mod redaction {
+    pub use crate::redaction::*;
+}

@@ -30,6 +30,7 @@ pub mod pipeline;
 pub mod presentation;
 mod recipe_step;
 pub mod recording;
+mod redaction;
 mod report;
 mod report_cause;
 pub mod routing;

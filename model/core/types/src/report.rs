@@ -100,7 +100,7 @@ pub struct RunReport {
     as_expected: bool,
     /// Everything that the checks have found, except for accepted violations.
     #[serde(skip)]
-    findings: Vec<Finding>,
+    pub(crate) findings: Vec<Finding>,
     /// Descriptions of the scenario's expectations that the run did not meet.
     #[serde(default)]
     pub unmet: Vec<String>,
@@ -174,6 +174,9 @@ pub struct RunReport {
     /// The name or path under which the user gave a failed scenario with programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scenario_file: Option<String>,
+    /// The files of the saved run that keep a credential, because a replay needs it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub credentials_in: Vec<String>,
     /// The cause that was inferred on loading, if the report was stored before violations had
     /// codes. It serves only for display: it is never stored, and fingerprints ignore it.
     #[serde(skip)]
@@ -297,10 +300,10 @@ pub struct TimelineEntry {
     pub who: String,
     /// The event's category.
     pub topic: Topic,
-    event: TimelineEvent,
+    pub(crate) event: TimelineEvent,
     /// The text of a display-only entry, or the text that an earlier release stored. `None` means
     /// the event's current wording.
-    text: Option<String>,
+    pub(crate) text: Option<String>,
 }
 
 impl TimelineEntry {

@@ -87,6 +87,7 @@ impl From<&Finished> for engine::Finished {
             captured: Default::default(),
             circumstances: Default::default(),
             extra_runs: Default::default(),
+            redaction: Default::default(),
         }
     }
 }

@@ -12,6 +12,7 @@ mod fingerprint_tests;
 pub mod inputs;
 pub mod leak_confirmation;
 pub(crate) mod queue_duplicates;
+mod remaining_credentials;
 pub mod subjects;
 pub(crate) mod unmet_expectations;
 pub mod znodes;
@@ -38,8 +39,8 @@ use zabsim_simulator::internal::recovery::{Basis, Clients, run_for_comparison};
 use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
 use zabsim_simulator::internal::{
-    ExternalSettings, ExtraRuns, Live, Program, RecordedInputs, Requirements, RunCircumstances,
-    RunContext, RunOptions, Runtime, Trace, conclude, seed_text,
+    ExternalSettings, ExtraRuns, Live, Program, RecordedInputs, Redaction, Requirements,
+    RunCircumstances, RunContext, RunOptions, Runtime, Trace, conclude, seed_text,
 };
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::{AboutParts, CheckKind, RunReport, Verdict};
@@ -73,21 +74,21 @@ pub struct Finished {
     pub circumstances: Arc<RunCircumstances>,
     /// The cache with the run's rehearsal, which another execution of it needs too.
     pub extra_runs: ExtraRuns,
+    /// The secrets that were removed from the other fields.
+    pub redaction: Redaction,
 }
 
 impl Finished {
     /// Takes the report of the run whose recorded inputs this run has reproduced, if those are
-    /// masked. Only the original run could check properties against the real output.
+    /// masked. Only the original run could check properties against the real output, and only its
+    /// trace has the values that were masked after it.
     pub fn restore_verdict(&mut self, original: &RunReport) {
-        if self.report.trace_hash == original.trace_hash
-            && self
-                .inputs
-                .as_ref()
-                .is_some_and(RecordedInputs::masks_secrets)
-        {
+        let is_masked = (self.inputs.as_ref()).is_some_and(RecordedInputs::masks_secrets);
+        if is_masked && counts(&self.report) == counts(original) {
             self.report = original.clone();
+            self.report.redact(&self.redaction.redactor);
             if let Some(recording) = &mut self.recording {
-                recording.violation = original.violation.clone().map(Into::into);
+                recording.violation = self.report.violation.clone().map(Into::into);
             }
         }
     }
@@ -198,6 +199,9 @@ pub struct RunSettings<'a> {
     pub context: RunContext,
     /// Whether to record secrets as they are, which reproduces a run of an earlier release.
     pub is_unmasked: bool,
+    /// Whether the caller only adds a run that passes to a journal. The timeline, history and
+    /// inputs of such a run keep their secrets, which saves time.
+    pub only_counts_pass: bool,
     /// Where a run that executes programs gets its inferred properties.
     pub basis: Basis,
 }
@@ -220,6 +224,7 @@ pub fn run_as(
         mut input,
         mut context,
         is_unmasked,
+        only_counts_pass,
         basis,
     } = run_options;
     let mut generated = match corpus {
@@ -330,6 +335,18 @@ pub fn run_as(
     let circumstances = conclude(&required, comparison, &mut outcome, |outcome, examiner| {
         expectations.check(outcome, examiner)
     });
+    if let Some(recording) = &mut outcome.recording {
+        let znodes = |log| znodes_after(outcome.starting_tree.as_deref(), log, |_| false);
+        recording.znodes = outcome.log.as_ref().map(znodes).unwrap_or_default();
+    }
+    // Built-in clients and servers have no secrets of their own.
+    if outcome.inputs.is_some() || has_real_servers || loaded.is_some() {
+        match only_counts_pass && outcome.report.violation.is_none() && outcome.report.as_expected()
+        {
+            true => outcome.redact_summary(),
+            false => outcome.redact(),
+        }
+    }
     let mut report = outcome.report;
     let is_applications = !report.circumstances.is_empty();
     report.scenario_file = is_applications.then(|| named.into());
@@ -357,10 +374,6 @@ pub fn run_as(
         None => scenario.to_toml(),
     };
     let mut recording = outcome.recording;
-    if let Some(recording) = &mut recording {
-        let znodes = |log| znodes_after(outcome.starting_tree.as_deref(), log, |_| false);
-        recording.znodes = outcome.log.as_ref().map(znodes).unwrap_or_default();
-    }
     let is_unmet =
         report.violates(CheckKind::Expectation) || report.violates(CheckKind::NotExercised);
     if let (Some(recording), Verdict::Fail) = (&mut recording, report.verdict())
@@ -392,7 +405,18 @@ pub fn run_as(
         captured: outcome.captured,
         circumstances,
         extra_runs,
+        redaction: outcome.redaction,
     }
+}
+
+/// Returns the counters of a run, such as its numbers of events and elections. If the counters of
+/// two runs differ, one run does not reproduce the other.
+pub fn counts(report: &RunReport) -> impl PartialEq + use<> {
+    let faults: Vec<u64> = report.faults.iter().map(|fault| fault.at_ms).collect();
+    (
+        (report.events, report.virtual_ms, report.elections),
+        (report.client_ops, faults),
+    )
 }
 
 /// Formats a seed for messages, as reports do. JSON and file names use [`seed_text`] instead.

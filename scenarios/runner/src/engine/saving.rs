@@ -41,6 +41,7 @@ pub fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, String> {
         return Err(Error::Machine(problem.into()).to_string());
     }
     saved_recording::add(finished);
+    finished.note_remaining_credentials();
     finished.save(dir).map_err(|error| error.to_string())?;
     let (hosts, mut kept) = (finished.captured.host_directories.take(), Kept::default());
     let stacks = host_files::save(dir, &finished.report, hosts.clone()).and_then(|files| {

@@ -7,6 +7,7 @@ use zabsim_driver::internal::syntax;
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_runner::internal::host_files;
+use zabsim_types::internal::redaction::Redactor;
 use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::text::{duration, short};
 
@@ -39,12 +40,14 @@ pub(super) fn needed_faults(dir: &Path) -> Option<String> {
 }
 
 /// Quotes the last errors in the log files of the saved run in `dir`, starting with those of `hosts`.
-/// Only names the files of a run that `has_secrets`, because they are not masked.
+/// Only names the files of a run that `has_secrets`, because their values are unknown here.
 pub(super) fn logged_errors(dir: &Path, hosts: &[String], has_secrets: bool) -> String {
     let mut logs = host_files::log_files(dir);
     logs.sort_by_key(|it| !hosts.contains(&it.host));
     let quotes = logs.iter().filter_map(|log| {
         let text = log.read()?;
+        let mut redactor = Redactor::default();
+        redactor.learn(text.as_bytes());
         let mut errors = Vec::from_iter(
             text.lines()
                 .rev()
@@ -52,9 +55,12 @@ pub(super) fn logged_errors(dir: &Path, hosts: &[String], has_secrets: bool) -> 
                 .take(LINES_MAX),
         );
         errors.reverse();
-        let lines = errors
-            .iter()
-            .map(|it| format!("  {}\n", short(it.trim().into(), LINE_CHARS_MAX)));
+        let lines = errors.iter().map(|it| {
+            format!(
+                "  {}\n",
+                short(redactor.text(it.trim()).into(), LINE_CHARS_MAX)
+            )
+        });
         let lines = Some(String::from_iter(lines)).filter(|it| !it.is_empty())?;
         let (name, host) = (&log.name, &log.host);
         Some(match has_secrets {

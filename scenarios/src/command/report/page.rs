@@ -11,6 +11,7 @@ use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_simulator::internal::spec::limits::StepWindow;
 use zabsim_types::Time;
+use zabsim_types::internal::redaction::Redactor;
 
 /// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
 /// the period that was recorded in detail, or `None` for the whole run.
@@ -50,10 +51,9 @@ pub(super) fn page(
 
 /// Masks the credentials that are written in a scenario, for display. Reads no variable or file.
 pub(super) fn without_credentials(toml: String) -> String {
-    let Ok(scenario) = Scenario::parse_saved("", &toml) else {
-        return toml;
-    };
-    scenario.stored_credentials().apply(&toml).into_owned()
+    let mask = Scenario::parse_saved("", &toml).map(|scenario| scenario.stored_credentials());
+    let masked = mask.unwrap_or_default().apply(&toml);
+    Redactor::default().text(&masked).into_owned()
 }
 
 /// Frees the history, the log, and the part of the recording that is outside `window`.

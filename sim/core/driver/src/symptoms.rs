@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::internal::behavior::Behavior;
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::internal::run::RunReport;
 use zabsim_types::internal::symptom::{has_other_failures, symptom, symptom_of};
 
@@ -80,6 +81,14 @@ impl Symptom {
             code,
             fields,
         })
+    }
+
+    /// Whether two symptoms are equal, apart from the secrets that only one of them masks.
+    pub fn is_same(&self, other: &Symptom) -> bool {
+        let mut values = self.fields.values().zip(other.fields.values());
+        (&self.check, self.phase, &self.code) == (&other.check, other.phase, &other.code)
+            && self.fields.keys().eq(other.fields.keys())
+            && values.all(|(one, other)| is_same_text(one, other))
     }
 
     /// Whether the check skipped the rest of its input, which may have further failures.

@@ -42,6 +42,7 @@ pub use zabsim_engine::internal::faults::{
     validate_entries,
 };
 pub use zabsim_engine::internal::record::recording::{PICTURE, recording_of_saved_run};
+pub use zabsim_engine::internal::record::redaction::{Redaction, Tokens};
 pub use zabsim_engine::internal::record::stored_waits::longest_first;
 pub use zabsim_engine::internal::record::test_record::TestRecord;
 pub use zabsim_engine::internal::record::trace::TraceLine;
@@ -62,6 +63,7 @@ pub use crate::run::catalog::checks;
 pub use crate::run::commands::{ResolvedCommand, ResolvedCommands, pin_commands, resolve_commands};
 pub use crate::run::context::RunContext;
 pub use crate::run::fault_origin::faults_begin;
+pub use crate::run::host_sources::{HostFile, HostView};
 pub use crate::run::live::{Live, run_live, run_recorded};
 pub use crate::run::programs::ProgramRun;
 pub use crate::run::recovery;

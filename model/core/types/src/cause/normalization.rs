@@ -65,6 +65,14 @@ pub fn without_list_items(text: &str) -> String {
     out
 }
 
+/// Replaces each sequence of digits with one `placeholder`.
+pub fn without_numbers(name: &str, placeholder: char) -> String {
+    let replace = |c: char| if c.is_ascii_digit() { placeholder } else { c };
+    let mut characters = Vec::from_iter(name.chars().map(replace));
+    characters.dedup_by(|one, other| [*one, *other] == [placeholder; 2]);
+    String::from_iter(characters)
+}
+
 /// The name of a program or client without its trailing number: `app` for `app-2`, `client` for
 /// `client 3`.
 pub fn without_copy_number(name: &str) -> &str {

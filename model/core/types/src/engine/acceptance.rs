@@ -2,6 +2,7 @@
 
 use super::symptom::essential;
 use crate::cause::Cause;
+use crate::redaction::is_same_text;
 use crate::report::behavior::Behavior;
 use crate::report::circumstances::{Acceptance, CODE, Circumstances, NO_FAULT};
 use std::collections::BTreeMap;
@@ -46,7 +47,8 @@ impl Acceptance {
     ) -> bool {
         let has_fields = || {
             let found = fields_of(cause);
-            (self.violation.iter()).all(|(key, value)| found.get(key) == Some(value))
+            (self.violation.iter())
+                .all(|(key, value)| found.get(key).is_some_and(|own| is_same_text(own, value)))
         };
         let is_own = self.property == check;
         // With `explained_by`, the bound applies to the age of an item at that event.
@@ -57,7 +59,9 @@ impl Acceptance {
                 // One bug stops different work in different runs.
                 let is_consequence = text.is_some() && found.is_stall && !found.is_weak;
                 (is_own || is_consequence)
-                    && text.as_ref().is_none_or(|text| *text == found.text)
+                    && text
+                        .as_ref()
+                        .is_none_or(|text| is_same_text(text, &found.text))
                     && bound.is_none_or(|bound| found.duration_us.is_some_and(|us| us <= bound))
             }),
         };

@@ -9,6 +9,7 @@ pub mod fault_coverage;
 pub mod insights;
 pub(crate) mod numbers;
 pub mod released;
+mod report_redaction;
 pub mod seed_cycles;
 pub mod sequential_names;
 pub mod symptom;

@@ -3,6 +3,9 @@
 //! A fingerprint also covers a run's other failures, and details that keep the shrinker from
 //! drifting to a different failure. Both vary between the runs of one bug. A *symptom* omits them.
 
+pub use crate::cause::normalization::without_numbers;
+use crate::redaction::is_same_text;
+
 use crate::cause::{Cause, OTHERS};
 use crate::fingerprint::{EnsemblePhase, Fingerprint};
 use crate::report::Finding;
@@ -47,14 +50,6 @@ pub fn essential(mut cause: Cause) -> Cause {
     cause
 }
 
-/// Replaces each sequence of digits with one `placeholder`.
-pub fn without_numbers(name: &str, placeholder: char) -> String {
-    let replace = |c: char| if c.is_ascii_digit() { placeholder } else { c };
-    let mut characters = Vec::from_iter(name.chars().map(replace));
-    characters.dedup_by(|one, other| [*one, *other] == [placeholder; 2]);
-    String::from_iter(characters)
-}
-
 /// Whether a run that failed with `shape` had other failures too.
 pub fn has_other_failures(shape: &str) -> bool {
     Cause::parse(shape).is_some_and(|it| it.fields.contains_key(OTHERS))
@@ -65,9 +60,11 @@ pub fn has_same_first_failure(one: &Fingerprint, other: &Fingerprint) -> bool {
     let first = |it: &Fingerprint| {
         let mut cause = Cause::parse(&it.shape).filter(|_| it.ignores_phase())?;
         cause.fields.remove(OTHERS);
-        Some((it.check.clone(), cause))
+        Some(cause.shape())
     };
-    one == other || first(one).is_some_and(|it| Some(it) == first(other))
+    let shapes = first(one).zip(first(other));
+    one.is_same(other)
+        || one.check == other.check && shapes.is_some_and(|(one, other)| is_same_text(&one, &other))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 
 use super::Violation;
 use crate::cause::digest;
+use crate::redaction::is_same_text;
 use crate::text::{duration, quoted};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,7 +39,7 @@ impl Circumstances {
 
     /// Whether `text` is one of the circumstances.
     pub fn contains(&self, text: &str) -> bool {
-        self.texts.iter().any(|it| it == text)
+        self.texts.iter().any(|own| is_same_text(own, text))
     }
 
     /// Returns the circumstance that is a cause in itself, if there is one.

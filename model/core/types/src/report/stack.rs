@@ -110,12 +110,12 @@ impl Frame {
         Vec::from_iter(plain).join(separator)
     }
 
-    /// Takes the source lines from the `text` of the file, each as `show` returns it.
-    pub fn set_source(&mut self, text: &str, show: impl Fn(&str) -> String) {
+    /// Takes the source lines from the `text` of the file, whose secrets must be masked.
+    pub fn set_source(&mut self, text: &str) {
         let near = (1..)
             .zip(text.lines())
             .filter(|(number, _)| self.line.abs_diff(*number) <= CONTEXT_LINES);
-        let plain = |line| short(show(line).replace('\t', "    "), LINE_CHARS_MAX);
+        let plain = |line: &str| short(line.replace('\t', "    "), LINE_CHARS_MAX);
         self.source = near.map(|(number, line)| (number, plain(line))).collect();
     }
 

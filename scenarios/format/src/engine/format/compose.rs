@@ -8,7 +8,7 @@ use zabsim_compose::internal::{Options, RunningServers, translate_with_reference
 use zabsim_compose::{Context, Error, ImageFacts};
 use zabsim_simulator::internal::image_configuration;
 use zabsim_simulator::internal::spec::Platform;
-use zabsim_simulator::internal::spec::secrets::is_credential;
+use zabsim_types::internal::redaction::is_credential;
 
 /// Whether `path` is a Compose file, a file of Kubernetes manifests, or a directory of those.
 pub fn is_deployment(path: &Path) -> bool {

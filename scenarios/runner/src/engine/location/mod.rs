@@ -7,17 +7,19 @@ mod lines;
 mod requests;
 mod sources;
 
-use super::host_files::dump_stacks;
+use super::host_files::{self, dump_stacks};
 use super::run::{Finished, RunSettings, run_as};
+use sources::Sources;
 use std::path::Path;
 use std::sync::mpsc;
 use zabsim_driver::internal::outputs::{self, Kind};
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::read_bounded;
-use zabsim_simulator::internal::ExternalInput;
 use zabsim_simulator::internal::debugger::{Debugger, Hold, StoppedRun};
 use zabsim_simulator::internal::recovery::Basis;
-use zabsim_simulator::internal::spec::secrets::Mask;
+use zabsim_simulator::internal::{
+    ExternalInput, HostEvent, HostView, ProgramEvent, ProgramSpec, RecordedInputs,
+};
 use zabsim_simulator::internal::{Printed, RunContext, parse_seed, read_stacks};
 use zabsim_types::Time;
 use zabsim_types::internal::behavior::{Location, Site, Step};
@@ -45,7 +47,7 @@ pub fn read(dir: &Path) -> Option<Location> {
 /// must have been dropped, so that another execution gets the same directory.
 pub(super) fn save(finished: &Finished, dir: &Path) -> Result<(), String> {
     let file = dir.join(Location::FILE);
-    let Some(location) = locate(finished) else {
+    let Some(location) = locate(finished, dir) else {
         outputs::remove(&file, Kind::Part);
         return Ok(());
     };
@@ -53,19 +55,39 @@ pub(super) fn save(finished: &Finished, dir: &Path) -> Result<(), String> {
     outputs::write(&file, Kind::Part, visible_json(&json))
 }
 
-fn locate(finished: &Finished) -> Option<Location> {
+fn locate(finished: &Finished, dir: &Path) -> Option<Location> {
     let site = finished.report.behavior.as_ref()?.site.as_ref()?;
-    let (_, secrets) = finished.generated.resolve().ok()?;
-    let mut stacks = stacks_at(finished, site, &secrets).unwrap_or_default();
+    let (resolved, _) = finished.generated.resolve().ok()?;
+    let mut stacks = stacks_at(finished, site).unwrap_or_default();
     let scenario_file = finished.report.scenario_file.as_ref().map(Path::new);
-    sources::add(&mut stacks, scenario_file.and_then(Path::parent), &secrets);
+    let sources = Sources {
+        view: HostView::of(&resolved.programs, &site.host, is_upgraded(finished, site)),
+        saved: dir.join(host_files::DIRECTORY).join(&site.host),
+        scenario_dir: scenario_file.and_then(Path::parent),
+    };
+    sources.add_to(&mut stacks, &finished.redaction.redactor);
     Some(Location {
         step: site.describe(),
         stacks,
     })
 }
 
-fn stacks_at(finished: &Finished, site: &Site, secrets: &Mask) -> Option<Vec<Stack>> {
+/// Whether the host of `site` ran with its `upgrade` settings at that time.
+fn is_upgraded(finished: &Finished, site: &Site) -> bool {
+    let mut names = finished
+        .generated
+        .programs
+        .iter()
+        .flat_map(ProgramSpec::names);
+    let copy = names.position(|name| name == site.host);
+    let events = finished.inputs.iter().flat_map(RecordedInputs::events);
+    let mut own = events.filter(|recorded| Some(recorded.copy) == copy && recorded.at <= site.at);
+    let latest =
+        own.rfind(|recorded| matches!(recorded.event, ProgramEvent::Host(HostEvent::Upgraded(_))));
+    latest.is_some_and(|recorded| *recorded.event == HostEvent::Upgraded(true).into())
+}
+
+fn stacks_at(finished: &Finished, site: &Site) -> Option<Vec<Stack>> {
     let dump = |earlier, is_request| {
         let hold = Hold {
             host: site.host.clone(),
@@ -73,7 +95,7 @@ fn stacks_at(finished: &Finished, site: &Site, secrets: &Mask) -> Option<Vec<Sta
             earlier,
             is_request,
         };
-        dump_at(finished, hold, secrets)
+        dump_at(finished, hold)
     };
     match &site.step {
         Step::Line { text, earlier } => lines::stacks(text, &dump(*earlier, false)?.threads),
@@ -85,16 +107,26 @@ fn stacks_at(finished: &Finished, site: &Site, secrets: &Mask) -> Option<Vec<Sta
     }
 }
 
+/// Returns the times of the inputs between the start of a run and `until`. Unlike their contents,
+/// masking does not change them.
+fn outline(inputs: &[(Time, ExternalInput)], until: Time) -> Vec<Time> {
+    let times = inputs
+        .iter()
+        .map(|(at, _)| *at)
+        .skip_while(|at| *at == Time::ZERO);
+    times.take_while(|at| *at < until).collect()
+}
+
 /// Executes a run again up to `hold`. Returns `None` if the execution differs from the run.
-fn dump_at(finished: &Finished, hold: Hold, secrets: &Mask) -> Option<Dump> {
+fn dump_at(finished: &Finished, hold: Hold) -> Option<Dump> {
     let (report, inputs) = (&finished.report, finished.inputs.as_ref()?);
     let scenario = Scenario::parse_saved(&report.scenario, &report.scenario_toml).ok()?;
     // A held thread omits its later inputs.
-    let earlier = inputs.inputs.partition_point(|(at, _)| *at < hold.at);
-    let last = inputs.inputs[..earlier].last().cloned();
+    let (at, expected) = (hold.at, outline(&inputs.inputs, hold.at));
     let ((sender, receiver), host) = (mpsc::channel(), hold.host.clone());
     let on_stop = move |run: &mut dyn StoppedRun| {
-        if run.inputs().get(earlier.wrapping_sub(1)) == last.as_ref() {
+        if outline(run.inputs(), at) == expected {
+            let earlier = run.inputs().partition_point(|(time, _)| *time < at);
             let inputs = run.inputs()[earlier..].to_vec();
             _ = sender.send((inputs, dump_stacks(run, Some(&host))));
         }
@@ -116,8 +148,9 @@ fn dump_at(finished: &Finished, hold: Hold, secrets: &Mask) -> Option<Dump> {
         settings,
     );
     let (inputs, text) = receiver.try_recv().ok()?;
+    let text = finished.redaction.mask().apply(&text);
     Some(Dump {
-        threads: read_stacks(secrets.apply(&text).lines()),
+        threads: read_stacks(finished.redaction.redactor.text(&text).lines()),
         inputs,
     })
 }

@@ -7,6 +7,7 @@ use super::Dump;
 use crate::engine::run::Finished;
 use std::collections::BTreeMap;
 use zabsim_simulator::internal::ExternalInput;
+use zabsim_types::internal::redaction::may_stand_for;
 use zabsim_types::internal::stack::{Frame, Origin, Stack};
 use zabsim_types::{ClientFrame, HistoryEvent, HistoryKind, Op, Time};
 
@@ -54,8 +55,9 @@ impl<'a> Request<'a> {
         operation: &'a str,
         path: &str,
     ) -> Option<Request<'a>> {
-        let is_wanted =
-            |op: &Op| op.kind().name() == operation && op.path().is_none_or(|own| **own == *path);
+        let is_wanted = |op: &Op| {
+            op.kind().name() == operation && op.path().is_none_or(|own| may_stand_for(path, own))
+        };
         let sent = Vec::from_iter(requests(&finished.inputs.as_ref()?.inputs, at));
         let position = sent.iter().position(|op| is_wanted(op));
         Some(Request {
@@ -80,8 +82,11 @@ impl<'a> Request<'a> {
         let stacks = dump.threads.iter().map(|thread| &thread.stack);
         // If a preemption has delayed the sending thread, the caller is already waiting.
         let is_held = (stacks.clone()).any(|stack| is_queuing(stack) && self.rank(stack).is_some())
-            && (self.earlier.as_ref())
-                .is_some_and(|earlier| requests(&dump.inputs, at).eq(earlier.iter().copied()));
+            && (self.earlier.as_ref()).is_some_and(|earlier| {
+                requests(&dump.inputs, at)
+                    .map(Op::kind)
+                    .eq(earlier.iter().map(|op| op.kind()))
+            });
         let ranked = stacks
             .filter(|stack| is_queuing(stack) == is_held)
             .filter_map(|stack| Some((self.rank(stack)?, stack)));

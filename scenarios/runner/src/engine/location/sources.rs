@@ -1,15 +1,17 @@
-//! Adds source lines to the frames of a stack.
+//! Adds source lines to the frames of a stack, from the files that the program ran.
 //!
-//! A program's output names the files, so only those below the working directory and the scenario's
-//! are read. The JVM names only a file, Go may trim its paths, and a container has its own. Such a
-//! file is searched.
+//! A host in an image has only that image, the scenario's files and its own changes. For any other
+//! host, a program's output could name any real file, so only those below the working directory and
+//! the scenario's are read. A compiler may have recorded only the end of a path, which is then
+//! searched in those directories. A frame whose file is uncertain gets no lines.
 
 use std::cell::LazyCell;
 use std::collections::VecDeque;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use zabsim_format::internal::library::read_bounded;
-use zabsim_simulator::internal::spec::secrets::Mask;
+use zabsim_simulator::internal::{HostFile, HostView};
+use zabsim_types::internal::redaction::Redactor;
 use zabsim_types::internal::stack::{Frame, Origin, Stack};
 
 /// The maximum number of frames of one stack that get source lines.
@@ -21,84 +23,141 @@ const BYTES_MAX: u64 = 4 << 20;
 /// The maximum number of directory entries that a search reads.
 const ENTRIES_MAX: usize = 50_000;
 
-/// The extensions of source files.
-const EXTENSIONS: &str = "py go java kt scala js mjs cjs ts rs c cc cpp cxx h hpp";
+/// The extensions of source files that a compiler reads, and of those that a program reads itself.
+const COMPILED: &str = "go java kt scala rs c cc cpp cxx h hpp";
+const INTERPRETED: &str = "py js mjs cjs ts";
+
+/// The path at which a host without an image sees its own directory.
+const HOST_DIRECTORY: &str = "/host";
 
 /// The directories that have no sources of the application, apart from hidden ones.
 const SKIPPED: [&str; 3] = ["target", "node_modules", "__pycache__"];
 
-/// Adds the source lines of the innermost frames outside the runtime, with `secrets` masked.
-pub(super) fn add(stacks: &mut [Stack], scenario_dir: Option<&Path>, secrets: &Mask) {
-    let roots = scenario_dir.into_iter().chain([Path::new(".")]);
-    let roots = Vec::from_iter(roots.filter_map(|root| root.canonicalize().ok()));
-    let files = LazyCell::new(|| source_files(&roots));
-    for stack in stacks {
-        let own = stack
-            .frames
-            .iter()
-            .position(|frame| frame.origin == Origin::Application);
-        let frames = stack
-            .frames
-            .iter_mut()
-            .skip(own.unwrap_or(0).saturating_sub(1));
-        let known = frames.filter(|frame| frame.origin != Origin::Runtime && frame.line > 0);
-        for frame in known.take(FRAMES_MAX) {
-            let searched =
-                || closest(frame, &files).filter(|_| frame.origin == Origin::Application);
-            let named = Path::new(&frame.file).canonicalize().ok();
-            let named = named.filter(|path| roots.iter().any(|root| path.starts_with(root)));
-            let text = named
-                .and_then(|path| read(&path, frame))
-                .or_else(|| read(searched()?, frame));
-            frame.set_source(&text.unwrap_or_default(), |line| {
-                secrets.apply(line).into_owned()
-            });
+/// The places that can have the source files of one host.
+pub(super) struct Sources<'a> {
+    /// `None` if the host is not a program's.
+    pub(super) view: Option<HostView>,
+    /// The directory with the files that the host has written.
+    pub(super) saved: PathBuf,
+    pub(super) scenario_dir: Option<&'a Path>,
+}
+
+impl Sources<'_> {
+    /// Adds the masked source lines of the innermost frames outside the runtime.
+    pub(super) fn add_to(&self, stacks: &mut [Stack], redactor: &Redactor) {
+        let has_image = self.view.as_ref().is_some_and(HostView::has_image);
+        let roots = self.scenario_dir.into_iter().chain([Path::new(".")]);
+        let roots = roots.filter_map(|root| root.canonicalize().ok().filter(|_| !has_image));
+        let roots = Vec::from_iter(roots);
+        let files = LazyCell::new(|| source_files(&roots));
+        for stack in stacks {
+            let own = (stack.frames.iter()).position(|frame| frame.origin == Origin::Application);
+            let frames = (stack.frames.iter_mut()).skip(own.unwrap_or(0).saturating_sub(1));
+            let known = frames.filter(|frame| frame.origin != Origin::Runtime && frame.line > 0);
+            for frame in known.take(FRAMES_MAX) {
+                let path = Path::new(&frame.file);
+                let is_compiled = has_extension(path, COMPILED);
+                let text = if !is_compiled && !has_extension(path, INTERPRETED) {
+                    None
+                } else if path.is_absolute() {
+                    self.named(path, has_image, &roots)
+                } else if is_compiled && frame.origin == Origin::Application {
+                    search(frame, &files)
+                } else {
+                    None
+                };
+                if let Some(text) = text.filter(|text| fits(text, frame)) {
+                    frame.set_source(&redactor.source(&text));
+                }
+            }
         }
+    }
+
+    /// Returns the text of the file that the host had at the absolute `path`.
+    fn named(&self, path: &Path, has_image: bool, roots: &[PathBuf]) -> Option<String> {
+        let own = path
+            .strip_prefix(HOST_DIRECTORY)
+            .ok()
+            .filter(|_| !has_image);
+        let written = match own {
+            Some(own) => self.saved.join(own),
+            None => self.saved.join("root").join(path.strip_prefix("/").ok()?),
+        };
+        if written.is_file() && path.components().all(|part| part != Component::ParentDir) {
+            return read(&written);
+        }
+        if has_image || own.is_some() {
+            return match self.view.as_ref()?.file(own.unwrap_or(path))? {
+                HostFile::Inline(text) => Some(text),
+                HostFile::Real(file) => read(&file),
+            };
+        }
+        let real = path.canonicalize().ok()?;
+        roots
+            .iter()
+            .any(|root| real.starts_with(root))
+            .then(|| read(&real))?
     }
 }
 
-fn is_source(path: &Path) -> bool {
+fn has_extension(path: &Path, extensions: &str) -> bool {
     let extension = path.extension().and_then(|extension| extension.to_str());
-    EXTENSIONS.split(' ').any(|known| Some(known) == extension)
+    extensions.split(' ').any(|known| Some(known) == extension)
 }
 
-/// Returns the text of a source file, if it can be that of `frame`.
-fn read(path: &Path, frame: &Frame) -> Option<String> {
-    (is_source(path) && path.is_file()).then_some(())?;
-    let text = read_bounded(path, BYTES_MAX, "source file").ok()?;
+fn read(path: &Path) -> Option<String> {
+    (path.is_file()).then(|| read_bounded(path, BYTES_MAX, "source file").ok())?
+}
+
+/// Whether `text` has the line and the function of `frame`.
+fn fits(text: &str, frame: &Frame) -> bool {
     let name = frame.name();
     let function = name
         .rsplit(['.', ':', '$'])
         .next()
         .filter(|name| !name.starts_with('<'));
-    (text.lines().count() >= frame.line as usize && text.contains(function.unwrap_or_default()))
-        .then_some(text)
+    text.lines().count() >= frame.line as usize && text.contains(function.unwrap_or_default())
 }
 
-/// Returns the one file whose path shares the longest end with that of `frame`, if there is one.
-fn closest<'a>(frame: &Frame, files: &'a [PathBuf]) -> Option<&'a Path> {
-    // The JVM's packages are directories.
-    let mut package = Vec::from_iter(frame.function.split('.'));
-    package.truncate(package.len().saturating_sub(2) * usize::from(!frame.file.contains('/')));
-    let wanted = PathBuf::from_iter(package).join(&frame.file);
-    let shared = |file: &Path| {
-        let pairs = file.iter().rev().zip(wanted.iter().rev());
-        pairs.take_while(|(one, other)| one == other).count()
-    };
-    let longest = files
+/// Returns the text of the one among `files` from which `frame` was compiled, if there is one.
+fn search(frame: &Frame, files: &[PathBuf]) -> Option<String> {
+    let wanted = Path::new(frame.file.trim_start_matches("./"));
+    let named = files
         .iter()
-        .map(|file| shared(file))
-        .max()
-        .filter(|parts| *parts > 0)?;
-    let mut best = files
-        .iter()
-        .filter(|file| shared(file) == longest && read(file, frame).is_some());
-    best.next()
-        .filter(|_| best.next().is_none())
-        .map(PathBuf::as_path)
+        .filter(|file| file.file_name() == wanted.file_name());
+    let mut found = named.filter_map(|file| {
+        let text = read(file).filter(|text| fits(text, frame))?;
+        let is_own = match has_extension(file, "java kt scala") {
+            true => is_in_package(&text, &frame.function),
+            false => file.ends_with(wanted) || go_import_path(file).as_deref() == Some(wanted),
+        };
+        is_own.then_some(text)
+    });
+    found.next().filter(|_| found.next().is_none())
 }
 
-/// Lists the source files below `roots`, without following links.
+/// Whether a source file of the JVM declares the package of `function`.
+fn is_in_package(text: &str, function: &str) -> bool {
+    let declared = text
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("package "));
+    let declared = declared.and_then(|rest| rest.split([';', ' ']).next());
+    let class = function.rsplit('/').next().unwrap_or(function);
+    declared == class.rsplitn(3, '.').nth(2)
+}
+
+/// Returns the path that `go build -trimpath` records for `file`.
+fn go_import_path(file: &Path) -> Option<PathBuf> {
+    file.ancestors().find_map(|directory| {
+        let manifest = read(&directory.join("go.mod"))?;
+        let module = manifest
+            .lines()
+            .find_map(|line| line.strip_prefix("module "))?;
+        Some(Path::new(module.trim()).join(file.strip_prefix(directory).ok()?))
+    })
+}
+
+/// Lists the source files of compiled languages below `roots`, without following links.
 fn source_files(roots: &[PathBuf]) -> Vec<PathBuf> {
     let mut pending = VecDeque::from(roots.to_vec());
     let (mut files, mut entries) = (Vec::new(), 0);
@@ -117,7 +176,7 @@ fn source_files(roots: &[PathBuf]) -> Vec<PathBuf> {
             match entry.file_type() {
                 _ if name.starts_with('.') || SKIPPED.contains(&&*name) => {}
                 Ok(kind) if kind.is_dir() => pending.push_back(path),
-                Ok(kind) if kind.is_file() && is_source(&path) => files.push(path),
+                Ok(kind) if kind.is_file() && has_extension(&path, COMPILED) => files.push(path),
                 _ => {}
             }
         }
@@ -135,9 +194,11 @@ mod tests {
     fn a_file_is_found_by_the_end_of_its_path_unless_that_is_ambiguous() {
         let dir = tempfile::tempdir().unwrap();
         for (path, text) in [
+            ("go.mod", "module example.org/x"),
+            ("other/main.py", "# other\nlead"),
             ("a/main.go", "// a\nlead"),
             ("b/main.go", "// b\nlead"),
-            ("src/shop/Job.java", "// shop\nlead"),
+            ("src/shop/Job.java", "// shop\npackage shop;\nlead"),
             ("src/Job.java", "// top\nlead"),
             ("key.pem", "// key\nlead"),
         ] {
@@ -152,6 +213,12 @@ mod tests {
         for (function, file, expected) in [
             ("main.lead", "example.org/x/b/main.go", Some("// b")),
             ("main.lead", "c/main.go", None),
+            ("main.lead", "example.org/y/b/main.go", None),
+            ("main.lead", "/build/b/main.go", None),
+            ("lead", "/app/main.py", None),
+            ("lead", "main.py", None),
+            ("bank.Job.lead", "Job.java", None),
+            ("Job.lead", "Job.java", Some("// top")),
             ("main.follow", "a/main.go", None),
             ("shop.Job.lead", "Job.java", Some("// shop")),
             ("lead", &key, None),
@@ -167,7 +234,12 @@ mod tests {
                 error: None,
                 frames: vec![frame],
             }];
-            add(&mut stacks, Some(dir.path()), &Mask::default());
+            let sources = Sources {
+                view: None,
+                saved: dir.path().join("hosts/app"),
+                scenario_dir: Some(dir.path()),
+            };
+            sources.add_to(&mut stacks, &Redactor::default());
             let first = stacks[0].frames[0].source.first();
             assert_eq!(first.map(|(_, line)| &**line), expected, "{file}");
         }

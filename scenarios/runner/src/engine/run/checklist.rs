@@ -121,13 +121,17 @@ fn activity(finished: &Finished) -> Option<Activity> {
 pub fn warnings(finished: &Finished) -> Vec<Warning> {
     let (report, inputs) = (&finished.report, finished.inputs.as_ref());
     // Workloads report their own claims, so their locks need no warning.
-    match finished.generated.programs.is_empty() || !finished.generated.workloads.is_empty() {
-        true => warnings_of(report, inputs),
-        false => warnings_of_programs(
-            &finished.generated.programs,
-            report,
-            &finished.history,
-            inputs,
-        ),
-    }
+    let mut warnings =
+        match finished.generated.programs.is_empty() || !finished.generated.workloads.is_empty() {
+            true => warnings_of(report, inputs),
+            false => warnings_of_programs(
+                &finished.generated.programs,
+                report,
+                &finished.history,
+                inputs,
+            ),
+        };
+    // The history of a run that is only counted is not masked.
+    (warnings.iter_mut()).for_each(|warning| finished.redaction.redactor.edit_all(warning));
+    warnings
 }

@@ -166,7 +166,7 @@ pub fn fingerprint_of_report(report: &RunReport) -> Option<Fingerprint> {
 pub fn has_same_failure(saved: &RunReport, now: &RunReport) -> bool {
     let now = now.fingerprint();
     match fingerprint_of_report(saved) {
-        Some(saved) => Some(saved) == now,
+        Some(saved) => now.is_some_and(|now| now.is_same(&saved)),
         None => saved.fingerprint().map(|saved| saved.check) == now.map(|now| now.check),
     }
 }

@@ -68,6 +68,10 @@ impl<'a> Closure<'a> {
             });
             let mut outcome = run_test(code, &run.plan, run.seed, faults, options);
             self.check_holders(&mut outcome);
+            // A run that passes is neither saved nor printed.
+            if outcome.report.verdict() != Verdict::Pass {
+                outcome.redact();
+            }
             outcome
         })
     }

@@ -23,7 +23,7 @@ pub(super) fn of(outcome: &RunOutcome) -> Option<Location> {
     if let Some(text) =
         files.find_map(|file| is_source.then(|| std::fs::read_to_string(file).ok())?)
     {
-        frame.set_source(&text, str::to_owned);
+        frame.set_source(&outcome.redaction.redactor.source(&text));
     }
     let stack = Stack {
         error: None,

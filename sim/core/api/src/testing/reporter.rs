@@ -3,6 +3,7 @@
 use super::assertions::{checks_no_client, source};
 use super::exercise::Exercise;
 use super::{branch, call, events, location, store};
+use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
 use std::io::{self, Write};
 use std::panic::Location;
@@ -110,6 +111,12 @@ impl Reporter {
         address: Address,
         reason: Option<&str>,
     ) -> Failure {
+        // A run that has failed for another `reason` has not been masked yet.
+        let mut outcome = Cow::Borrowed(outcome);
+        if outcome.report.verdict() == Verdict::Pass {
+            outcome.to_mut().redact();
+        }
+        let outcome = &*outcome;
         let (report, names) = (&outcome.report, ProgramOutline::all_names(&case.programs()));
         let is_test_panic = report
             .cause()
@@ -225,6 +232,7 @@ impl Reporter {
             return None;
         }
         if let Some(lock) = unchecked_lock(&outcome.report, &outcome.history) {
+            let lock = outcome.redaction.redactor.text(&lock);
             return Some(format!(
                 "{lock} looks like a lock, but mutual exclusion was not checked\n\
                  hint: call `client.claim(\"{lock}\")` while a client holds it"
@@ -315,6 +323,21 @@ mod tests {
             panic!("{entries:?}");
         };
         assert_eq!(crashed, restarted);
+    }
+
+    #[test]
+    fn a_failure_has_no_credential() {
+        let outcome = ensemble(3).outcome(1, |sim| async move {
+            let (client, url) = (sim.connect().await, "pg://app:qzMarker@db");
+            let _ = client
+                .create("/settings", url, CreateMode::Persistent)
+                .await;
+            let _held = client.claim("qzMarker");
+            assert!(url.is_empty(), "no route to {url}");
+        });
+        let history = format!("{:?}", outcome.history);
+        let results = format!("{history} {:?}", outcome.report);
+        assert!(history.contains("***password***") && !results.contains("qzMarker"));
     }
 
     #[test]

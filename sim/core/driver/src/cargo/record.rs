@@ -9,6 +9,7 @@ use serde_json::json;
 use std::fmt;
 use zabsim_engine::internal::verification::Situation;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::internal::symptom::essential;
 use zabsim_types::text::quoted;
 
@@ -87,9 +88,10 @@ impl Record {
     /// Whether `failure` has the recorded cause.
     pub fn describes(&self, failure: &FailingRun) -> bool {
         let cause =
-            |shape: &str| Cause::parse(shape).map_or(shape.into(), |it| essential(it).shape());
-        cause(&self.cause) == cause(&failure.fingerprint.shape)
-            || self.behavior.is_some() && self.behavior == failure.bug
+            |shape: &str| Cause::parse(shape).map_or(shape.to_owned(), |it| essential(it).shape());
+        let behaviors = self.behavior.as_ref().zip(failure.bug.as_ref());
+        is_same_text(&cause(&self.cause), &cause(&failure.fingerprint.shape))
+            || behaviors.is_some_and(|(own, other)| is_same_text(own, other))
     }
 
     /// Whether `text` is meant as a record, and not as a scenario.

@@ -261,6 +261,11 @@ impl RecordedInputs {
         inputs.find_map(|(at, input)| matches!(input, ExternalInput::Heal).then_some(*at))
     }
 
+    /// Whether the inputs come from the hosts of programs, which a replay can execute again.
+    pub fn are_from_hosts(&self) -> bool {
+        (self.host_events()).any(|(_, event)| matches!(event, HostEvent::Declared { .. }))
+    }
+
     /// Whether the run aimed its random faults. The runs of earlier releases did not.
     pub fn aims_faults(&self) -> bool {
         (self.host_events()).any(|(_, event)| *event == HostEvent::AimsFaults)

@@ -23,6 +23,7 @@ mod options;
 mod outcome;
 pub mod overlaps;
 mod phases;
+mod redaction;
 mod report;
 
 pub use execute::assert_clients_for;

@@ -6,9 +6,8 @@ use std::fmt;
 use std::ops::Range;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
+use zabsim_types::internal::redaction::{DISTINCTIVE_BYTES, Redactor, with_names};
 
-/// A match of at least this many bytes is unlikely to be a coincidence.
-pub const DISTINCTIVE_BYTES: usize = 8;
 /// The length of the fragments that [`Mask::apply_to_excerpt`] removes, in characters.
 const FRAGMENT_CHARS: usize = 4;
 /// The start of the lines that the test frameworks parse, and the length of their keywords.
@@ -26,8 +25,8 @@ pub struct Mask(Option<Arc<Patterns>>);
 
 struct Patterns {
     searcher: Box<dyn Searcher>,
-    /// The name of the secret for each of the searcher's patterns.
-    names: Vec<String>,
+    /// The searcher's patterns, each with the name of its secret.
+    forms: Vec<(String, String)>,
     /// The secrets without any encoding.
     values: Vec<String>,
 }
@@ -39,12 +38,16 @@ impl fmt::Debug for Mask {
 }
 
 impl Mask {
-    /// Creates the mask for the secret `values`. `searcher` finds their encoded forms, and `names`
-    /// has the name of the secret for each form.
-    pub fn new(searcher: Box<dyn Searcher>, names: Vec<String>, values: Vec<String>) -> Mask {
+    /// Creates the mask for the secret `values`. `searcher` finds their encoded `forms`, each of
+    /// which has the name of its secret.
+    pub fn new(
+        searcher: Box<dyn Searcher>,
+        forms: Vec<(String, String)>,
+        values: Vec<String>,
+    ) -> Mask {
         Mask(Some(Arc::new(Patterns {
             searcher,
-            names,
+            forms,
             values,
         })))
     }
@@ -58,21 +61,30 @@ impl Mask {
     pub fn names(&self) -> BTreeSet<&str> {
         self.0
             .iter()
-            .flat_map(|it| &it.names)
-            .map(String::as_str)
+            .flat_map(|patterns| &patterns.forms)
+            .map(|(_, name)| name.as_str())
             .collect()
+    }
+
+    /// Returns a redactor that knows the secrets.
+    pub fn redactor(&self) -> Redactor {
+        let mut redactor = Redactor::default();
+        for (form, name) in self.0.iter().flat_map(|patterns| &patterns.forms) {
+            redactor.declare(name, form);
+        }
+        redactor
     }
 
     /// Iterates over the occurrences of secrets, which may overlap, each with the secret's name.
     fn find<'a>(&'a self, bytes: &'a [u8]) -> impl Iterator<Item = (Range<usize>, &'a str)> {
         self.0.iter().flat_map(move |all| {
             let found = all.searcher.find_all(bytes).into_iter();
-            found.map(|(range, pattern)| (range, &*all.names[pattern]))
+            found.map(|(range, pattern)| (range, &*all.forms[pattern].1))
         })
     }
 
     /// Returns the name of a secret in `bytes`. Ignores short secrets, which may be there by chance.
-    pub(crate) fn name_in<'a>(&'a self, bytes: &'a [u8]) -> Option<&'a str> {
+    fn name_in<'a>(&'a self, bytes: &'a [u8]) -> Option<&'a str> {
         self.find(bytes)
             .find(|(at, _)| at.len() >= DISTINCTIVE_BYTES)
             .map(|(_, name)| name)
@@ -86,19 +98,8 @@ impl Mask {
                 && at.end <= FRONT_END_LINE.1
                 && text[at.clone()].bytes().all(|it| it.is_ascii_lowercase())
         };
-        let mut found = Vec::from_iter(self.find(text.as_bytes()).filter(|it| !is_keyword(&it.0)));
-        if found.is_empty() {
-            return text.into();
-        }
-        found.sort_by_key(|(at, _)| (at.start, usize::MAX - at.end));
-        let (mut masked, mut end) = (String::new(), 0);
-        for (at, name) in found {
-            if at.start >= end {
-                masked.extend([&text[end..at.start], "***", name, "***"]);
-            }
-            end = end.max(at.end);
-        }
-        (masked + &text[end..]).into()
+        let found = self.find(text.as_bytes()).filter(|(at, _)| !is_keyword(at));
+        with_names(text, found.collect())
     }
 
     /// Like [`Mask::apply`], for a name whose words may be parts of a secret, in any case. A short
@@ -139,57 +140,5 @@ impl Mask {
             }
         }
         String::from_iter(masked)
-    }
-}
-
-/// Whether `masked` equals `original`, or could have resulted from masking it.
-pub(crate) fn may_stand_for(masked: &str, original: &str) -> bool {
-    let pieces = Vec::from_iter(masked.split("***"));
-    let visible = Vec::from_iter(pieces.iter().step_by(2).copied());
-    let mut names = pieces.iter().skip(1).step_by(2);
-    // Text such as "*** fatal error ***" is not the name of a secret.
-    let has_names =
-        pieces.len() % 2 == 1 && names.all(|name| !name.is_empty() && !name.contains(' '));
-    masked == original
-        || has_names && !original.contains("***") && match_with_gaps(original, &visible).is_some()
-}
-
-/// Succeeds if `text` consists of two or more `pieces`, with a nonempty part of a line between
-/// each two.
-fn match_with_gaps(text: &str, pieces: &[&str]) -> Option<()> {
-    let [first, middle @ .., last] = pieces else {
-        return None;
-    };
-    let is_gap = |gap: &str| !gap.is_empty() && !gap.contains('\n');
-    let mut rest = text.strip_prefix(first)?.strip_suffix(last)?;
-    for piece in middle {
-        let shortest = rest.chars().next()?.len_utf8();
-        let (gap, after) = rest.split_at(shortest + rest[shortest..].find(piece)?);
-        rest = is_gap(gap).then_some(&after[piece.len()..])?;
-    }
-    is_gap(rest).then_some(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::may_stand_for;
-
-    #[test]
-    fn a_masked_text_stands_only_for_texts_with_the_same_rest() {
-        for (masked, original, expected) in [
-            ("bad ***PW*** (1)", "bad horse (1)", true),
-            ("bad ***PW*** (1)", "bad horse (2)", false),
-            ("bad ***PW*** (1)", "bad  (1)", false),
-            ("bad ***PW*** (1)", "bad two\nlines (1)", false),
-            ("***A***:***B***", ":é:x:y", true),
-            ("***A***:***B***", "x:", false),
-            ("*** fatal error ***", "timeout", false),
-        ] {
-            assert_eq!(
-                may_stand_for(masked, original),
-                expected,
-                "{masked} {original}"
-            );
-        }
     }
 }

@@ -12,9 +12,9 @@ mod variation;
 pub use situation::{Condition, ObservedRun, Situation, situation_of_failure};
 pub use variation::{Original, Variation};
 
-use crate::spec::mask::may_stand_for;
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::internal::run::{CheckKind, RunReport, Verdict};
 use zabsim_types::internal::symptom::essential;
 
@@ -121,7 +121,7 @@ impl Verifier {
     pub fn has_behavior(&self, report: &RunReport) -> Option<bool> {
         let (known, first) = (self.behavior.as_ref()?, report.behavior.as_ref()?);
         let all = || [first].into_iter().chain(report.other_behaviors.values());
-        let is_same = all().any(|found| found.text == *known);
+        let is_same = all().any(|found| is_same_text(&found.text, known));
         let is_unclear = first.is_weak || all().any(|found| found.may_be_renamed(known));
         (is_same || !is_unclear).then_some(is_same)
     }
@@ -138,7 +138,7 @@ impl Verifier {
                 known.code == it.code
                     && known.fields.iter().all(|(name, value)| {
                         it.fields.get(name).is_some_and(|it| {
-                            may_stand_for(it, value) || name == "error" && is_edited(it, value)
+                            is_same_text(it, value) || name == "error" && is_edited(it, value)
                         })
                     })
             })

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 use zabsim_guarantees::holders::terms;
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::internal::run::RunReport;
 use zabsim_types::text::quoted;
 use zabsim_types::timeline::TimelineEvent;
@@ -148,6 +149,16 @@ pub fn situation_of_failure(run: &ObservedRun<'_>) -> Situation {
     situation
 }
 
+/// Returns the name that `history` has for the claim `what`. Only one of them may be masked.
+fn name_in<'a>(history: &'a [HistoryEvent], what: &'a str) -> &'a str {
+    let names = history.iter().filter_map(|event| match &event.kind {
+        HistoryKind::Claim(claim) => Some(&*claim.what),
+        _ => None,
+    });
+    let same = names.filter(|name| is_same_text(name, what));
+    same.min_by_key(|name| *name != what).unwrap_or(what)
+}
+
 /// Returns the conditions that a run met, in order of time. `claim` is the resource of interest.
 pub(super) fn conditions(
     run: &ObservedRun<'_>,
@@ -156,7 +167,9 @@ pub(super) fn conditions(
 ) -> Vec<(Time, Condition)> {
     let aimed = Vec::from_iter(run.aims.iter().flat_map(|aim| aim.faults()));
     let faults = || run.plan.faults.iter().chain(&aimed);
-    let terms = claim.map_or(Vec::new(), |what| terms(run.history, what));
+    let terms = claim.map_or(Vec::new(), |what| {
+        terms(run.history, name_in(run.history, what))
+    });
     let held = terms
         .first()
         .zip(claim)

@@ -6,7 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The name of the file, in a saved run's directory, that has the concatenated caches.
-pub(super) const FILE: &str = "bytecode.bin";
+#[doc(hidden)]
+pub const FILE: &str = "bytecode.bin";
 
 /// The offset and length of each cache in [`FILE`].
 pub(super) type Index = BTreeMap<PathBuf, (u64, u64)>;

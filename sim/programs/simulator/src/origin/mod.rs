@@ -9,6 +9,9 @@ pub(crate) mod bytecode;
 mod checkout;
 mod machine;
 
+#[doc(hidden)]
+pub use bytecode::FILE as BYTECODE_FILE;
+
 use crate::divergence::files::{Version, versions};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,6 +113,12 @@ impl Origin {
         }
     }
 
+    /// Iterates over the paths of the Python caches that the saved run has.
+    #[doc(hidden)]
+    pub fn bytecode_caches(&self) -> impl Iterator<Item = &Path> {
+        self.bytecode.keys().map(PathBuf::as_path)
+    }
+
     /// Compares the origin with this machine. `run` is the absolute path of the saved run.
     ///
     /// # Errors
@@ -146,7 +155,12 @@ impl Origin {
                 }
             }
         }
-        relocation.bytecode.clone_from(&self.bytecode);
+        if relocation.bytecode_file.exists() {
+            relocation.bytecode.clone_from(&self.bytecode);
+        } else if !self.bytecode.is_empty() {
+            relocation.mismatches += "bytecode.bin is missing, so Python lacks the caches of the run\n\
+                hint: copy that file from the machine that saved the run\n";
+        }
         (relocation.bytecode)
             .retain(|path, _| bytecode::source(path).is_some_and(|it| unchanged.contains(&it)));
         Ok(relocation)

@@ -11,6 +11,7 @@ mod execute;
 mod extension;
 pub(crate) mod extra_runs;
 pub(crate) mod fault_origin;
+pub(crate) mod host_sources;
 mod inspect;
 pub(crate) mod live;
 mod log_search;

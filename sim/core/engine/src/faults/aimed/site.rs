@@ -146,7 +146,7 @@ impl Site {
     }
 
     /// Returns the site without the secrets in its file name or command, or `None` if it has none.
-    /// The names of znodes and claims remain, because a run stores them anyway, with a warning.
+    /// The names of znodes and claims are masked only after the run.
     pub fn masked(&self, mask: &Mask) -> Option<Site> {
         if mask.is_empty() {
             return None;
@@ -220,6 +220,8 @@ pub fn check_site(name: &str, is_before: bool) -> Result<(), String> {
         ));
     }
     match template(path) {
+        // The name of a secret may have a digit.
+        _ if path.contains("***") => Ok(()),
         expected if expected != path && !["send", "dial"].contains(&verb) => Err(format!(
             "no site has the name {}\nhint: sites omit numbered and deep names, so use {}",
             quoted(name),

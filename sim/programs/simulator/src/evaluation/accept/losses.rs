@@ -11,6 +11,7 @@ use crate::evaluation::checks::recovery::finding_of;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::{AcceptedLoss, Departure, Inference, Loss, Signal};
 use zabsim_types::internal::circumstances::Accepted;
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::internal::run::{CheckId, CheckKind};
 
 /// An entry that a failure to recover has used.
@@ -62,7 +63,7 @@ pub(crate) fn remove_accepted(
             is_consequence(loss, &all)
                 && named
                     .zip(behavior.as_ref())
-                    .is_none_or(|(text, own)| *text == own.text)
+                    .is_none_or(|(text, own)| is_same_text(text, &own.text))
                 && (used.program.as_ref()).is_none_or(|program| programs.contains(program))
                 && entries[used.entry].entry.applies_in(&circumstances)
         });

@@ -7,6 +7,7 @@ use zabsim_model::holders::calm;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::circumstances::{ANY_FAULT, Acceptance};
+use zabsim_types::internal::redaction::is_same_text;
 
 /// The time after a fault in which a replica may still lag, in microseconds.
 const CATCH_UP_US: u64 = 60_000_000;
@@ -32,7 +33,7 @@ impl RunCircumstances {
             let of_copy =
                 (event.host).map(|host| event.happening.describe(&self.events.hosts[host].name).1);
             let text = entry.explained_by.iter().find(|text| {
-                **text == event.text
+                is_same_text(text, &event.text)
                     || Some(*text) == of_copy.as_ref()
                     || *text == ANY_FAULT && event.host.is_none()
             })?;

@@ -136,9 +136,6 @@ impl Driver<'_> {
             if let ExternalInput::Close(id) = &request {
                 self.hosts().programs.sockets.remove(id);
             }
-            if let Some(warning) = self.simulator.recorder.redaction.exposure(&request) {
-                self.report(host, Report::Warning(warning));
-            }
             let site = match &request {
                 ExternalInput::Frame(_, frame) => Site::of_request(frame),
                 _ => None,

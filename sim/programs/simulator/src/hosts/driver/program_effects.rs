@@ -98,9 +98,6 @@ impl Driver<'_> {
         match report.into() {
             Report::Event(event) => {
                 let input = ExternalInput::Program(self.hosts().program_id(host), event);
-                if let Some(warning) = self.simulator.recorder.redaction.exposure(&input) {
-                    self.report(host, Report::Warning(warning));
-                }
                 self.submit_input(input);
             }
             Report::Warning(warning) => {

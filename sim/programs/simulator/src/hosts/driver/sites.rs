@@ -11,6 +11,7 @@ use zabsim_engine::internal::simulator::Simulator;
 use zabsim_engine::internal::spec::{EventPattern, FaultSelection, Trigger};
 use zabsim_machine::internal::HostId;
 use zabsim_programs::Input;
+use zabsim_types::internal::redaction::may_stand_for;
 use zabsim_types::{ProgramId, Time};
 
 /// The longest interval between two calls of `aim_timed_fault`, in microseconds. A fault at a site
@@ -107,7 +108,11 @@ impl Driver<'_> {
         // Only the masked name is stored, but a scenario may have been written with the other one.
         let masked = site.masked(self.simulator.recorder.redaction.mask());
         let (original, site) = (site, masked.as_ref().unwrap_or(site));
-        let is_named = |name: &str| site.names().chain(original.names()).any(|own| own == name);
+        let is_named = |name: &str| {
+            site.names()
+                .chain(original.names())
+                .any(|own| may_stand_for(name, own))
+        };
         let matches =
             |pattern: &_| matches!(pattern, EventPattern::Site { site, .. } if is_named(site));
         let scripted = self

@@ -155,7 +155,12 @@ pub fn run_for_comparison<'a>(
         (Basis::Saved(Some(mut saved), _), Some(seen)) => {
             // The programs may have been fixed since the run was saved.
             if saved.continuation.is_some() {
-                let properties = Vec::from_iter(saved.losses.iter().map(|it| it.property.clone()));
+                let properties = Vec::from_iter(
+                    saved
+                        .losses
+                        .iter()
+                        .map(|loss| seen.unmasked(&loss.property)),
+                );
                 let mut suspicion = seen.final_suspicion(&properties);
                 // Finite work is over by the end of a continuation, even if it has recovered.
                 let finite = (saved.losses.iter()).filter(|loss| loss.property.until.is_some());

@@ -7,8 +7,9 @@ use crate::evaluation::checks::recovery::ANY_REQUEST;
 use crate::evaluation::index::Host;
 use crate::evaluation::index::activity::Activity;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::spec::Signal;
+use zabsim_engine::internal::spec::{InferredProperty, Signal};
 use zabsim_model::TxnKind;
+use zabsim_types::internal::redaction::may_stand_for;
 use zabsim_types::{SessionId, Time};
 
 /// The signals of a run up to some time, and the faults that may have disturbed them.
@@ -70,6 +71,19 @@ impl Observation {
     /// the startup.
     pub(super) fn window_until(&self, end: Time) -> Period {
         (self.origin.plus(end.since(self.origin) / 3), end)
+    }
+
+    /// Returns a saved property with the subject that this run has for it, if that is masked.
+    pub(super) fn unmasked(&self, saved: &InferredProperty) -> InferredProperty {
+        let mut subjects = self
+            .series
+            .keys()
+            .filter(|(signal, _)| *signal == saved.signal);
+        let own = subjects.find(|(_, subject)| may_stand_for(&saved.subject, subject));
+        InferredProperty {
+            subject: own.map_or(&saved.subject, |(_, subject)| subject).clone(),
+            ..saved.clone()
+        }
     }
 
     /// Iterates over the hosts that run one of `programs`.

@@ -13,6 +13,7 @@ use crate::evaluation::behavior::departures::Dumps;
 use crate::evaluation::checks::recovery::finding_of;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::{Continuation, HintLevel, Inference, Loss};
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::internal::run::Verdict;
 
 impl Comparison<'_> {
@@ -78,8 +79,12 @@ impl Comparison<'_> {
         let confirmed = &self.executor.options.context.confirmed_bugs;
         let is_confirmed = |loss: &Loss| {
             let finding = finding_of(loss, &found, inputs, &evaluation.index);
-            (examination.behavior(&finding))
-                .is_some_and(|behavior| !behavior.is_weak && confirmed.contains(&behavior.text))
+            (examination.behavior(&finding)).is_some_and(|behavior| {
+                !behavior.is_weak
+                    && confirmed
+                        .iter()
+                        .any(|text| is_same_text(text, &behavior.text))
+            })
         };
         // If the first host recovered in a continuation, another one would fail the run.
         let errors = (found.losses.iter()).filter(|loss| loss.property.level == HintLevel::Error);

@@ -5,7 +5,8 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use zabsim_engine::internal::spec::mask::{DISTINCTIVE_BYTES, Mask, Searcher};
+use zabsim_engine::internal::spec::mask::{Mask, Searcher};
+use zabsim_types::internal::redaction::DISTINCTIVE_BYTES;
 
 struct Automaton(AhoCorasick);
 
@@ -37,7 +38,7 @@ pub(super) fn mask_of(secrets: BTreeMap<String, String>) -> Mask {
     let searcher = AhoCorasick::new(forms.keys()).expect("the sizes of variables are limited");
     Mask::new(
         Box::new(Automaton(searcher)),
-        forms.into_values().collect(),
+        forms.into_iter().collect(),
         secrets.into_keys().collect(),
     )
 }

@@ -7,12 +7,12 @@ mod recognize;
 #[cfg(test)]
 mod tests;
 
-pub use recognize::is_credential;
 pub use zabsim_engine::internal::spec::mask::Mask;
 
 use super::programs::ProgramSpec;
 use std::collections::BTreeMap;
 use zabsim_engine::internal::spec::{FileSource, ProcessSettings, RealServerSettings};
+use zabsim_types::internal::redaction::{is_credential, is_setting};
 
 /// A shorter value is not masked, because it would match ordinary text.
 const VALUE_BYTES_MIN: usize = 4;
@@ -54,8 +54,7 @@ impl Secrets {
 
     /// Adds a variable's value if its name suggests a credential, or else the credentials in it.
     pub fn examine(&mut self, name: &str, value: &str) {
-        match is_credential(name) && !recognize::is_setting(value) && !value.contains("{variable:")
-        {
+        match is_credential(name) && !is_setting(value) && !value.contains("{variable:") {
             true => self.declare(name, value),
             false => self.scan(value),
         }

@@ -1,50 +1,11 @@
-//! Recognizes credentials by their names.
+//! Finds the credentials in the settings that a scenario gives to its processes.
+//!
+//! These values are masked before output enters the trace, so a change of the rules changes trace
+//! hashes. They are wider than the shapes of a `Redactor`, because settings have no prose.
 
 use regex::Regex;
 use std::sync::LazyLock;
-
-/// A name that contains one of these suggests a credential.
-const ANYWHERE: [&str; 5] = ["password", "passwd", "passphrase", "secret", "credential"];
-/// So does a name that has one of these words,
-const WORDS: &str =
-    "pass pw pwd token tokens apikey requirepass storepass keypass sshpass masterauth";
-/// or that ends with one of these.
-const LAST_WORDS: &str = "key keys auth authorization cookie dsn pat psk salt";
-/// A name that ends with one of these words only describes a credential.
-const DESCRIPTIONS: &str = "file path dir location url uri endpoint name type class provider \
-    encryption algorithm policy enabled length ttl timeout ms seconds pattern regex";
-/// A key with one of these words before it identifies data.
-const DATA_KEYS: &str = "lock leader election partition shard routing cache sort public";
-
-/// Whether the name of a variable, option or setting suggests that its value is a credential.
-pub fn is_credential(name: &str) -> bool {
-    let (mut separated, mut previous) = (String::new(), ' ');
-    for letter in name.chars() {
-        if previous.is_ascii_lowercase() && letter.is_ascii_uppercase() {
-            separated.push(' ');
-        }
-        separated.push(letter.to_ascii_lowercase());
-        previous = letter;
-    }
-    let words = separated.split(|it: char| !it.is_ascii_alphabetic());
-    let words = Vec::from_iter(words.filter(|it| !it.is_empty()));
-    let is_in = |list: &str, word: &str| list.split(' ').any(|it| it == word);
-    let last = words.last().copied().unwrap_or_default();
-    name != "PWD"
-        && !is_in(DESCRIPTIONS, last)
-        && !matches!(words[..], [.., kind, "key" | "keys"] if is_in(DATA_KEYS, kind))
-        && (is_in(LAST_WORDS, last)
-            || words.iter().any(|word| is_in(WORDS, word))
-            || ANYWHERE.iter().any(|it| separated.contains(it)))
-}
-
-/// Whether a value is a switch or a small number, as in `ALLOW_EMPTY_PASSWORD=true`.
-pub(super) fn is_setting(value: &str) -> bool {
-    let switches = [
-        "true", "false", "none", "null", "enabled", "disabled", "need", "want",
-    ];
-    switches.iter().any(|it| value.eq_ignore_ascii_case(it)) || value.parse::<u16>().is_ok()
-}
+use zabsim_types::internal::redaction::{is_credential, is_setting};
 
 /// Iterates over the names and values of the credentials in `text`: the passwords of URLs, and
 /// settings such as `password="x"`, `<password>x<` and `--password x`. If the whole text `is_secret`,

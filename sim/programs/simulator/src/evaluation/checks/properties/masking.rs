@@ -4,9 +4,9 @@
 //! The diagnosis of the masked output is therefore used wherever that output has the same failure.
 
 use crate::spec::secrets::Mask;
-use serde_json::Value;
 use zabsim_properties::Evaluation;
-use zabsim_types::cause::{Cause, Diagnosis};
+use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::redaction::edit_texts;
 use zabsim_types::internal::run::CheckId;
 
 /// Edits the `results` of the programs' real output. `masked` has the results of the masked output,
@@ -37,20 +37,8 @@ pub(super) fn remove_secrets(
 
 /// Applies `change` to every text of a diagnosis, except for its code.
 fn edit(diagnosis: &Diagnosis, change: &dyn Fn(&str) -> String) -> Diagnosis {
-    fn visit(value: &mut Value, change: &dyn Fn(&str) -> String) {
-        match value {
-            Value::String(text) => *text = change(text),
-            Value::Array(items) => items.iter_mut().for_each(|it| visit(it, change)),
-            Value::Object(entries) => entries.values_mut().for_each(|it| visit(it, change)),
-            _ => {}
-        }
-    }
     let mut edited = Diagnosis::new(&diagnosis.cause.code, change(&diagnosis.message));
-    let mut stored = serde_json::json!(diagnosis.cause);
-    visit(&mut stored, change);
-    stored["code"] = diagnosis.cause.code.as_str().into();
-    if let Ok(cause) = serde_json::from_value::<Cause>(stored) {
-        edited.cause = cause;
-    }
+    edited.cause.clone_from(&diagnosis.cause);
+    edit_texts(&mut edited.cause, &|text| *text = change(text));
     edited
 }

@@ -1,8 +1,21 @@
-//! Removes secrets from the inputs of programs before they are recorded.
+//! Keeps secrets out of a run's results, in two steps.
 //!
-//! Timelines, fingerprints, reports and saved runs all derive from the recorded inputs, so none of
-//! them can contain a secret or a shortened form of one. The original lines stay in memory, because
-//! a verdict must not depend on masking.
+//! During the run, [`Redaction`] masks the known secrets in the programs' output, before it is
+//! recorded. The original lines stay in memory, because a verdict must not depend on masking.
+//!
+//! After the checks, `RunOutcome::redact` masks the rest: the names and data of znodes and claims,
+//! and text that only looks like a credential. That step changes no trace hash, so its rules are
+//! free to change.
+
+mod contents;
+mod learner;
+mod recording;
+mod tokens;
+
+pub(crate) use contents::Visitor;
+pub(crate) use learner::Learner;
+pub(crate) use recording::edit_recording;
+pub use tokens::Tokens;
 
 use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
@@ -12,7 +25,8 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 use zabsim_collections::SortedMap;
-use zabsim_types::authentication::VERIFIED_DIGEST;
+use zabsim_types::authentication::{SASL, VERIFIED_DIGEST, is_reserved};
+use zabsim_types::internal::redaction::Redactor;
 use zabsim_types::{ClientFrame, Op};
 
 /// The secrets that a run has removed from its record. The default removes nothing.
@@ -24,6 +38,10 @@ pub struct Redaction {
     originals: SortedMap<usize, ProgramEvent>,
     /// The `user:password` of each `digest` identity.
     logins: SortedMap<Arc<str>, Arc<str>>,
+    /// Masks further text of the run. It knows the run's secrets once the outcome is redacted.
+    pub redactor: Redactor,
+    /// Whether redacting the outcome has found a secret in its inputs or its history.
+    pub has_found: bool,
 }
 
 impl fmt::Debug for Redaction {
@@ -67,11 +85,9 @@ impl Redaction {
                     op: Op::AddAuth { scheme, auth },
                     ..
                 },
-            ) if self.is_enabled && &**scheme == "digest" => {
-                let login =
-                    std::mem::replace(auth, zabsim_guarantees::reference::digest(auth).into());
-                self.logins.insert(auth.clone(), login);
-                *scheme = VERIFIED_DIGEST.into();
+            ) if self.is_enabled => {
+                let login = hash_login(scheme, auth);
+                self.logins.extend(login.map(|login| (auth.clone(), login)));
             }
             _ if self.mask.is_empty() => {}
             ExternalInput::Program(_, ProgramEvent::Claims { line, .. }) => {
@@ -108,43 +124,13 @@ impl Redaction {
         Cow::Borrowed(frame)
     }
 
-    /// Returns a warning if `input` has a secret that the checks need, and that is therefore kept.
-    pub fn exposure(&self, input: &ExternalInput) -> Option<String> {
-        let (name, place) = match input {
-            _ if self.mask.is_empty() => return None,
-            ExternalInput::Frame(_, ClientFrame::Request { op, .. }) => {
-                (self.secret_in(op)?, "a znode")
-            }
-            ExternalInput::Program(_, ProgramEvent::Claims { what, .. }) => {
-                (self.mask.name_in(what.as_bytes())?, "the name of a claim")
-            }
-            _ => return None,
-        };
-        Some(format!(
-            "the secret {name} is in {place}, so saved runs and reports contain it; use a test value"
-        ))
-    }
-
-    fn secret_in<'a>(&'a self, op: &'a Op) -> Option<&'a str> {
-        let in_data = match op {
-            Op::Multi { ops } | Op::MultiRead { ops } => {
-                ops.iter().find_map(|it| self.secret_in(it))
-            }
-            Op::Create { data, .. } | Op::SetData { data, .. } => {
-                self.mask.name_in(data.as_deref().unwrap_or_default())
-            }
-            _ => None,
-        };
-        in_data.or_else(|| self.mask.name_in(op.path()?.as_bytes()))
-    }
-
     /// Removes all quoted text from the hosts' actions if the run has secrets. An action is a single
     /// write, which can hold any part of a secret.
     pub(crate) fn apply_to_actions(&self, activity: &mut HostActivity) {
         for action in activity
             .actions
             .iter_mut()
-            .filter(|_| !self.mask.is_empty())
+            .filter(|_| self.has_found || !self.mask.is_empty())
         {
             if let Some((start, end)) = action.what.find('"').zip(action.what.rfind('"')) {
                 action.what.replace_range(start..=end, "***");
@@ -152,6 +138,20 @@ impl Redaction {
             action.what = self.mask.apply(&action.what).into_owned();
         }
     }
+}
+
+/// Replaces a `digest` login by the identity that an ACL would contain. Returns its
+/// `user:password`, or `None` for another scheme.
+fn hash_login(scheme: &mut Arc<str>, auth: &mut Arc<str>) -> Option<Arc<str>> {
+    (&**scheme == "digest").then(|| {
+        *scheme = VERIFIED_DIGEST.into();
+        std::mem::replace(auth, zabsim_guarantees::reference::digest(auth).into())
+    })
+}
+
+/// Whether a login with this scheme has an identity that ACLs name, instead of a credential.
+fn names_identity(scheme: &str) -> bool {
+    scheme == SASL || is_reserved(scheme)
 }
 
 /// Returns the part of an event that can quote a program, a command or a variable.
