@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 from images import job, without_image
 from leaks import containing
-from test_behaviors import marked_line
+from looping_app import EXPIRE_ALL
+from test_behaviors import from_file, marked_line
 
 MARKER = "qzmarker"
 VARIABLES = {"API_TOKEN": f"{MARKER}Claim", "DB_PASSWORD": f"{MARKER}-declared7"}
@@ -174,7 +175,7 @@ def test_claims_with_different_secrets_stay_different(project):
 
 
 def test_an_unmasked_baseline_and_both_forms_of_an_entry_match(project):
-    project.write("app.py", 'raise OSError("no route to pg://app:qzmarkerThrown@db")')
+    project.write("app.py", f"import time\ntime.sleep(5)\nraise OSError('no pg://a:{MARKER}@db')")
     program = {"name": "app", "run": [sys.executable, "{here}/app.py"]}
     project.scenario(program)
     campaign = ["campaign", "app.toml", "--seeds", "1..1", "--jobs", "1", "--no-shrink", "--out"]
@@ -183,12 +184,27 @@ def test_an_unmasked_baseline_and_both_forms_of_an_entry_match(project):
     (run,) = project.directory.glob("first/failures/*/run.json")
     masked = json.loads(run.read_text())["behavior"]["text"]
     assert "***password***" in masked
-    project.write("earlier.json", summary.replace("***password***", "qzmarkerThrown"))
+    assert MARKER not in summary
+    project.write("earlier.json", summary.replace("***password***", MARKER))
     project.zabsim(*campaign, "second", "--after", "earlier.json", "--allow-known")
-    for behavior in [masked, masked.replace("***password***", "qzmarkerThrown")]:
+    for behavior in [masked, masked.replace("***password***", MARKER)]:
         project.scenario(program, accept=[{"property": "program", "behavior": behavior,
                                            "reason": "known"}])
         assert "known" in project.zabsim("run", "app.toml")
+
+
+def test_an_inferred_property_and_its_shrunk_failure_have_no_secret(project):
+    source = """
+        import os
+        node = '/' + os.environ['API_TOKEN']
+        run(lambda zk, second: second or fresh and create(zk, node))"""
+    environment = {"API_TOKEN": "{variable:API_TOKEN}"}
+    project.variables = dict(VARIABLES)
+    project.scenario(from_file(project, source, copies=1, environment=environment), servers=1,
+                     fault=[EXPIRE_ALL], variables={"API_TOKEN": {}})
+    printed = project.zabsim("campaign", "app.toml", "--seeds", "1..1", "--out", "night", code=1)
+    assert "did not create /***API_TOKEN*** again" in printed
+    assert containing(MARKER, (project.directory / "night").rglob("*")) == []
 
 
 def test_a_run_names_the_files_that_keep_a_credential(project):

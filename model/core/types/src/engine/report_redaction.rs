@@ -3,7 +3,7 @@
 use super::symptom::symptom_of;
 use crate::redaction::Redactor;
 use crate::report::timeline::TimelineEvent;
-use crate::report::{RunReport, TimelineEntry};
+use crate::report::{CheckId, CheckKind, RunReport, TimelineEntry};
 use std::borrow::Cow;
 
 impl RunReport {
@@ -20,6 +20,7 @@ impl RunReport {
         for finding in &mut self.findings {
             let behavior =
                 symptom_of(finding).and_then(|symptom| self.other_behaviors.remove(&symptom));
+            finding.check.redact(redactor);
             redactor.edit(&mut finding.diagnosis.message);
             redactor.edit_all(&mut finding.diagnosis.cause);
             renamed.extend(symptom_of(finding).zip(behavior));
@@ -38,6 +39,14 @@ impl RunReport {
                 .iter_mut()
                 .for_each(|cause| redactor.edit_all(cause));
         }
+        let names = (self.checks.iter_mut().map(|check| &mut check.name))
+            .chain(&mut self.noteworthy_checks)
+            .chain(
+                self.violation
+                    .iter_mut()
+                    .map(|violation| &mut violation.check),
+            );
+        names.for_each(|name| name.redact(redactor));
         for accepted in &mut self.accepted {
             redactor.edit_all(&mut accepted.first);
             redactor.edit_all(&mut accepted.behaviors);
@@ -57,6 +66,19 @@ impl RunReport {
         let entries = self.timeline.iter_mut();
         let warnings = entries.filter(|entry| matches!(entry.event, TimelineEvent::Warning { .. }));
         warnings.for_each(|entry| entry.redact(redactor));
+    }
+}
+
+impl CheckId {
+    /// Masks the subject of an inferred property. Any other subject comes from the scenario.
+    fn redact(&mut self, redactor: &Redactor) {
+        if let Some((family, subject)) = self
+            .split_once(':')
+            .filter(|_| self.kind == CheckKind::Other)
+            && let Cow::Owned(masked) = redactor.text(subject)
+        {
+            *self = CheckId::from(family).about(masked);
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 //! it short. Masking a text twice changes nothing more.
 
 mod comparison;
+mod encoded;
 mod names;
 mod shapes;
 mod structures;
@@ -18,6 +19,7 @@ pub use structures::edit_texts;
 
 use crate::cause::normalization::{normalized, without_numbers};
 use crate::text::quoted;
+use encoded::{Encoded, encoded_data};
 use shapes::Syntax;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -91,6 +93,10 @@ impl Redactor {
             if value.len() >= WORD_BYTES_MIN || !shapes::is_word(&value) {
                 self.declare(name, &value);
             }
+            // A behavior omits the slashes of a URL, and a weak password is recognized only there.
+            if text.get(range.end) == Some(&b'@') {
+                self.declare(name, &format!(":{value}@"));
+            }
         }
         !found.is_empty()
     }
@@ -100,14 +106,18 @@ impl Redactor {
     pub fn text<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let bytes = text.as_bytes();
         let mut spans = self.find_in_excerpt(bytes, None);
-        for (start, data) in hexadecimal_data(bytes) {
-            let is_cut = bytes[start + 2 * data.len()..]
-                .iter()
-                .take(2)
-                .any(|byte| *byte >= 0x80);
-            let found = self.find_in_excerpt(&data, is_cut.then_some(data.len()));
-            let digits = |range: Range<usize>| start + 2 * range.start..start + 2 * range.end;
-            spans.extend(found.into_iter().map(|(range, name)| (digits(range), name)));
+        for Encoded {
+            data,
+            offsets,
+            is_cut,
+        } in encoded_data(bytes)
+        {
+            let found = self
+                .find_in_excerpt(&data, is_cut.then_some(data.len()))
+                .into_iter();
+            spans.extend(found.map(|(range, name)| {
+                (offsets[range.start].start..offsets[range.end - 1].end, name)
+            }));
         }
         with_names(text, spans)
     }
@@ -201,7 +211,8 @@ impl Redactor {
         });
         let spans = starts.filter_map(|start| {
             let (length, name) = self.value_at(&text[start..])?;
-            Some((start..start + length, name))
+            let margin = usize::from(text[start] == b':' && text[start + length - 1] == b'@');
+            Some((start + margin..start + length - margin, name))
         });
         Vec::from_iter(spans.filter(|(range, _)| !is_in_mask(text, range)))
     }
@@ -246,19 +257,6 @@ fn is_in_mask(text: &[u8], range: &Range<usize>) -> bool {
     let after = text[range.end..].iter().take(64).take_while(is_name);
     text[..range.start - before.count()].ends_with(b"***")
         && text[range.end + after.count()..].starts_with(b"***")
-}
-
-/// Decodes the data that `text` shows as `0x…`, each with the position of its first digit.
-fn hexadecimal_data(text: &[u8]) -> impl Iterator<Item = (usize, Vec<u8>)> {
-    let starts = (2..text.len()).filter(|start| text[..*start].ends_with(b"0x"));
-    starts.filter_map(|start| {
-        let digit = |byte: u8| char::from(byte).to_digit(16);
-        let (pairs, _) = text[start..].as_chunks::<2>();
-        let bytes =
-            (pairs.iter()).map_while(|[high, low]| Some((digit(*high)? * 16 + digit(*low)?) as u8));
-        let data = Vec::from_iter(bytes);
-        (data.len() >= MIXED_BYTES_MIN).then_some((start, data))
-    })
 }
 
 /// Sorts `spans`, and joins those that overlap.

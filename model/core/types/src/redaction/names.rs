@@ -97,11 +97,15 @@ pub(super) fn kind_of(name: &[u8]) -> Option<Kind> {
         _ if ANYWHERE[..3].iter().any(|end| noun.ends_with(end)) => Kind::Password,
         "pwd" | "pw" | "requirepass" | "storepass" | "keypass" | "masterauth" => Kind::Password,
         "pass" if before.is_some() => Kind::Password,
-        "secret" | "apikey" | "authorization" => Kind::Secret,
+        "authorization" => Kind::Secret,
+        _ if noun.ends_with("secret") || noun.ends_with("apikey") => Kind::Secret,
         "key" if follows(SECRET_KEYS) => Kind::Secret,
         "key" if before.is_some() && !name.contains(char::is_lowercase) => Kind::Token,
         "token" if follows(DATA_TOKENS) => return None,
-        "token" | "pass" | "auth" | "cookie" | "credential" | "credentials" => Kind::Token,
+        // The words of Go's `APIToken` are not separated.
+        _ if noun.ends_with("token") => return Some(Kind::Token),
+        "pass" | "auth" | "cookie" | "credential" | "credentials" => Kind::Token,
+        _ if name.starts_with("PASSWORD_") => Kind::Token,
         _ => return None,
     };
     is_credential(name).then_some(kind)

@@ -43,6 +43,13 @@ const CONVERSIONS: [&str; 9] = [
     "Arc::from(",
     "aws.String(",
 ];
+/// The functions that take a user and a password, although their names do not show that.
+const LOGINS: [&str; 4] = [
+    "login",
+    "getConnection",
+    "UserPassword",
+    "PasswordAuthentication",
+];
 /// The schemes of an `Authorization` header.
 const SCHEMES: [&str; 4] = ["Bearer ", "bearer ", "Basic ", "Token "];
 /// The words that describe a credential in a message.
@@ -202,6 +209,19 @@ impl Scanner<'_> {
                 self.user_password(name.start - length..name.start)?,
                 Kind::Password,
             )
+        } else if let Some(arguments) = self.after(name.end, "(")
+            && LOGINS
+                .iter()
+                .any(|function| word.ends_with(function.as_bytes()))
+        {
+            // JDBC takes a URL first.
+            let skipped = word
+                .ends_with(b"Connection")
+                .then(|| self.next_argument(arguments));
+            (
+                self.second_argument(skipped.unwrap_or(Some(arguments))?)?,
+                Kind::Password,
+            )
         } else if word == b"digest" {
             // ZooKeeper's clients take the scheme, and then `user:password`.
             let login = self.literal(
@@ -250,6 +270,7 @@ impl Scanner<'_> {
             .map(|at| self.skip_spaces(at))
         {
             (self.literal(value))
+                .or_else(|| self.literal_on_next_line(value))
                 .or_else(|| self.second_argument(self.after(value, "(")?))
                 .or_else(|| self.assigned(name, value))
         } else if let Some(value) = self.after(at, ":").map(|at| self.skip_spaces(at)) {
@@ -338,11 +359,25 @@ impl Scanner<'_> {
         self.literal(self.skip_spaces(self.after(end, "=").filter(|_| is_type)?))
     }
 
+    /// Returns the literal of an assignment that a formatter has wrapped at `at`.
+    fn literal_on_next_line(&self, at: usize) -> Option<Range<usize>> {
+        let next = self
+            .after_any(at, &["\n", "(\n"])
+            .filter(|_| self.syntax == Syntax::Code)?;
+        self.literal(self.skip_spaces(next))
+    }
+
+    /// Returns the position of the argument after the one at `at`.
+    fn next_argument(&self, at: usize) -> Option<usize> {
+        let comma = self.skip(at, |byte| byte >= b' ' && !b",()".contains(&byte));
+        self.after(comma, ",").map(|next| self.skip_spaces(next))
+    }
+
     /// Returns the password of the arguments `"user", "password"`.
     fn second_argument(&self, at: usize) -> Option<Range<usize>> {
-        let comma = self.skip(at, |byte| byte >= b' ' && !b",()".contains(&byte));
-        let is_scheme = self.string(&(at..comma)).contains("digest");
-        self.literal(self.skip_spaces(self.after(comma, ",").filter(|_| !is_scheme)?))
+        let second = self.next_argument(at)?;
+        let is_scheme = self.string(&(at..second)).contains("digest");
+        self.literal(second).filter(|_| !is_scheme)
     }
 
     /// Returns the value without quotes at `at`, unless it is a call or a structure.

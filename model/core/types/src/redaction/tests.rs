@@ -11,6 +11,8 @@ client.add_auth("digest", "ann:@@")
 private static final String DB_PASSWORD = "@@";
 properties.put("ssl.keystore.password", "@@");
 source.setPassword("@@");
+DriverManager.getConnection(url, "ann", "@@");
+const APIToken = "@@"
 apiToken := "@@"
 var clientSecret string = `@@`
 Config{User: "ann", Password: "@@"}
@@ -141,6 +143,8 @@ fn a_learned_value_is_masked_without_its_name_and_when_it_is_cut() {
     assert_eq!(redactor.text("got qzMar…"), "got ***password***…");
     let shown = short(data(&Some(settings.as_bytes().into())), 40);
     assert!(redactor.text(&shown).ends_with("3d***password***…"));
+    let listed = format!("{:?}", settings.as_bytes());
+    assert!(redactor.text(&listed).ends_with("61, ***password***, 10]"));
 }
 
 #[test]
@@ -148,6 +152,10 @@ fn a_weak_password_is_masked_only_where_it_is_one() {
     let (mut redactor, url) = (Redactor::default(), "postgres://postgres:postgres@db");
     redactor.learn(url.as_bytes());
     assert_eq!(redactor.text(url), "postgres://postgres:***password***@db");
+    assert_eq!(
+        redactor.text("postgres:postgres:postgres@db"),
+        "postgres:postgres:***password***@db"
+    );
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn locate(finished: &Finished, dir: &Path) -> Option<Location> {
         saved: dir.join(host_files::DIRECTORY).join(&site.host),
         scenario_dir: scenario_file.and_then(Path::parent),
     };
-    sources.add_to(&mut stacks, &finished.redaction.redactor);
+    sources.add_to(&mut stacks, &finished.redaction);
     Some(Location {
         step: site.describe(),
         stacks,

@@ -10,8 +10,7 @@ use std::collections::VecDeque;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 use zabsim_format::internal::library::read_bounded;
-use zabsim_simulator::internal::{HostFile, HostView};
-use zabsim_types::internal::redaction::Redactor;
+use zabsim_simulator::internal::{HostFile, HostView, Redaction};
 use zabsim_types::internal::stack::{Frame, Origin, Stack};
 
 /// The maximum number of frames of one stack that get source lines.
@@ -44,7 +43,7 @@ pub(super) struct Sources<'a> {
 
 impl Sources<'_> {
     /// Adds the masked source lines of the innermost frames outside the runtime.
-    pub(super) fn add_to(&self, stacks: &mut [Stack], redactor: &Redactor) {
+    pub(super) fn add_to(&self, stacks: &mut [Stack], redaction: &Redaction) {
         let has_image = self.view.as_ref().is_some_and(HostView::has_image);
         let roots = self.scenario_dir.into_iter().chain([Path::new(".")]);
         let roots = roots.filter_map(|root| root.canonicalize().ok().filter(|_| !has_image));
@@ -67,7 +66,8 @@ impl Sources<'_> {
                     None
                 };
                 if let Some(text) = text.filter(|text| fits(text, frame)) {
-                    frame.set_source(&redactor.source(&text));
+                    // The mask also has the declared values that are too short for the redactor.
+                    frame.set_source(&redaction.redactor.source(&redaction.mask().apply(&text)));
                 }
             }
         }
@@ -239,7 +239,7 @@ mod tests {
                 saved: dir.path().join("hosts/app"),
                 scenario_dir: Some(dir.path()),
             };
-            sources.add_to(&mut stacks, &Redactor::default());
+            sources.add_to(&mut stacks, &Redaction::default());
             let first = stacks[0].frames[0].source.first();
             assert_eq!(first.map(|(_, line)| &**line), expected, "{file}");
         }

@@ -76,6 +76,7 @@ impl RunOutcome {
                     let is_suspected = inference.is_suspected;
                     redactor.edit_all(inference);
                     inference.is_suspected = is_suspected;
+                    redactor.edit_keys(&mut inference.unchecked);
                 }
                 _ => {}
             }

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
 use std::hash::Hash;
 use xxhash_rust::xxh3::Xxh3Builder;
+use zabsim_types::internal::redaction::may_stand_for;
 use zabsim_types::text::quoted;
 use zabsim_types::{ClientFrame, Op, OpKind, SessionId};
 
@@ -236,7 +237,7 @@ pub(crate) fn matches_name(pattern: &str, name: &str) -> bool {
     let sequence = name.strip_prefix(pattern);
     let is_sequence =
         |it: &str| matches!(it.len(), 0 | 10) && it.bytes().all(|it| it.is_ascii_digit());
-    sequence.is_some_and(is_sequence) || template(name) == pattern
+    sequence.is_some_and(is_sequence) || may_stand_for(pattern, &template(name))
 }
 
 /// Replaces each name that contains a digit with `*`, because it is usually generated. Slashes and

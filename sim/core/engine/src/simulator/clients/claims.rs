@@ -10,6 +10,7 @@ use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
 use std::sync::Arc;
 use zabsim_collections::SortedMap;
+use zabsim_types::internal::redaction::is_same_text;
 use zabsim_types::text::quoted;
 use zabsim_types::{
     ClaimEnd, ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, ProcessId, SessionId, Time,
@@ -127,23 +128,18 @@ impl Simulator {
         self.clients.claims.session_bound_count -= usize::from(before.flatten().is_some());
     }
 
-    /// Whether the named holder claims `what` now. An expired lease does not count.
+    /// Whether the named holder claims `what` now. A saved fault may have its masked name.
     pub(in crate::simulator) fn holds_claim(&self, who: &Arc<str>, what: &str) -> bool {
-        let key = (Claimant::Named(who.clone()), what.into());
-        self.clients.claims.open.contains_key(&key)
-            && self
-                .clients
-                .claims
-                .leases
-                .get(&key)
-                .is_none_or(|end| self.now < *end)
+        (self.claims_of(who).iter()).any(|own| is_same_text(own, what))
     }
 
-    /// Returns the resources that the named holder claims now.
+    /// Returns the resources that the named holder claims now. An expired lease does not count.
     pub fn claims_of(&self, who: &Arc<str>) -> Vec<String> {
         let claimant = Claimant::Named(who.clone());
-        let open = self.clients.claims.open.keys();
-        let own = open.filter(|(holder, what)| *holder == claimant && self.holds_claim(who, what));
+        let Claims { open, leases, .. } = &self.clients.claims;
+        let is_valid =
+            |key: &(Claimant, Arc<str>)| leases.get(key).is_none_or(|end| self.now < *end);
+        let own = open.keys().filter(|key| key.0 == claimant && is_valid(key));
         own.map(|(_, what)| what.to_string()).collect()
     }
 

@@ -10,6 +10,7 @@ use zabsim_engine::internal::environment::external::ProgramEvent;
 use zabsim_engine::internal::environment::host_event::HostEvent;
 use zabsim_engine::internal::run::RunOutcome;
 use zabsim_engine::internal::spec::{HintLevel, InferredProperty, RequiredHolder, Signal};
+use zabsim_types::internal::redaction::may_stand_for;
 
 /// Whether the run had faults, and all of them have healed.
 pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -> bool {
@@ -72,7 +73,7 @@ fn levels(program: &ProgramSpec) -> impl DoubleEndedIterator<Item = (&str, HintL
 }
 
 fn level_named(name: &str, program: &ProgramSpec) -> Option<HintLevel> {
-    let setting = levels(program).rfind(|(known, _)| *known == name);
+    let setting = levels(program).rfind(|(known, _)| may_stand_for(known, name));
     setting.map(|(_, level)| level)
 }
 
