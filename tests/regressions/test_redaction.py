@@ -3,13 +3,16 @@
 import json
 import os
 import shutil
+import signal
 import struct
 import subprocess
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 from images import job, without_image
+from kazoo.client import KazooClient
 from leaks import containing
 from looping_app import EXPIRE_ALL
 from test_behaviors import from_file, marked_line
@@ -175,7 +178,7 @@ def test_claims_with_different_secrets_stay_different(project):
 
 
 def test_an_unmasked_baseline_and_both_forms_of_an_entry_match(project):
-    project.write("app.py", f"import time\ntime.sleep(5)\nraise OSError('no pg://a:{MARKER}@db')")
+    project.write("app.py", "import time\ntime.sleep(5)\nraise OSError('no pg://a:swordfish@db')")
     program = {"name": "app", "run": [sys.executable, "{here}/app.py"]}
     project.scenario(program)
     campaign = ["campaign", "app.toml", "--seeds", "1..1", "--jobs", "1", "--no-shrink", "--out"]
@@ -184,10 +187,10 @@ def test_an_unmasked_baseline_and_both_forms_of_an_entry_match(project):
     (run,) = project.directory.glob("first/failures/*/run.json")
     masked = json.loads(run.read_text())["behavior"]["text"]
     assert "***password***" in masked
-    assert MARKER not in summary
-    project.write("earlier.json", summary.replace("***password***", MARKER))
-    project.zabsim(*campaign, "second", "--after", "earlier.json", "--allow-known")
-    for behavior in [masked, masked.replace("***password***", MARKER)]:
+    assert "swordfish" not in summary
+    project.write("earlier.json", summary.replace("***password***", "swordfish"))
+    assert "none new" in project.zabsim(*campaign, "second", "--after", "earlier.json", code=5)
+    for behavior in [masked, masked.replace("***password***", "swordfish")]:
         project.scenario(program, accept=[{"property": "program", "behavior": behavior,
                                            "reason": "known"}])
         assert "known" in project.zabsim("run", "app.toml")
@@ -198,10 +201,10 @@ def test_an_inferred_property_and_its_shrunk_failure_have_no_secret(project):
         import os
         node = '/' + os.environ['API_TOKEN']
         run(lambda zk, second: second or fresh and create(zk, node))"""
-    environment = {"API_TOKEN": "{variable:API_TOKEN}"}
+    program = from_file(project, source, copies=1)
+    program["environment"] = program["environment"] | {"API_TOKEN": "{variable:API_TOKEN}"}
     project.variables = dict(VARIABLES)
-    project.scenario(from_file(project, source, copies=1, environment=environment), servers=1,
-                     fault=[EXPIRE_ALL], variables={"API_TOKEN": {}})
+    project.scenario(program, servers=1, fault=[EXPIRE_ALL], variables={"API_TOKEN": {}})
     printed = project.zabsim("campaign", "app.toml", "--seeds", "1..1", "--out", "night", code=1)
     assert "did not create /***API_TOKEN*** again" in printed
     assert containing(MARKER, (project.directory / "night").rglob("*")) == []
@@ -213,6 +216,40 @@ def test_a_run_names_the_files_that_keep_a_credential(project):
     assert "remain in run.json, scenario.toml" in printed
     files = (project.directory / "saved").iterdir()
     assert containing(MARKER, files) == ["run.json", "scenario.toml"]
+
+
+@contextmanager
+def listening(project, *arguments):
+    """Run `serve` or `record` on free ports, and yield the addresses for clients."""
+    command = [*project.command, *arguments, "--port", "0", "--json"]
+    with subprocess.Popen(command, cwd=project.directory, stdout=subprocess.PIPE) as process:
+        try:
+            yield json.loads(process.stdout.readline())["connect"]
+        finally:
+            process.send_signal(signal.SIGINT)
+            process.communicate()
+
+
+def test_only_the_inputs_of_external_clients_keep_their_credentials(project):
+    def use(address, action):
+        client = KazooClient(address, auth_data=[("digest", f"app:{MARKER}Login")])
+        client.start()
+        action(client)
+        client.stop()
+
+    url = f"pg://app:{MARKER}Url@db".encode()
+    with listening(project, "serve", "--servers", "1", "--out", "out") as server:
+        use(server, lambda client: client.create("/a", url))
+        with listening(project, "record", "--to", server, "--out", "recorded.jsonl") as proxy:
+            use(proxy, lambda client: (client.get("/a"), client.set("/a", url.title())))
+    project.zabsim("report", "out")
+    out = project.directory / "out"
+    files = [*out.iterdir(), project.directory / "recorded.jsonl"]
+    assert containing(MARKER, files) == ["inputs.jsonl"]
+    assert json.loads((out / "run.json").read_text())["credentials_in"] == ["inputs.jsonl"]
+    assert "same: " in project.zabsim("replay", "out")
+    project.zabsim("check", "out/history.jsonl")
+    project.zabsim("check", "recorded.jsonl")
 
 
 @pytest.mark.parametrize("place", ["image", "mount", "written", "nowhere"])

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Instant;
+use zabsim_model::InitialTree;
 use zabsim_model::znode::Writer;
 use zabsim_simulator::internal::Tokens;
 use zabsim_types::authentication::certificate_login;
@@ -120,6 +121,16 @@ impl<W: Write> Recorder<W> {
             warnings: Vec::new(),
             write_error: None,
         }
+    }
+
+    /// Writes the nodes that exist before the history. Call it before any client connects.
+    #[doc(hidden)]
+    pub fn initial_tree(&mut self, tree: &InitialTree) -> io::Result<()> {
+        let tree = self
+            .tokens
+            .apply_to_tree(tree)
+            .map_err(|error| io::Error::other(error.to_string()))?;
+        self.writer.initial_tree(&tree)
     }
 
     /// Registers a new connection to `server` and returns its ID.

@@ -106,12 +106,13 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
     let relay = arguments.tls.as_deref().map(Relay::load).transpose();
     let relay = relay.map_err(|error| error.to_string())?;
     let tree = existing_tree(arguments, &servers, relay.as_ref(), stop, output)?;
-    let mut history = servers::begin_history(&arguments.out, arguments.force, &servers)?;
+    let history = servers::begin_history(&arguments.out, arguments.force, &servers)?;
+    let mut recorder = Recorder::new(history);
     if let Some(tree) = tree {
-        let written = history.initial_tree(&tree);
+        let written = recorder.initial_tree(&tree);
         written.map_err(|error| format!("cannot write {}: {error}", arguments.out.display()))?;
     }
-    let mut proxy = Proxy::new(arguments.to.clone(), Recorder::new(history));
+    let mut proxy = Proxy::new(arguments.to.clone(), recorder);
     if let Some(relay) = relay {
         proxy = proxy.with_tls(relay);
     }

@@ -7,7 +7,7 @@
 use super::contents::Visitor;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use zabsim_guarantees::InitialTree;
+use zabsim_guarantees::reference::{InitialTree, InvalidTree};
 use zabsim_types::internal::redaction::{Redactor, Span, replaced};
 use zabsim_types::{Data, HistoryKind, ZPath};
 
@@ -81,6 +81,19 @@ impl Tokens {
                 );
             }
         }
+    }
+
+    /// Returns the tree that precedes the history, with its secrets replaced.
+    ///
+    /// # Errors
+    /// Fails if a token equals the name of another node.
+    pub fn apply_to_tree(&mut self, tree: &InitialTree) -> Result<InitialTree, InvalidTree> {
+        let mut nodes = tree.nodes().to_vec();
+        for node in &mut nodes {
+            self.path(&mut node.path);
+            self.data(&mut node.data);
+        }
+        InitialTree::new(tree.zxid(), tree.sessions().clone(), nodes)
     }
 
     /// Replaces the secrets in the next event of the history.
