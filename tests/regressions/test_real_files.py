@@ -136,3 +136,12 @@ for second in range(6):
     assert "rejected" in lines
     assert [line[0] for line in lines if line != "rejected"] == list("012345")
     assert not (project.directory / "audit.log").exists()
+
+
+def test_a_bug_shows_the_source_that_the_program_has_changed(project):
+    project.write("main.py", "raise KeyError('original')\n")
+    script = "sed -i s/original/edited/ {here}/main.py; exec python3 -S {here}/main.py"
+    project.scenario(without_image(job(script)))
+    project.zabsim("run", "app.toml", "--out", "saved", code=5)
+    location = (project.directory / "saved/location.json").read_text()
+    assert "KeyError('edited')" in location and "original" not in location

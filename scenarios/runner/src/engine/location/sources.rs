@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 use zabsim_format::internal::library::read_bounded;
+use zabsim_simulator::internal::spec::limits::CHANGES_SUFFIX;
 use zabsim_simulator::internal::{HostFile, HostView, Redaction};
 use zabsim_types::internal::stack::{Frame, Origin, Stack};
 
@@ -81,7 +82,8 @@ impl Sources<'_> {
             .filter(|_| !has_image);
         let written = match own {
             Some(own) => self.saved.join(own),
-            None => self.saved.join("root").join(path.strip_prefix("/").ok()?),
+            None if has_image => self.saved.join("root").join(path.strip_prefix("/").ok()?),
+            None => self.private_copy(path).unwrap_or_default(),
         };
         if written.is_file() && path.components().all(|part| part != Component::ParentDir) {
             return read(&written);
@@ -97,6 +99,20 @@ impl Sources<'_> {
             .iter()
             .any(|root| real.starts_with(root))
             .then(|| read(&real))?
+    }
+
+    /// Returns the saved copy of the real file at `path`, if the host has changed that file.
+    fn private_copy(&self, path: &Path) -> Option<PathBuf> {
+        let mut changes = self.saved.clone().into_os_string();
+        changes.push(CHANGES_SUFFIX);
+        path.ancestors().find_map(|tree| {
+            let name = match tree.parent() {
+                Some(_) => tree.to_str()?.replace('%', "%%").replace('/', "%"),
+                None => "root".into(),
+            };
+            let copy = Path::new(&changes).join(name);
+            Some(copy.join(path.strip_prefix(tree).ok()?)).filter(|copy| copy.is_file())
+        })
     }
 }
 
