@@ -35,14 +35,27 @@
 //! assert!(second.result.is_err() && second.zxid > first.zxid);
 //! ```
 
-mod compat;
 pub mod conformance;
-#[doc(hidden)]
-pub mod internal;
 // Test support, which is public for the acceptance tests.
 #[doc(hidden)]
 pub mod mutate;
 pub mod znode;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use conformance::configuration::recorded_configuration;
+pub use mutate::rng::Rng;
+pub use zabsim_guarantees::internal::history_file::write_history;
+pub use zabsim_guarantees::internal::{
+    Start, all_overlaps, diagnose_run, first_overlap, is_known_scheme,
+};
+pub use znode::conflict::{Reference, SentenceParts};
+pub use znode::verdict::sentence_parts;
+
+pub use znode::options_for;
 
 pub use zabsim_guarantees::{checks, holders, reference};
 pub use zabsim_histories::linear;
@@ -54,13 +67,8 @@ pub mod intake {
 }
 
 pub use checks::{Options, Staleness, check_all};
-pub use zabsim_guarantees::{CommittedLog, CommittedTxn, TxnKind};
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::AccessContext as Rights;
 pub use reference::{
     AccessContext, InitialNode, InitialTree, InvalidTree, Life, Model, Service, Settings, Stamp,
     Trigger, WatchList, WatchesToSet,
 };
-#[doc(hidden)]
-pub use zabsim_guarantees::CommittedLog as Witness;
+pub use zabsim_guarantees::{CommittedLog, CommittedTxn, TxnKind};

@@ -3,7 +3,7 @@
 use crate::violation::{cause, facts};
 use zabsim_types::Time;
 use zabsim_types::internal::facts::Facts;
-use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 
 /// The timeline entries up to a violation, each with its decoded event.
@@ -11,13 +11,13 @@ type Events<'a> = [(&'a TimelineEntry, TimelineEvent)];
 
 /// Describes the likely cause of a violation. Returns `None` if the timeline matches no known
 /// pattern.
-pub(crate) fn likely_cause(report: &RunReport, violation: &RunViolation) -> Option<String> {
+pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<String> {
     // A violation's time is rounded down to a millisecond, so include every event in that
     // millisecond.
     let until = Time::from_ms(violation.at_ms + 1);
     let before = report.timeline.iter().filter(|entry| entry.at < until);
     let events: Vec<_> = before.map(|entry| (entry, entry.event())).collect();
-    let is_stuck = report.verdict() == Verdict::Stuck;
+    let is_stuck = report.verdict == Verdict::Stuck;
     let has_two_holders = violation.check.limits_holders();
     let facts = facts(report);
     deleted_other_clients_lock(&events)
@@ -110,7 +110,7 @@ fn crashed_while_holding(events: &Events<'_>, facts: &Facts) -> Option<String> {
     }
     let mut later = later.iter();
     let (crash, _) =
-        later.find(|(entry, _)| entry.topic == Topic::Crash && entry.who == *holder)?;
+        later.find(|(entry, _)| entry.topic == Topic::Death && entry.who == *holder)?;
     let (expiry, _) = later.find(|(_, event)| expires_session_of(event, holder))?;
     Some(format!(
         "{holder} crashed at {} while holding {object}. Its session expired at {}, but that did \
@@ -157,7 +157,7 @@ mod tests {
         entry(
             ms,
             who,
-            Topic::Hold,
+            Topic::Turn,
             TimelineEvent::Held { kind, object, end },
         )
     }
@@ -173,7 +173,7 @@ mod tests {
 
     /// Returns the likely cause of a violation of `check` that concerns `/l` and occurs at 50 ms.
     fn cause(verdict: Verdict, check: &str, timeline: &[TimelineEntry]) -> Option<String> {
-        let violation = RunViolation {
+        let violation = Violation {
             check: check.into(),
             at_ms: 50,
             message: String::new(),
@@ -221,7 +221,7 @@ mod tests {
             entry(
                 20,
                 "c1",
-                Topic::Crash,
+                Topic::Death,
                 TimelineEvent::Crashed {
                     disk: None,
                     in_flight: 0,

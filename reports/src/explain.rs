@@ -17,9 +17,7 @@ use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
 use zabsim_types::internal::facts::{Facts, writes_at};
-use zabsim_types::internal::run::{
-    CheckKind, RunReport, RunViolation, TimelineEntry, Topic, Verdict,
-};
+use zabsim_types::internal::run::{CheckKind, RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::internal::stack_traces::names_error;
 use zabsim_types::recording::{Evidence, FaultSpan, Lane, Operation, Recording};
 use zabsim_types::text::by_name;
@@ -151,7 +149,7 @@ fn explain_first_zxid(text: &str) -> Option<String> {
 
 /// Appends the scenario's description, and notes if it is expected to fail.
 fn describe_scenario(report: &RunReport, out: &mut String) {
-    let expected = match report.verdict() {
+    let expected = match report.verdict {
         _ if !report.as_expected() => None,
         Verdict::Fail => Some("fail"),
         Verdict::Stuck => Some("get stuck"),
@@ -206,7 +204,7 @@ fn list_leaders(report: &RunReport, recording: &Recording, out: &mut String) {
 
 /// Appends a failed program's last output, which often shows why it exited. If a stack trace or
 /// shutdown messages fill those lines, also appends the last error message before them.
-fn list_last_output(report: &RunReport, violation: &RunViolation, out: &mut String) {
+fn list_last_output(report: &RunReport, violation: &Violation, out: &mut String) {
     let name = failed_process(report);
     let printed = report.timeline.iter().filter(|line| {
         let is_output = matches!(line.topic, Topic::Output | Topic::ErrorOutput);
@@ -235,11 +233,11 @@ fn push_line(out: &mut String, text: &str) {
 }
 
 /// Describes the violation. A stuck run gets one line per waiting client or server.
-fn describe_violation(report: &RunReport, violation: &RunViolation, out: &mut String) {
+fn describe_violation(report: &RunReport, violation: &Violation, out: &mut String) {
     let violation_time = Time::from_ms(violation.at_ms);
     let message = violation.message.trim_end_matches('.');
     let text = visible(sentence(report, violation).trim_end_matches('.'));
-    match report.verdict() {
+    match report.verdict {
         Verdict::Crashed if cause(report).code == "test-panicked" => {
             push_line(out, &format!("At {violation_time}, {text}."));
         }
@@ -271,12 +269,12 @@ fn describe_violation(report: &RunReport, violation: &RunViolation, out: &mut St
 /// holders and the client operations involved.
 fn describe_context(
     report: &RunReport,
-    violation: &RunViolation,
+    violation: &Violation,
     recording: &Recording,
     history: ClientHistory<'_>,
     out: &mut String,
 ) {
-    let violation = &RunViolation {
+    let violation = &Violation {
         at_ms: violation
             .at_ms
             .max(decisive_ms(report, recording, history).unwrap_or(0)),
@@ -322,7 +320,7 @@ fn describe_context(
     // holders and writes, so list those separately only if it is empty.
     if recording.evidence.is_empty() {
         let facts = facts(report);
-        if report.verdict() != Verdict::Stuck {
+        if report.verdict != Verdict::Stuck {
             list_holders(recording, &facts, at, out);
         }
         let writes = writes_at(recording, &facts.zxids);
@@ -365,7 +363,7 @@ fn list_preceding_events(report: &RunReport, at: Time, out: &mut String) {
     let lines = report.timeline.iter();
     let lines = lines.filter(|line| {
         let is_shown_elsewhere =
-            matches!(line.topic, Topic::Hold | Topic::Fault | Topic::Violation)
+            matches!(line.topic, Topic::Turn | Topic::Fault | Topic::Violation)
                 || matches!(
                     line.event(),
                     TimelineEvent::Preempted(_) | TimelineEvent::Instrumented { .. }
@@ -715,7 +713,7 @@ mod tests {
 
     #[test]
     fn a_stuck_run_has_one_line_per_waiter() {
-        let violation = RunViolation {
+        let violation = Violation {
             check: "liveness".into(),
             at_ms: 7_000,
             message: "no leader is established (2 of 3: s1 s2); s1 waits for votes (apply queue 0, clients 0); \

@@ -127,7 +127,7 @@ mod tests {
             entry(1_700, "s2", Topic::Role, "follows s1"),
             entry(2_000, "c1", Topic::Session, "opens its session, at s1"),
             entry(5_000, "", Topic::Fault, "first: crashes s2"),
-            entry(5_000, "s2", Topic::Crash, "dies; nothing was unsynced"),
+            entry(5_000, "s2", Topic::Death, "dies; nothing was unsynced"),
         ];
         insta::assert_snapshot!(full_timeline(&entries, &handshake()).join("\n"));
     }

@@ -22,7 +22,6 @@
 mod campaign;
 mod causes;
 mod chrome;
-mod compat;
 mod detail;
 mod downtime;
 mod explain;
@@ -33,8 +32,6 @@ mod full_timeline;
 mod history;
 mod hosts;
 mod html_head;
-#[doc(hidden)]
-pub mod internal;
 mod lead_up;
 mod leader_terms;
 
@@ -52,25 +49,36 @@ mod text;
 mod timeline;
 mod violation;
 
-pub use compat::{
-    RunPage, Saved, explain, explain_with_history, in_words, partial_run_page, reason, render,
-    render_without_hints, run_page, save, save_with, timeline_excerpt, trim_recording,
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use campaign::{
+    CampaignPage, campaign_page, campaign_page_with, junit, render_campaign,
+    render_campaign_briefly, render_campaign_with,
 };
-pub use internal::{
-    Bar, CampaignPage, ClientHistory, Detail, ExtraFile, HistoryPage, RECORD, RUN_BYTES_MAX, RunId,
-    RunRow, SHIVIZ_PARSER, SaveError, Scene, Tables, Tone, ViolationRow, campaign_page,
-    chrome_trace, history_page, junit, overwrite_error, render_campaign, render_failover, seed,
-    shiviz, sqlite, typed, write_error_message,
+pub use chrome::chrome_trace;
+pub use detail::Detail;
+pub use explain::{explain, explain_with_history};
+pub use failover::{Scene, render_failover};
+pub use files::{
+    ExtraFile, RUN_BYTES_MAX, SaveError, Saved, overwrite_error, save, save_with,
+    write_error_message,
 };
+pub use history::{Bar, HistoryPage, Tone, history_page};
+pub use lead_up::ClientHistory;
+pub use location::describe_bug;
+pub use page::{RunPage, partial_run_page, run_page, run_page_with_warnings, trim_to_window};
+pub use reproduce::{seed, typed};
+pub use shiviz::{SHIVIZ_PARSER, shiviz};
+pub use sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};
+pub use stored::upgrade;
+pub use text::{RECORD, render, render_without_hints};
+pub use timeline::excerpt::timeline_excerpt;
+pub use violation::{facts, failed_check_command, in_words, reason};
 
 pub use zabsim_types::visible::{shown, visible};
 
 /// The results of the last `zabsim bugs hunt`, as JSON.
 pub const BUGS: &str = include_str!("../bugs.json");
-
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::{
-    ExtraFile as MoreFile, overwrite_error as obstacle, render_failover as change_of_leader,
-    write_error_message as why_unwritten,
-};

@@ -356,11 +356,3 @@ const QUERIES: [(&str, &str); 10] = [
     query!("unknown_writes"),
     query!("what_led_there"),
 ];
-
-// The former name, kept for compatibility.
-impl Tables<'_> {
-    #[doc(hidden)]
-    pub fn add_picture(&self, run: RunId, recording: &Recording) -> Result<(), String> {
-        self.add_recording(run, recording)
-    }
-}

@@ -217,7 +217,7 @@ fn write_outcome(report: &RunReport, out: &mut String) {
         line!(out, "Bug        {}", title(behavior, None));
     }
     match &report.violation {
-        Some(violation) if report.verdict() == Verdict::Stuck => {
+        Some(violation) if report.verdict == Verdict::Stuck => {
             if let Some(timed_out) = timed_out(report) {
                 line!(out, "Timed out  {timed_out}");
             }
@@ -394,13 +394,13 @@ fn unmet(report: &RunReport) -> impl Iterator<Item = &String> {
 fn describe_verdict(report: &RunReport) -> String {
     let liveness = report.check(CheckKind::Liveness);
     let unchecked_liveness =
-        liveness.filter(|check| report.verdict() == Verdict::Pass && check.examined == 0);
+        liveness.filter(|check| report.verdict == Verdict::Pass && check.examined == 0);
     let is_program_failure = report.violates(CheckKind::Program);
     let is_vacant = cause(report).code == "vacant";
     if fails_by_expectation(report) {
         return "FAIL: the run is not what this scenario expects".to_string();
     }
-    let headline = match report.verdict() {
+    let headline = match report.verdict {
         Verdict::Crashed if failed_check_command(report).is_some() => {
             "FAIL: a check command failed"
         }
@@ -425,7 +425,7 @@ fn describe_verdict(report: &RunReport) -> String {
         }
         Verdict::Undecided => "undecided: a check reached its effort limit",
     };
-    let mut text = if report.as_expected() && report.verdict() != Verdict::Pass {
+    let mut text = if report.as_expected() && report.verdict != Verdict::Pass {
         format!("{headline} (as this scenario expects)")
     } else if unmet(report).next().is_some() {
         format!("{headline}; but that is not what this scenario expects")
@@ -543,7 +543,7 @@ pub(crate) mod tests {
             cause: None,
         }))
         .collect();
-        report.violation = Some(RunViolation {
+        report.violation = Some(Violation {
             check: "agreement".into(),
             at_ms: 6_100,
             message: "s1 and s2 differ".into(),

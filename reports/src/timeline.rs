@@ -143,7 +143,7 @@ fn rank_entries(entries: &[TimelineEntry]) -> Vec<RankedEntry<'_>> {
         let entry = &entries[index];
         let event = entry.event();
         let rank = match event {
-            TimelineEvent::Restarted => topic_rank(Topic::Crash),
+            TimelineEvent::Restarted => topic_rank(Topic::Death),
             _ => topic_rank(entry.topic),
         };
         let is_fault_end = entry.topic == Topic::FaultOver;
@@ -229,7 +229,7 @@ fn rank_connection_losses(items: &mut [RankedEntry<'_>]) {
         let TimelineEntry { who, topic, .. } = items[index].entry;
         if !matches!(
             topic,
-            Topic::Connection | Topic::Session | Topic::Expiry | Topic::Crash
+            Topic::Connection | Topic::Session | Topic::Expiry | Topic::Death
         ) || is_peer_connection(items[index].entry)
         {
             continue;
@@ -332,10 +332,10 @@ fn topic_rank(topic: Topic) -> u8 {
         | Topic::Process
         | Topic::Violation => 0,
         Topic::Operation | Topic::Expiry | Topic::RecipeLoss => 1,
-        Topic::Crash | Topic::Role | Topic::Connection | Topic::Output => 2,
+        Topic::Death | Topic::Role | Topic::Connection | Topic::Output => 2,
         Topic::Session | Topic::Refused | Topic::ErrorOutput => 3,
         Topic::FaultOver | Topic::Recovery => 4,
-        Topic::Hold => RANK_MAX,
+        Topic::Turn => RANK_MAX,
     }
 }
 
@@ -354,14 +354,14 @@ fn format_omitted_count(topic: Topic, count: usize) -> String {
         Topic::Leader => ["leader", "leaders"],
         Topic::Role => ["role change", "role changes"],
         Topic::Process => ["process start or stop", "process starts and stops"],
-        Topic::Crash => ["crash", "crashes"],
+        Topic::Death => ["crash", "crashes"],
         Topic::Expiry => ["session expiry", "session expiries"],
         Topic::Recovery => ["recovery step", "recovery steps"],
         Topic::Session => ["session", "sessions"],
         Topic::Connection => ["connection", "connections"],
         Topic::Operation => ["operation", "operations"],
         Topic::RecipeLoss => ["lost lock or leadership", "lost locks or leaderships"],
-        Topic::Hold => ["acquisition", "acquisitions"],
+        Topic::Turn => ["acquisition", "acquisitions"],
         Topic::Output => ["line of output", "lines of output"],
         Topic::ErrorOutput => ["line of error output", "lines of error output"],
     };

@@ -6,7 +6,7 @@ use crate::stored;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::facts::{Facts, facts_of};
-use zabsim_types::internal::run::{CheckKind, RunReport, RunViolation, Topic, Verdict};
+use zabsim_types::internal::run::{CheckKind, RunReport, Topic, Verdict, Violation};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::timeline::TimelineEvent;
 
@@ -22,7 +22,7 @@ pub fn facts(report: &RunReport) -> Facts {
 }
 
 /// Describes the run's violation in a sentence.
-pub(crate) fn sentence(report: &RunReport, violation: &RunViolation) -> String {
+pub(crate) fn sentence(report: &RunReport, violation: &Violation) -> String {
     let summary = cause(report).presentation().summary;
     summary.unwrap_or_else(|| simplify(&violation.message))
 }
@@ -42,7 +42,7 @@ pub(crate) fn failed_process(report: &RunReport) -> Option<String> {
 pub fn failed_check_command(report: &RunReport) -> Option<&str> {
     let mut failed = report.checks.iter().filter(|it| !it.ok);
     let check = failed.find(|check| check.name.kind == CheckKind::Command)?;
-    (report.verdict() == Verdict::Crashed).then_some(&check.name)
+    (report.verdict == Verdict::Crashed).then_some(&check.name)
 }
 
 /// Returns the lines that explain a stuck run.
@@ -73,7 +73,7 @@ pub(crate) fn format_message(message: &str) -> String {
 }
 
 /// Describes a violation in one line.
-pub fn in_words(violation: &RunViolation) -> String {
+pub fn in_words(violation: &Violation) -> String {
     let message = &violation.message;
     match violation.check.kind == CheckKind::Liveness && stored::stuck::has_stored_wording(message)
     {
@@ -85,7 +85,7 @@ pub fn in_words(violation: &RunViolation) -> String {
 /// Describes in one line why a run did not meet its expectations.
 pub fn reason(report: &RunReport) -> String {
     match &report.violation {
-        Some(violation) if report.verdict() == Verdict::Stuck => {
+        Some(violation) if report.verdict == Verdict::Stuck => {
             let cause = cause(report);
             let waiting = cause.presentation().waiting;
             let Some(first) = waiting
@@ -147,7 +147,7 @@ mod tests {
             Topic::Phase,
             &TimelineEvent::FaultsEnded,
         )];
-        report.violation = Some(RunViolation {
+        report.violation = Some(Violation {
             check: "liveness".into(),
             at_ms: 65_000,
             message: "c5 has not come to its end since the world healed at 20.000s".to_string(),

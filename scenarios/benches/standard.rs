@@ -9,11 +9,11 @@
 use criterion::{BenchmarkId, Criterion, Throughput};
 use std::hint::black_box;
 use std::time::Duration;
-use zabsim_scenarios::format::Scenario;
-use zabsim_scenarios::library;
-use zabsim_scenarios::runner::run_scenario;
-use zabsim_scenarios::shrink::{BUDGET, Request, Threads, shrink, sizes};
-use zabsim_simulator::plan::{Action, Fault, Target, Trigger};
+use zabsim_format::format::Scenario;
+use zabsim_format::library;
+use zabsim_runner::run::run_scenario;
+use zabsim_runner::shrink::{BUDGET, Request, Threads, shrink, sizes};
+use zabsim_simulator::spec::{Action, Fault, Target, Trigger};
 use zabsim_types::Time;
 use zabsim_types::run::{RunReport, Verdict};
 
@@ -163,6 +163,7 @@ fn failing_scenario() -> Scenario {
     scenario.plan.data_loss_allowed = true;
     scenario.plan.faults.push(Fault {
         label: "loss".into(),
+        generated: false,
         trigger: Trigger::At(Time(20_000_000)),
         action: Action::Wipe {
             target: Target::Random(3),
@@ -182,7 +183,7 @@ fn print_shrinking() {
             named: "standard, wiped",
             seed,
             budget: BUDGET,
-            hands: &Threads(threads),
+            runner: &Threads(threads, Default::default()),
         };
         let started = wall_now();
         let shrunk = shrink(&request, &mut |_| true).expect("the run fails");

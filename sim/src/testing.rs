@@ -39,9 +39,3 @@ pub use child_process::{Held, Process};
 pub use programs::{Programs, programs};
 pub use setup::{Setup, ensemble};
 pub use zabsim_core::testing::{Sim, Task, check, simulate};
-#[doc(hidden)]
-pub use zabsim_simulator::{PICTURE, unchecked_lock};
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::unchecked_lock as unjudged_lock;

@@ -1,6 +1,6 @@
 //! Measures the load time and the frame time of a large run's HTML report. Requires Chromium.
 
-use zabsim_scenarios::library;
+use zabsim_format::library;
 use zabsim_tests::browser::Browser;
 use zabsim_tests::zabsim;
 

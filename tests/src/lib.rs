@@ -9,7 +9,7 @@ pub mod wire;
 use std::ffi::OsString;
 use zabsim_scenarios::command::{Output, run_with};
 
-pub use zabsim_scenarios::spread::spread;
+pub use zabsim_support::parallel::spread;
 
 /// The result of a command.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -3,6 +3,8 @@
 
 use crate::wire::{replies, requests};
 use std::io::{Read, Write};
+use zabsim_campaign::merge_campaigns;
+use zabsim_format::format::Scenario;
 use zabsim_model::conformance;
 use zabsim_model::intake::bind::{Object, bind};
 use zabsim_model::intake::calls::Calls;
@@ -13,8 +15,6 @@ use zabsim_model::linear::Effort;
 use zabsim_model::znode::{self, Settings};
 use zabsim_properties::history::Model;
 use zabsim_properties::{Evaluation, HistorySpec, Instance, Observed};
-use zabsim_scenarios::campaign::merge;
-use zabsim_scenarios::format::Scenario;
 use zabsim_types::Time;
 use zabsim_types::run::RunReport;
 
@@ -133,8 +133,8 @@ pub fn payload(bytes: &[u8]) -> bool {
 pub fn journal(bytes: &[u8]) -> bool {
     let mut file = tempfile::NamedTempFile::new().expect("a temporary file");
     file.write_all(bytes).expect("a writable file");
-    let merged = merge(&[file.path().to_path_buf()], None);
-    merged.is_ok_and(|merged| merged.summary.runs > 0)
+    let merged = merge_campaigns(&[file.path().to_path_buf()], None);
+    merged.is_ok_and(|(merged, _)| merged.summary.runs > 0)
 }
 
 /// Returns the observations of a run in which one program wrote `bytes`, both as its assertions and

@@ -154,7 +154,7 @@ impl ConflictContext<'_, '_> {
             self.history.time(call.done)
         });
         let conflict = Conflict {
-            check: violation.check.clone(),
+            check: violation.check.to_string(),
             sentence: violation.message.clone(),
             parts: self.in_order(parts),
             culprit: None,

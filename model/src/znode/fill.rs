@@ -38,11 +38,8 @@
 use super::conflict::SentenceParts;
 use super::constraints::Constraints;
 pub use super::search::SearchResult;
-use super::subtree::{Contradiction, LOCAL_CHECKS, SubtreeResult, WholeHistory};
-// The name under which this type was first released.
-#[doc(hidden)]
-pub use super::search::SearchResult as Fill;
 use super::search::{Failure, Search};
+use super::subtree::{Contradiction, LOCAL_CHECKS, SubtreeResult, WholeHistory};
 use crate::checks::Options;
 use crate::reference::Settings;
 use std::collections::BTreeSet;
@@ -390,7 +387,3 @@ pub(super) fn search_other_logs(
         ))),
     }
 }
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::ReconstructedLog as Filled;

@@ -53,9 +53,6 @@ pub use fill::{ReconstructedLog, SearchResult};
 pub use read::{CLOCK_SLACK_MS, Format, Recording, begins, read, read_initial_tree};
 pub use zabsim_guarantees::internal::history_file::{Recorded, Writer, write, write_from};
 pub use zabsim_guarantees::internal::name_changes;
-// The name under which this type was first released.
-#[doc(hidden)]
-pub use fill::SearchResult as Fill;
 
 use crate::checks::{Options, Report};
 use crate::intake::InputError;
@@ -281,7 +278,7 @@ pub fn check_with_summary(
 }
 
 /// The check options that the history's format and metadata imply.
-pub(crate) fn options_for(recording: &Recording) -> Options {
+pub fn options_for(recording: &Recording) -> Options {
     let is_known = recording.loopback || recording.is_of_run;
     let address = is_known.then(|| Id::new("ip", "127.0.0.1"));
     let default_settings = || match recording.format {
@@ -359,10 +356,3 @@ fn summarize(recording: &Recording, history: &History<'_>) -> HistorySummary {
     understood.sessions = sessions.len() as u64;
     understood
 }
-
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::{
-    CheckedHistory as Judged, HistorySummary as Understood, ReconstructedLog as Filled,
-    check_recording as judge, check_with_summary as judge_telling,
-};

@@ -160,7 +160,7 @@ impl Case<'_, '_> {
         let doubt = match (&conflict, undecided) {
             (Some(_), _) => None,
             (None, Some(message)) => Some(Violation {
-                check: WRITE_ORDER.to_owned(),
+                check: WRITE_ORDER.into(),
                 at_ms: 0,
                 message,
             }),

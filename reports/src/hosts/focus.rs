@@ -104,7 +104,7 @@ impl Focus {
         }
 
         // A stuck run times out long after its cause, so any earlier fault qualifies.
-        let is_unexplained_wait = report.verdict() == Verdict::Stuck && start == at;
+        let is_unexplained_wait = report.verdict == Verdict::Stuck && start == at;
         let fault = recording.faults.iter().rev().find(|fault| {
             fault.since <= start
                 && (is_unexplained_wait || start.since(fault.until) <= AFTERMATH_US)

@@ -126,7 +126,7 @@ fn indexes(hosts: &[Host]) -> BTreeMap<String, usize> {
 fn add_claims(hosts: &mut Vec<Host>, report: &RunReport, run_end: Time) {
     let mut indexes = indexes(hosts);
     let entries = report.timeline.iter();
-    for entry in entries.filter(|entry| entry.topic == Topic::Hold) {
+    for entry in entries.filter(|entry| entry.topic == Topic::Turn) {
         let TimelineEvent::Held {
             kind: HoldKind::Claim,
             object,

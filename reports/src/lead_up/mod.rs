@@ -28,7 +28,7 @@ use facts::Facts;
 use run::Run;
 use zabsim_types::Time;
 use zabsim_types::internal::behavior::Step;
-use zabsim_types::internal::run::{RunReport, RunViolation};
+use zabsim_types::internal::run::{RunReport, Violation};
 use zabsim_types::recording::{FaultSpan, Recording};
 
 /// The facts that led up to a violation.
@@ -61,7 +61,7 @@ pub(crate) fn decisive_ms(
 /// Selects the facts that led up to `violation`.
 pub(crate) fn lead_up(
     report: &RunReport,
-    violation: &RunViolation,
+    violation: &Violation,
     recording: &Recording,
     history: ClientHistory<'_>,
 ) -> LeadUp {

@@ -7,7 +7,7 @@ use crate::violation::{cause, failed_check_command};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::committed_log::TxnKind;
-use zabsim_types::internal::run::{CheckKind, RunReport, RunViolation, TimelineEntry, Verdict};
+use zabsim_types::internal::run::{CheckKind, RunReport, TimelineEntry, Verdict, Violation};
 use zabsim_types::presentation::Presentation;
 use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
 use zabsim_types::timeline::TimelineEvent;
@@ -29,7 +29,7 @@ const OVERDUE_CODES: [&str; 8] = [
 /// A failed run up to its violation.
 pub(super) struct Run<'a> {
     pub(super) report: &'a RunReport,
-    pub(super) violation: &'a RunViolation,
+    pub(super) violation: &'a Violation,
     pub(super) recording: &'a Recording,
     pub(super) history: ClientHistory<'a>,
     /// The violation's code and fields.
@@ -57,7 +57,7 @@ impl<'a> Run<'a> {
     /// Indexes the run of `report`, which failed with `violation`.
     pub(super) fn new(
         report: &'a RunReport,
-        violation: &'a RunViolation,
+        violation: &'a Violation,
         recording: &'a Recording,
         history: ClientHistory<'a>,
     ) -> Run<'a> {
@@ -112,7 +112,7 @@ impl<'a> Run<'a> {
 
     /// Whether the violation is that something did not happen in time.
     pub(super) fn is_overdue(&self) -> bool {
-        self.report.verdict() == Verdict::Stuck
+        self.report.verdict == Verdict::Stuck
             || self.cause.last_progress().is_some()
             || OVERDUE_CODES.contains(&self.cause.code.as_str())
     }

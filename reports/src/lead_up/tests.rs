@@ -5,7 +5,7 @@ use super::run::program_lane;
 use super::{ClientHistory, lead_up};
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
-use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::recording::{
     Connection, FaultSpan, Lane, Life, Liveness, ProgramLane, Recording, RoleChange, Znode,
 };
@@ -145,7 +145,7 @@ impl Run {
             object: "office".into(),
             end: HoldEnd::EndOfRun,
         };
-        self.event(ms, who, Topic::Hold, held);
+        self.event(ms, who, Topic::Turn, held);
     }
 
     /// Adds a fault on `target` with the description `what`.
@@ -163,7 +163,7 @@ impl Run {
     /// Ends the run with a violation, and returns the explanation's lines without indentation.
     /// The violation's message has names that must not affect the selection.
     fn fail(&mut self, at_ms: u64, cause: Cause) -> Vec<String> {
-        let violation = RunViolation {
+        let violation = Violation {
             check: "check".into(),
             at_ms,
             message: "app-1 s1 /lock ⟨1,1⟩".into(),

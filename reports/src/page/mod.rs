@@ -168,7 +168,7 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     let timeline = report.timeline.iter().filter(|line| {
         let is_frequent = matches!(
             line.topic,
-            Topic::Hold | Topic::RecipeLoss | Topic::Operation | Topic::Output | Topic::ErrorOutput
+            Topic::Turn | Topic::RecipeLoss | Topic::Operation | Topic::Output | Topic::ErrorOutput
         );
         !is_frequent || window.contains(&line.at)
     });
@@ -201,7 +201,7 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     });
     // For a stuck run, include the explanation and each waiting client.
     let stuck = report.violation.as_ref();
-    let stuck = stuck.filter(|_| report.verdict() == Verdict::Stuck);
+    let stuck = stuck.filter(|_| report.verdict == Verdict::Stuck);
     let waits = stuck.map_or_else(Vec::new, |stuck| waits(report, &stuck.message));
     let waiting = cause(report).presentation().waiting.into_iter();
     let waiting = waiting.map(|client| json!([client.who, client.since, client.what]));
@@ -215,7 +215,7 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
         "planted": injected,
         "seed": seed(&report.seed),
         "version": report.version,
-        "verdict": report.verdict(),
+        "verdict": report.verdict,
         "as_expected": report.as_expected(),
         "unmet": report.unmet,
         "trace_hash": report.trace_hash,

@@ -113,9 +113,9 @@ fn cause(report: &RunReport) -> Cause {
     cause.with_presentation(|shown| {
         shown.summary = summary(message);
         let unmet = report.unmet.first();
-        shown.unexpected = report.verdict() != Verdict::Pass
+        shown.unexpected = report.verdict != Verdict::Pass
             && unmet.is_some_and(|unmet| unmet.starts_with("the verdict is "));
-        if report.verdict() == Verdict::Stuck {
+        if report.verdict == Verdict::Stuck {
             shown.waiting = stuck::clients(message);
             shown.timed_out = stuck::is_timeout(message);
         }
@@ -141,7 +141,7 @@ mod tests {
             report.timeline.push(TimelineEntry::new(
                 Time::ZERO,
                 "c1".into(),
-                Topic::Hold,
+                Topic::Turn,
                 &event,
             ));
         }

@@ -36,10 +36,10 @@ impl Line {
 
     /// Whether this type of event can share a line with others.
     pub(super) fn can_merge(&self) -> bool {
-        use Topic::{Connection, Crash, Expiry, RecipeLoss, Role, Session};
+        use Topic::{Connection, Death, Expiry, RecipeLoss, Role, Session};
         let is_topic = matches!(
             self.topic,
-            Role | Crash | Expiry | Session | Connection | RecipeLoss
+            Role | Death | Expiry | Session | Connection | RecipeLoss
         );
         self.text.is_none() && (is_topic || self.events[0] == TimelineEvent::Restarted)
     }

@@ -34,12 +34,12 @@ fn sample_timeline() -> Vec<TimelineEntry> {
     ];
     for n in 0..40 {
         let what = "holds /locks/ledger; for 3 ms";
-        entries.push(entry(500 + n, "c1", Topic::Hold, what));
+        entries.push(entry(500 + n, "c1", Topic::Turn, what));
     }
     let lost = |count: &str| format!("loses its connection to s1; {count} unanswered");
     entries.extend([
         entry(900, "", Topic::Fault, "first: crashes s1"),
-        entry(900, "s1", Topic::Crash, "dies; nothing was unsynced"),
+        entry(900, "s1", Topic::Death, "dies; nothing was unsynced"),
         entry(900, "c1", Topic::Connection, &lost("1 request")),
         entry(900, "c2", Topic::Connection, &lost("2 requests")),
         entry(950, "s2", Topic::Role, "follows s3"),
@@ -268,7 +268,7 @@ fn new_sessions_after_a_mass_expiry_are_shown() {
 /// Two crashes merge into `s1 s2  crash; …`, with no space before the semicolon.
 #[test]
 fn merged_crashes_use_the_plural() {
-    let crash = |n, who| entry(n, who, Topic::Crash, "dies; nothing was unsynced");
+    let crash = |n, who| entry(n, who, Topic::Death, "dies; nothing was unsynced");
     assert_eq!(
         lines(&[crash(1, "s1"), crash(2, "s2")], Detail::Short, None),
         ["      0.001s  s1 s2  crash; nothing was unsynced"]
@@ -300,7 +300,7 @@ fn a_long_timeline_omits_the_least_important_events_first() {
         ));
         entries.push(entry(at, "s1", Topic::Role, &format!("follows s{n}")));
         entries.push(entry(at + 9, "s1", Topic::Recovery, "has read its disk"));
-        entries.push(entry(at + 10, "c1", Topic::Hold, "holds /locks/ledger"));
+        entries.push(entry(at + 10, "c1", Topic::Turn, "holds /locks/ledger"));
     }
     let short = lines(&entries, Detail::Short, None);
     assert_eq!(short.len(), 31);
@@ -334,7 +334,7 @@ fn frequent_events_do_not_hide_the_violation() {
     entries.push(entry(2_000, "", Topic::Violation, "fencing is violated"));
     entries.push(entry(3_000, "s1", Topic::Leader, "leads epoch 2"));
     let mut violation = Violation {
-        check: "fencing".to_string(),
+        check: "fencing".into(),
         at_ms: 2_000,
         message: "an earlier token was accepted".to_string(),
     };
@@ -401,11 +401,11 @@ fn an_unlabeled_fault_shows_its_action() {
 fn merging_preserves_each_subjects_order() {
     let looking = "looks for a leader again: the link to the leader broke";
     let timeline = [
-        entry(10, "s3", Topic::Crash, "dies"),
+        entry(10, "s3", Topic::Death, "dies"),
         entry(10, "s1", Topic::Role, looking),
         entry(10, "s2", Topic::Role, looking),
-        entry(11, "s1", Topic::Crash, "dies"),
-        entry(12, "s2", Topic::Crash, "dies"),
+        entry(11, "s1", Topic::Death, "dies"),
+        entry(12, "s2", Topic::Death, "dies"),
     ];
     assert_eq!(
         lines(&timeline, Detail::Short, None),

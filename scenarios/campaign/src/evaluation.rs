@@ -24,7 +24,7 @@ pub(super) fn record(
     let report = &finished.report;
     let mut record = RunRecord {
         seed: result.seed,
-        verdict: report.verdict().word().into(),
+        verdict: report.verdict.word().into(),
         hash: report.trace_hash.clone(),
         events: report.events,
         virtual_ms: report.virtual_ms,

@@ -25,7 +25,6 @@
 //! | `failures`, `shrink_runs` | save and shrink the smallest run of each distinct failure |
 //! | `guide` | derive runs from earlier runs |
 //! | `search` | present a guided campaign as the released search |
-//! | `compat` | derive the released types |
 //!
 //! The seed determines whether a run is executed twice (`--recheck`). After a stop request, the
 //! campaign writes its summary first, saves failures for at most ten seconds, and leaves shrinking
@@ -33,7 +32,6 @@
 
 mod baseline;
 mod bug_tags;
-mod compat;
 mod confirmations;
 mod control_file;
 mod cpu_wait;
@@ -48,8 +46,6 @@ mod header;
 mod header_index;
 mod hunt;
 mod insights;
-#[doc(hidden)]
-pub mod internal;
 mod journal;
 mod landmark_filter;
 mod lifecycle;
@@ -74,10 +70,27 @@ mod unexercised;
 mod worker;
 mod worker_process;
 
-pub use compat::header_index::HeaderIndex;
-pub use compat::journal::{FailureLine, Line, Measures, RunLine, failure, read_journal};
-pub use compat::spec::CampaignSpec;
-pub use compat::{Ended, Merged, known, merge, run, run_without_checkpoints};
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use baseline::Baseline;
+pub use failed_runs::saved_run_dir;
+pub use files::require_contained_campaign;
+pub use header_index::HeaderIndex;
+pub use journal::{Entry, read as read_journal};
+pub use lifecycle::{run_campaign, run_for_test};
+pub use merge::merge as merge_campaigns;
+pub use progress::NewFailure;
+pub use record::{FailureRecord, RunRecord};
+pub use results::{CampaignEnd, Results, Warnings, read_after, read_insights, shown_summary};
+pub use resume::stored_scenarios;
+pub use run_metrics::{Metrics, measure};
+pub use search::engine::{remove_passed_search, search_campaign};
+pub use spec::parse_scenario;
+pub use worker::serve_sharing;
+
 pub use files::{JOURNAL, SUMMARY, WHY, journal_in, read_summary};
 pub use hunt::{Catch, Hunt, MAJORITY, RANGES};
 pub use journal::upgrade::is_subject_mark;
@@ -89,20 +102,10 @@ pub use stop::Stop;
 pub use test_failure::TestFailure;
 pub use worker::serve;
 
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::{CampaignOptions as Wanted, CorpusSnapshot as CorpusOf};
-#[doc(hidden)]
-pub use self::{CampaignScenario as Subject, CampaignSpec as Charter};
-#[doc(hidden)]
-pub use test_failure::TestFailure as Plant;
-
 use files::Directory;
 use header::Header;
 use journal::Journal;
-use results::CampaignEnd;
 use seeds::{Intervals, Items};
-use spec::parse_scenario;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

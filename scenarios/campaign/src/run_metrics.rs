@@ -51,7 +51,7 @@ fn leaderless_periods_ms(timeline: &[TimelineEntry]) -> Vec<u64> {
                 gaps.extend(since.take().map(|since| line.at.since(since) / 1_000));
             }
             // A leader stops leading when it changes its role or crashes.
-            Topic::Role | Topic::Crash if leading.remove(&line.who) && leading.is_empty() => {
+            Topic::Role | Topic::Death if leading.remove(&line.who) && leading.is_empty() => {
                 since = Some(line.at);
             }
             _ => {}
@@ -123,13 +123,13 @@ mod tests {
             line(30, "s1", Topic::Leader),
             // s1 already leads, so a reconfiguration does not count as an election.
             line(40, "s1", Topic::Leader),
-            line(50, "s2", Topic::Crash),
+            line(50, "s2", Topic::Death),
             // s1 is a stale leader that does not know about s3 yet.
             line(60, "s3", Topic::Leader),
             line(70, "s1", Topic::Role),
-            line(80, "s3", Topic::Crash),
+            line(80, "s3", Topic::Death),
             line(95, "s2", Topic::Leader),
-            line(99, "s2", Topic::Crash),
+            line(99, "s2", Topic::Death),
         ];
         assert_eq!(leaderless_periods_ms(&timeline), [30, 15]);
     }

@@ -12,7 +12,7 @@ use zabsim_driver::internal::Deadline;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::fingerprint::Fingerprint;
 use zabsim_runner::internal::shrink::{Attempt, FailingRun, Runner};
-use zabsim_types::internal::run::RunViolation;
+use zabsim_types::internal::run::Violation;
 
 /// The longest wall-clock limit of a candidate that starts no process. Such a candidate typically
 /// takes tens of milliseconds.
@@ -213,7 +213,7 @@ fn to_attempt(
         aims: Vec::new(),
         situation: Default::default(),
         bug: None,
-        violation: RunViolation {
+        violation: Violation {
             check: fingerprint.check.clone().into(),
             at_ms: candidate.plan.safety_us / 1_000,
             message,

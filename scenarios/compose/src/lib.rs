@@ -32,18 +32,19 @@ use std::path::{Path, PathBuf};
 
 pub use zabsim_images::HealthCheck;
 
-/// The interface for zabsim's other crates. Any release can change it.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::deferred::{Options, read_env_files, split_command, translate_with_references};
-    pub use crate::manifests::{list_fields as kubernetes_fields, read_secrets};
-    pub use crate::project::fields::{Class, Field};
-    pub use crate::project::validation::list_fields as compose_fields;
-    pub use crate::reference::{EnvFiles, Source, Variable, WORDS, placeholder};
-    pub use crate::running_server::{RunningServer, RunningServers};
-    pub use crate::scenario::{escape_braces, zookeeper_workload};
-    pub use crate::zookeeper::settings::parse_number;
+    pub use crate::*;
 }
+
+pub use deferred::{Options, read_env_files, split_command, translate_with_references};
+pub use manifests::{list_fields as kubernetes_fields, read_secrets};
+pub use project::fields::{Class, Field};
+pub use project::validation::list_fields as compose_fields;
+pub use reference::{EnvFiles, Source, Variable, WORDS, placeholder};
+pub use running_server::{RunningServer, RunningServers};
+pub use scenario::{escape_braces, zookeeper_workload};
+pub use zookeeper::settings::parse_number;
 
 /// Supplies file contents, variables and images. The translation itself asks the file system only
 /// whether a path exists, and whether it is a file or a directory.

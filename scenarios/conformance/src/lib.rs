@@ -246,11 +246,11 @@ fn with_verdict(
     mut differences: Vec<Difference>,
     report: &RunReport,
 ) -> AttemptResult {
-    let passed_checks = report.verdict() == Verdict::Pass;
+    let passed_checks = report.verdict == Verdict::Pass;
     if !passed_checks {
         let actual = match &report.violation {
             Some(violation) => format!("{}: {}", violation.check, violation.message),
-            None => report.verdict().word().to_owned(),
+            None => report.verdict.word().to_owned(),
         };
         differences.push(Difference {
             step: case.steps.len(),

@@ -52,7 +52,7 @@ impl Transport for Sim {
     }
 
     async fn open(&self, server: u8) -> RawConnection {
-        self.wire(server).await
+        self.raw_connection(server).await
     }
 
     async fn restart(&self) {

@@ -2,10 +2,14 @@
 //! minimal one that fails in the same way ([`shrink`]), and finds when a failure became likely
 //! ([`cause`]).
 
-mod compat;
 mod engine;
-#[doc(hidden)]
-pub mod internal;
 
-pub use compat::{cause, divergence, host_files, run, shrink, stored};
-pub use engine::version;
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use engine::{
+    cause, checkpoints, divergence, host_files, location, run, run_directory, saved_recording, saving, shrink,
+    stored, verify, version,
+};

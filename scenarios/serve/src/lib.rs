@@ -6,15 +6,12 @@
 
 mod admin;
 mod command_parser;
-mod compat;
 mod connection;
 mod control;
 pub mod control_sockets;
 mod engine;
 mod four_letter_words;
 pub mod http;
-#[doc(hidden)]
-pub mod internal;
 pub mod limits;
 mod pace;
 mod restore;
@@ -25,7 +22,12 @@ mod stepped_clock;
 mod tests;
 pub mod tree;
 
-pub use compat::{ServeEvent, drive, served, setup};
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use engine::{ServeEvent, drive, served, setup};
 
 use std::time::Duration;
 use zabsim_types::ServerId;

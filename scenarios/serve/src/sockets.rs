@@ -172,7 +172,7 @@ impl Sockets {
     }
 
     /// Serves until the run ends or `is_over` returns true for the elapsed wall-clock time.
-    pub(crate) fn serve_until(&mut self, live: &mut Live<'_>, is_over: &dyn Fn(Duration) -> bool) {
+    pub fn serve_until(&mut self, live: &mut Live<'_>, is_over: &dyn Fn(Duration) -> bool) {
         let mut pace = Pace::new(live.now(), self.steps.clone());
         let mut events = Events::with_capacity(1_024);
         let mut outputs = Vec::new();

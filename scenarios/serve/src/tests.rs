@@ -220,13 +220,13 @@ fn each_test_has_its_own_verdict_while_a_client_stays_connected() {
         },
     );
     let ((), finished) = run.expect("the ensemble starts");
-    assert_eq!(finished.report.verdict().word(), "fail");
+    assert_eq!(finished.report.verdict.word(), "fail");
 }
 
 /// The injected bug makes servers ignore the version in `setData`.
 #[test]
 fn a_server_bug_in_one_test_does_not_fail_another() {
-    let with_bug = |plan: &mut Plan| plan.bugs = InjectedBugs::of(&[Bug::VersionNotChecked]);
+    let with_bug = |plan: &mut Plan| plan.bugs = InjectedBugs::from_bugs(&[Bug::VersionNotChecked]);
     let run = serve_in_steps(with_bug, 1, |served| {
         let mut client = TestClient::new(served);
         client
@@ -313,7 +313,7 @@ fn external_clients_can_be_cut_off_delayed_and_stalled() {
         },
     );
     let ((), finished) = run.expect("the ensemble starts");
-    assert_eq!(finished.report.verdict().word(), "pass");
+    assert_eq!(finished.report.verdict.word(), "pass");
 }
 
 #[test]

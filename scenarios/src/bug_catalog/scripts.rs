@@ -106,7 +106,7 @@ impl Verification {
     fn record(&mut self, seed: u64, has_bug: bool, check: &str, bug: Bug, report: &RunReport) {
         let description = || match &report.violation {
             Some(violation) => format!("seed {seed}: {}: {}", violation.check, violation.message),
-            None => format!("seed {seed}: {}", report.verdict().word()),
+            None => format!("seed {seed}: {}", report.verdict.word()),
         };
         if !has_bug {
             if !report.as_expected() {
@@ -118,7 +118,7 @@ impl Verification {
         }
         self.runs_with_bug += 1;
         let violated = report.violation.as_ref().map(|violated| &*violated.check);
-        let is_detected = report.verdict() != Verdict::Pass && violated == Some(check);
+        let is_detected = report.verdict != Verdict::Pass && violated == Some(check);
         match is_detected {
             true => self.detections += 1,
             false => self.undetected.push(description()),

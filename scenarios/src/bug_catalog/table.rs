@@ -5,7 +5,7 @@ use super::home_scenarios;
 use super::results::{Measurement, Results};
 use std::fmt::Write;
 use zabsim_bugs::internal::Bug;
-use zabsim_bugs::{Kind, Room};
+use zabsim_bugs::{Component, Kind};
 use zabsim_format::internal::library::GENERATOR;
 
 /// The marker line before the table in a Markdown file.
@@ -27,7 +27,7 @@ struct Group {
     /// The origin of the section's bugs.
     kind: Kind,
     /// The component that the section is limited to, or `None` for all.
-    room: Option<Room>,
+    room: Option<Component>,
     title: &'static str,
 }
 
@@ -44,12 +44,12 @@ const GROUPS: [Group; 4] = [
     },
     Group {
         kind: Kind::Slip,
-        room: Some(Room::Recipe),
+        room: Some(Component::Recipe),
         title: "recipe bugs",
     },
     Group {
         kind: Kind::Slip,
-        room: Some(Room::Application),
+        room: Some(Component::Application),
         title: "application bugs",
     },
 ];

@@ -120,15 +120,15 @@ fn before_final_reads(run: &Finished) -> &[HistoryEvent] {
 /// expectations.
 fn same_outcome(one: &RunReport, other: &RunReport) -> bool {
     let violated = |report: &RunReport| report.violation.as_ref().map(|one| one.check.clone());
-    let end = |report: &RunReport| (report.verdict(), violated(report), report.unmet.len());
+    let end = |report: &RunReport| (report.verdict, violated(report), report.unmet.len());
     end(one) == end(other)
 }
 
 fn describe_outcome(report: &RunReport) -> String {
     match report.as_expected() {
-        true => report.verdict().word().to_string(),
+        true => report.verdict.word().to_string(),
         false if report.violation.is_none() => format!("not as expected ({})", reason(report)),
-        false => format!("{} ({})", report.verdict().word(), reason(report)),
+        false => format!("{} ({})", report.verdict.word(), reason(report)),
     }
 }
 

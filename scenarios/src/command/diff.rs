@@ -236,7 +236,7 @@ fn render_consequences(one: &RunReport, other: &RunReport) -> String {
         let (ops, leaders) = (report.client_ops.ok, report.elections);
         text += &format!(
             "  {name:<5}  {}, {leaders} leaders, {ops} operations succeeded{reason}\n",
-            report.verdict().word()
+            report.verdict.word()
         );
     }
     text

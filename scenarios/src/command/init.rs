@@ -144,7 +144,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     // The trial has the templates inline, but the scenario only names them.
     finished.generated.programs[0].host.files.clear();
     warn_of_credentials(&finished.generated, &file, output);
-    if finished.report.verdict() == Verdict::Pass {
+    if finished.report.verdict == Verdict::Pass {
         output.print(&format!(
             "Next       review it, then: zabsim run {file} --seeds 1..20\n"
         ));
@@ -155,7 +155,7 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
              {{here}}/FILE for local files in {file}; see its output with: zabsim run {file} -v"
         ));
     }
-    Ok(finished.report.verdict().exit_code())
+    Ok(finished.report.verdict.exit_code())
 }
 
 /// Returns those of `all` files that the program read in `trial`. Runs are deterministic, so the

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
-use zabsim_model::intake::packed::GZIP;
+use zabsim_model::intake::compression::GZIP;
 
 /// The file name that stands for stdin.
 pub(super) const STDIN: &str = "-";

@@ -101,7 +101,7 @@ fn replay_test(
     let (_, now) = failure.run(&failure.record, &saved.trace_hash)?;
     let (hash, events, verdict) = (&now.trace_hash, now.events, now.verdict.word());
     // A test's assertions are not in the trace, so its verdict can change on its own.
-    if *hash == saved.trace_hash && now.verdict == saved.verdict() {
+    if *hash == saved.trace_hash && now.verdict == saved.verdict {
         output.print(&format!("same: {events} events, trace hash {hash}\n"));
         return Ok(0);
     }

@@ -176,7 +176,7 @@ fn run_one(
         if let Some(node) = unchecked_lock(&finished.report, &finished.history)
             && scenario.workloads.is_empty()
             && !declares_claims(&scenario.programs)
-            && finished.report.verdict() == Verdict::Pass
+            && finished.report.verdict == Verdict::Pass
         {
             output.print(&format!(
                 "Unchecked  mutual exclusion on {node}, which clients compete for; add `claims` \

@@ -316,7 +316,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
                         Ok((mut finished, dir)) => {
                             output.note(&format!(
                                 "checked the recorded part ({}) and saved it to {}",
-                                finished.report.verdict().word(),
+                                finished.report.verdict.word(),
                                 dir.display()
                             ));
                             mark_undecided(&mut finished.report, end);
@@ -340,7 +340,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     }
     let (finished, dir) = match checked {
         Some(checked) => {
-            if finished.report.verdict() == Verdict::Crashed
+            if finished.report.verdict == Verdict::Crashed
                 && let Some(violation) = &finished.report.violation
             {
                 output.warning(&format!(
@@ -390,7 +390,7 @@ fn mark_undecided(report: &mut RunReport, end: Time) {
         "the recording reached its size limit, so later operations were not checked; raise the \
          limit with --record-limit MIB"
     );
-    if report.verdict() == Verdict::Pass {
+    if report.verdict == Verdict::Pass {
         let finding = Finding::new(CheckKind::Record, Class::Incomplete, end, found);
         report.decide(vec![finding], Verdict::Pass);
     }

@@ -45,6 +45,6 @@ pub(super) fn tour(output: &mut Output<'_>) -> Result<u8, String> {
     Ok(if finished.report.as_expected() {
         0
     } else {
-        finished.report.verdict().exit_code().max(1)
+        finished.report.verdict.exit_code().max(1)
     })
 }

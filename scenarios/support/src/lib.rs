@@ -3,13 +3,18 @@
 pub mod atomic_file;
 pub mod clock;
 mod containment;
-#[doc(hidden)]
-pub mod internal;
 pub mod nonblocking;
 pub mod parallel;
 pub mod servers;
 pub mod streams;
 pub mod suggest;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use containment::require_contained;
 
 /// Exit code for invalid usage or input.
 pub const USAGE: u8 = 2;

@@ -7,7 +7,7 @@ use std::process::Command;
 use tempfile::TempDir;
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::{RunSettings, run_as};
-use zabsim_simulator::plan::limits::Capture;
+use zabsim_simulator::spec::limits::Capture;
 use zabsim_types::Time;
 use zabsim_types::recording::{Step, StepInput};
 
@@ -212,19 +212,16 @@ fn a_window_is_a_slice_of_the_full_recording() {
     let text = "name = 'x'\nduration = '8s'\nworkload = [{ kind = 'lock' }]\n\
                 fault = [{ at = '2s', do = { pause = 'leader' }, for = '4s' }]";
     let scenario = Scenario::parse("s.toml", text).expect("the scenario is valid");
-    let run = || {
-        run_as(
-            &scenario,
-            "x",
-            1,
-            RunSettings {
-                draw: true,
-                ..RunSettings::default()
-            },
-        )
+    let run = |capture| {
+        let mut settings = RunSettings {
+            record: true,
+            ..RunSettings::default()
+        };
+        settings.context.capture = capture;
+        run_as(&scenario, "x", 1, settings)
     };
-    let whole = run();
-    let full = whole.picture.expect("the run was recorded");
+    let whole = run(Capture::default());
+    let full = whole.recording.expect("the run was recorded");
     for (max, focus_ms) in [
         (1, 3_000),
         (50, 6_001),
@@ -232,13 +229,13 @@ fn a_window_is_a_slice_of_the_full_recording() {
         (500, 5_000),
         (500, 99_000),
     ] {
-        let (part, captured) = Capture::default()
-            .steps(max, Time::from_ms(focus_ms))
-            .during(run);
+        let part = run(Capture::default().steps(max, Time::from_ms(focus_ms)));
         assert_eq!(part.report.trace_hash, whole.report.trace_hash);
         let (part, window) = (
-            part.picture.expect("the run was recorded"),
-            captured.window.expect("only part of the run was recorded"),
+            part.recording.expect("the run was recorded"),
+            part.captured
+                .window
+                .expect("only part of the run was recorded"),
         );
         assert_eq!((part.steps.len(), part.steps[0].at), (max, window.from));
         assert!(part.messages.len() + part.disk.len() < 3 * max + 20);

@@ -5,11 +5,10 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use zabsim_format::format::Scenario;
+use zabsim_format::library;
 use zabsim_reports::{Detail, RunPage, explain, reason, render, run_page};
-use zabsim_scenarios::format::Scenario;
-use zabsim_scenarios::library;
-use zabsim_scenarios::runner::{RunSettings, run_as};
-use zabsim_types::fingerprint::Fingerprint;
+use zabsim_runner::run::{RunSettings, run_as};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::recording::Recording;
 use zabsim_types::run::{RunReport, Topic, Verdict};
@@ -23,13 +22,14 @@ fn render_all_views(report: &RunReport, recording: &Recording) -> [String; 6] {
         promise: None,
         writes: &[],
         minimal: None,
+        location: None,
     };
     [
         render(report, Detail::Short),
         render(report, Detail::Full(recording)),
         explain(report, recording, None, &[]),
         run_page(&page).expect("a page"),
-        format!("{:?}", Fingerprint::of(report)),
+        format!("{:?}", report.fingerprint()),
         format!(
             "{:?}",
             zabsim_simulator::recording_of_saved_run(report, &[])
@@ -47,13 +47,13 @@ fn rewording_the_timeline_changes_no_report() {
             name,
             1,
             RunSettings {
-                draw: true,
+                record: true,
                 ..RunSettings::default()
             },
         );
         // Drop the steps and messages. They do not depend on the timeline, and make the page slow
         // to compress.
-        let mut recording = finished.picture.expect("the run was recorded");
+        let mut recording = finished.recording.expect("the run was recorded");
         (recording.steps, recording.messages) = (Vec::new(), Vec::new());
         let mut json = serde_json::to_value(&finished.report).expect("the value serializes");
         for entry in json["timeline"].as_array_mut().expect("a list") {
@@ -125,13 +125,13 @@ const REWORDED: &str = "REWORDED";
 /// reports differ only where they quote a message. Returns the reworded short report.
 fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
     let options = RunSettings {
-        draw: true,
+        record: true,
         ..RunSettings::default()
     };
     let finished = run_as(scenario, code, 1, options);
     let (report, recording) = (
         finished.report,
-        finished.picture.expect("the run was recorded"),
+        finished.recording.expect("the run was recorded"),
     );
     assert_eq!(report.cause().expect("a cause").code, code);
 
@@ -149,7 +149,7 @@ fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
         reword(unmet);
     }
     let changed: RunReport = serde_json::from_value(json).expect("a report");
-    assert_eq!(Fingerprint::of(&changed), Fingerprint::of(&report));
+    assert_eq!(changed.fingerprint(), report.fingerprint());
 
     let texts = |report: &RunReport| {
         [

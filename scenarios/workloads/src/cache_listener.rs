@@ -3,9 +3,9 @@
 use super::{SessionOver, unless_session_over};
 use std::pin::pin;
 use std::time::Duration;
-use zabsim_client::recipes::config::Config;
 use zabsim_client::recipes::group::Members;
-use zabsim_client::recipes::view::View;
+use zabsim_client::recipes::node_cache::NodeCache;
+use zabsim_client::recipes::tree_cache::TreeCache;
 use zabsim_client::{Client, ClientError, Either, select};
 
 /// A cache that can wait for a change or refresh itself.
@@ -33,8 +33,8 @@ macro_rules! impl_cache {
 }
 
 impl_cache! {
-    Config: next, newest;
-    View: changed, refresh;
+    NodeCache: next, refresh;
+    TreeCache: changed, refresh;
     Members: changed, refresh;
 }
 

@@ -8,17 +8,17 @@ use super::cache_listener::Cache;
 use super::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use std::sync::Mutex;
 use std::time::Duration;
-use zabsim_client::recipes::config::{self, Config};
-use zabsim_client::recipes::group::{Group, Members};
-use zabsim_client::recipes::view::View;
+use zabsim_client::recipes::group::{GroupMembership, Members};
+use zabsim_client::recipes::node_cache::{self, NodeCache};
+use zabsim_client::recipes::tree_cache::TreeCache;
 use zabsim_client::{ClientError, Either, select};
 use zabsim_types::CreateMode;
 
 /// A client's caches, each created on first use.
 #[derive(Default)]
 pub(super) struct Caches {
-    config: Option<Config>,
-    view: Option<View>,
+    config: Option<NodeCache>,
+    view: Option<TreeCache>,
     members: Option<Members>,
     /// The `superset` database. The mutex is needed because a SQLite connection is not `Sync`.
     pub(super) database: Mutex<Option<Database>>,
@@ -62,7 +62,7 @@ pub(super) async fn settings(actor: &mut Actor) -> Result<(), SessionOver> {
     if !actor.client_number.is_multiple_of(3) {
         let path = actor.numbered_path("/settings/s", actor.client_number % actor.workload.keys);
         let config = actor.caches.config.take();
-        let mut config = config.unwrap_or_else(|| Config::new(&actor.client, path));
+        let mut config = config.unwrap_or_else(|| NodeCache::new(&actor.client, path));
         let outcome = follow_until_stop(actor, &mut config).await;
         actor.caches.config = Some(config);
         return outcome;
@@ -72,7 +72,7 @@ pub(super) async fn settings(actor: &mut Actor) -> Result<(), SessionOver> {
         let value = actor.unique_value();
         let outcome = match actor.stream.per_mille(100) {
             true => actor.client.delete(path, ANY_VERSION).await,
-            false => config::set(&actor.client, path, value).await,
+            false => node_cache::set(&actor.client, path, value).await,
         };
         unless_session_over(outcome)?;
         actor.think().await;
@@ -87,7 +87,8 @@ const MIRROR_DEPTH: u32 = 2;
 pub(super) async fn mirror(actor: &mut Actor) -> Result<(), SessionOver> {
     if !actor.client_number.is_multiple_of(3) {
         let view = actor.caches.view.take();
-        let mut view = view.unwrap_or_else(|| View::new(&actor.client, "/mirrored", MIRROR_DEPTH));
+        let mut view =
+            view.unwrap_or_else(|| TreeCache::new(&actor.client, "/mirrored", MIRROR_DEPTH));
         let outcome = follow_until_stop(actor, &mut view).await;
         actor.caches.view = Some(view);
         return outcome;
@@ -128,7 +129,7 @@ const ROUTING_KEY_COUNT: u64 = 8;
 /// Clients join and leave a group, and route keys to its members.
 pub(super) async fn group(actor: &mut Actor) -> Result<(), SessionOver> {
     let path = actor.path("/groups/g");
-    let group = Group::new(&actor.client, path);
+    let group = GroupMembership::new(&actor.client, path);
     let members = actor.caches.members.take();
     let mut members = members.unwrap_or_else(|| group.members());
     let outcome = join_and_route(actor, &group, &mut members).await;
@@ -139,7 +140,7 @@ pub(super) async fn group(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Repeatedly joins the group, routes keys to its members and leaves, until the stop signal.
 async fn join_and_route(
     actor: &mut Actor,
-    group: &Group,
+    group: &GroupMembership,
     members: &mut Members,
 ) -> Result<(), SessionOver> {
     let name = format!("worker-{}", actor.client_number);
@@ -155,7 +156,7 @@ async fn join_and_route(
             }
             if actor.stream.per_mille(200) {
                 let value = actor.unique_value();
-                let outcome = member.say(value).await;
+                let outcome = member.set_data(value).await;
                 unless_session_over(outcome)?;
             }
         }

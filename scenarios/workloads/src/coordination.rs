@@ -6,9 +6,9 @@
 use super::{Actor, SessionOver, unless_session_over};
 use std::future::ready;
 use std::time::Duration;
-use zabsim_client::recipes::barrier::Barrier;
+use zabsim_client::recipes::distributed_barrier::DistributedBarrier;
+use zabsim_client::recipes::double_barrier::DistributedDoubleBarrier;
 use zabsim_client::recipes::election::Election;
-use zabsim_client::recipes::gate::Gate;
 use zabsim_client::recipes::lock::{Guard, Lock};
 use zabsim_client::recipes::multi_lock::MultiLock;
 use zabsim_client::recipes::read_write::ReadWriteLock;
@@ -130,7 +130,7 @@ pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
             }
         }
         let outcome = match actor.stream.per_mille(300) {
-            true => lock.demand().await,
+            true => lock.acquire_revoking().await,
             false => lock.acquire().await,
         };
         let Some(outer) = unless_session_over(outcome)? else {
@@ -150,7 +150,7 @@ pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Waits for a random hold time, or until the lock is lost or demanded.
 async fn wait_while_holding(actor: &mut Actor, held: &Held) {
     let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
-    let early = select(held.lost(), held.asked_back());
+    let early = select(held.lost(), held.revocation_requested());
     select(early, actor.client.sleep(hold_time)).await;
 }
 
@@ -162,7 +162,7 @@ const BARRIER_SIZE: u32 = 3;
 pub(super) async fn barrier(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let path = actor.random_path("/barriers/b");
-        let barrier = Barrier::new(&actor.client, path, BARRIER_SIZE);
+        let barrier = DistributedDoubleBarrier::new(&actor.client, path, BARRIER_SIZE);
         let entered = select(barrier.enter(), actor.deadline(WAIT_TIMEOUT)).await;
         if let Either::First(outcome) = entered
             && let Some(entered) = unless_session_over(outcome)?
@@ -190,13 +190,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) async fn gate(actor: &mut Actor) -> Result<(), SessionOver> {
     let (client, stopping) = (actor.client.clone(), actor.stopping.clone());
     let gates = (0..actor.workload.keys).map(|key| actor.numbered_path("/gates/g", key));
-    let gates: Vec<Gate> = gates.map(|path| Gate::new(&client, path)).collect();
+    let gates: Vec<DistributedBarrier> = gates
+        .map(|path| DistributedBarrier::new(&client, path))
+        .collect();
     let open_all = async {
         while !stopping.is_set() {
             client.sleep(POLL_INTERVAL).await;
         }
         for gate in &gates {
-            while unless_session_over(gate.open().await)?.is_none() {
+            while unless_session_over(gate.remove().await)?.is_none() {
                 client.sleep(POLL_INTERVAL).await;
             }
         }
@@ -210,17 +212,17 @@ pub(super) async fn gate(actor: &mut Actor) -> Result<(), SessionOver> {
 async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let path = actor.random_path("/gates/g");
-        let gate = Gate::new(&actor.client, path);
+        let gate = DistributedBarrier::new(&actor.client, path);
         let is_gatekeeper = actor.stream.per_mille(250);
         if is_gatekeeper {
-            let outcome = gate.close().await;
+            let outcome = gate.set().await;
             unless_session_over(outcome)?;
             let closed = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
             actor.client.sleep(closed).await;
         } else {
             let passed = match actor.stream.per_mille(500) {
-                true => select(gate.pass(), actor.deadline(WAIT_TIMEOUT)).await,
-                false => Either::First(gate.pass().await),
+                true => select(gate.wait(), actor.deadline(WAIT_TIMEOUT)).await,
+                false => Either::First(gate.wait().await),
             };
             if let Either::First(outcome) = passed {
                 unless_session_over(outcome)?;
@@ -230,7 +232,7 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
         }
         // Reopen the gate. A client whose wait timed out does so too, because the client that
         // closed the gate may have crashed.
-        let outcome = gate.open().await;
+        let outcome = gate.remove().await;
         unless_session_over(outcome)?;
         actor.think().await;
     }

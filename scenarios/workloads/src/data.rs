@@ -2,12 +2,12 @@
 
 use super::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use std::time::Duration;
-use zabsim_client::recipes::commitment::Transaction;
-use zabsim_client::recipes::counter::Counter;
+use zabsim_client::recipes::atomic_long::DistributedAtomicLong;
+use zabsim_client::recipes::id_generator::IdGenerator;
 use zabsim_client::recipes::locking_queue::LockingQueue;
-use zabsim_client::recipes::numbers::Numbers;
 use zabsim_client::recipes::priority_queue::PriorityQueue;
 use zabsim_client::recipes::queue::Queue;
+use zabsim_client::recipes::two_phase_commit::TwoPhaseCommit;
 use zabsim_client::{Client, ClientError, Either, select};
 use zabsim_types::{CreateMode, ZPath};
 
@@ -188,7 +188,7 @@ pub(super) async fn locking_queue(actor: &mut Actor) -> Result<(), SessionOver> 
 pub(super) async fn counter(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let path = actor.random_path("/counters/c");
-        let counter = Counter::new(&actor.client, path);
+        let counter = DistributedAtomicLong::new(&actor.client, path);
         let by = actor.stream.range((1, 9)) as i64;
         if actor.stream.per_mille(800) {
             let outcome = counter.add(by).await;
@@ -244,7 +244,7 @@ pub(super) async fn numbers(actor: &mut Actor) -> Result<(), SessionOver> {
         true => 1,
         false => BLOCK_SIZE,
     };
-    let mut numbers = Numbers::new(&actor.client, path, block_size);
+    let mut numbers = IdGenerator::new(&actor.client, path, block_size);
     while !actor.stopping.is_set() {
         let outcome = numbers.next().await;
         unless_session_over(outcome)?;
@@ -260,7 +260,7 @@ pub(super) async fn commitment(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let number = actor.transaction_number;
         let path = format!("/transactions/t{number}");
-        let transaction = Transaction::new(&actor.client, path, VOTERS);
+        let transaction = TwoPhaseCommit::new(&actor.client, path, VOTERS);
         let outcome = transaction.begin().await;
         unless_session_over(outcome)?;
         if let Some(voter) = VOTERS.get(actor.client_number as usize - 1) {

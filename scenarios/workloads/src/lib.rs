@@ -24,13 +24,10 @@ mod cache_listener;
 mod caches;
 mod claims;
 mod client_programs;
-mod compat;
 mod coordination;
 mod data;
 mod flawed_locks;
 mod holds;
-#[doc(hidden)]
-pub mod internal;
 mod invalid_reconfigs;
 mod mixed;
 mod overlapping_requests;
@@ -38,9 +35,15 @@ mod reconfiguration;
 mod reconnects;
 mod varied;
 
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use client_programs::{allowed, scripted_programs, with_operator};
+
 pub use claims::{ClaimKeys, Claimed, Until};
 pub use claims::{ScriptedClaims, Waiting, creates_sequential_node};
-pub use compat::{allowed, programs, scripted_programs, with_operator};
 pub use flawed_locks::Article;
 pub use holds::{Hold, Recipe};
 pub use holds::{HoldRecord, Spans};
@@ -525,7 +528,3 @@ async fn run_sessions(context: ProgramContext, mut actors: Vec<Actor>, mut holds
     // Ignore the error, which occurs if the session has already ended.
     let _ = context.client.close().await;
 }
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::ClaimKeys as Belief;

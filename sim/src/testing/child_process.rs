@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::error::Error;
 use std::future::Future;
 use std::process;
-use zabsim_core::internal::call::env_var;
+use zabsim_core::harness::call::env_var;
 
 /// The environment variable that tells a child process which of the test's `Programs::processes`
 /// calls started it, counting from 0.

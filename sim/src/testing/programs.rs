@@ -15,8 +15,8 @@ use std::error::Error;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
-use zabsim_core::internal::call::env_var;
-use zabsim_core::internal::{Session, SetupInternals, or_fail};
+use zabsim_core::harness::call::env_var;
+use zabsim_core::harness::{Session, SetupInternals, or_fail};
 use zabsim_driver::internal::Variables;
 use zabsim_driver::internal::cargo::{Case, Execution, TestPrograms};
 use zabsim_simulator::internal::recovery::{Basis, Clients, run_for_comparison};
@@ -26,7 +26,7 @@ use zabsim_simulator::internal::spec::secrets::Secrets;
 use zabsim_simulator::internal::verification::Variation;
 use zabsim_simulator::internal::{
     COPIES_MAX, ClaimSpec, ExtraRuns, Lapse, ProgramRun, ProgramSpec, Requirements, RunContext,
-    RunOptions, RunOutcome, ambient, conclude, validate_host_targets, validate_programs,
+    RunOptions, RunOutcome, conclude, validate_host_targets, validate_programs,
 };
 use zabsim_types::Time;
 use zabsim_types::internal::circumstances::Acceptance;
@@ -372,9 +372,8 @@ impl Programs {
     pub fn outcome(&self, seed: u64) -> crate::RunOutcome {
         self.execute(
             self.setup.0.run_of(seed, self.attachment()),
-            ambient::context(),
+            RunContext::default(),
         )
-        .into()
     }
 
     /// Returns the programs as the driver sees them, or `None` if there are none.

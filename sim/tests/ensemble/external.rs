@@ -6,16 +6,16 @@ mod record_limit;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
-use zabsim::plan::{Action, Plan, Target, Unsynced};
-use zabsim::types::run::Verdict;
-use zabsim::types::{
+use zabsim_simulator::spec::{Action, Plan, Target, Unsynced};
+use zabsim_simulator::{
+    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Live, RunOptions, RunOutcome,
+    run, run_live, run_recorded,
+};
+use zabsim_types::run::Verdict;
+use zabsim_types::{
     Acl, ClaimEnd, ClientFrame, ConnectReply, ConnectRequest, CreateMode, ErrorCode, HistoryEvent,
     HistoryKind, Op, Perms, Reply, ServerFrame, ServerId, SessionChange, SessionId, Time,
     WatchEvent, WatchKind, Xid, Zxid,
-};
-use zabsim::{
-    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Live, RunOptions, RunOutcome,
-    run, run_live, run_recorded,
 };
 
 const SETTINGS: ExternalSettings = ExternalSettings {
@@ -152,22 +152,22 @@ fn write(path: &str) -> Op {
 /// Runs `drive` against three servers, and asserts that replaying the recorded inputs gives the
 /// same run.
 fn run_and_replay(drive: impl FnOnce(&mut Clients<'_, '_>) + Send + 'static) -> RunOutcome {
-    let (plan, options) = (Plan::of(3, 0), RunOptions::default());
+    let plan = Plan::of(3, 0);
     let outcome = run_live(
         &plan,
         7,
         Vec::new(),
-        options.clone(),
+        RunOptions::default(),
         SETTINGS,
-        move |live| {
-            drive(&mut Clients::new(live));
+        move |mut live| {
+            drive(&mut Clients::new(&mut live));
         },
     );
     let inputs = outcome
         .inputs
         .clone()
         .expect("external clients are enabled");
-    let again = run_recorded(&plan, 7, Vec::new(), options, inputs);
+    let again = run_recorded(&plan, 7, Vec::new(), RunOptions::default(), inputs);
     assert_eq!(again.report.trace_hash, outcome.report.trace_hash);
     assert_eq!(again.history, outcome.history);
     assert_eq!(again.report.verdict, outcome.report.verdict);
@@ -283,7 +283,7 @@ fn a_run_without_external_clients_is_unchanged() {
         Vec::new(),
         RunOptions::default(),
         settings,
-        |live| {
+        |mut live| {
             live.advance(Time(5_000_000));
         },
     );

@@ -2,13 +2,12 @@
 //! raises a hint, and that similar but correct requests do not. The tests send the programs'
 //! requests themselves, so they need no processes.
 
-use zabsim_simulator::plan::{Hint, HintLevel, Plan};
+use zabsim_simulator::spec::{Hint, HintLevel, Plan};
 use zabsim_simulator::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, HostEvent, Live, ProgramEnd,
     ProgramEvent, RunOptions, run_live,
 };
 use zabsim_types::CreateMode::{Ephemeral, EphemeralSequential, Persistent, PersistentSequential};
-use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::run::{RunReport, Verdict};
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, Op, ProgramId, ServerFrame, ServerId, SessionId,
@@ -137,7 +136,7 @@ fn run(script: impl FnOnce(&mut Hosts<'_, '_>) + Send + 'static) -> RunReport {
         Vec::new(),
         RunOptions::default(),
         settings,
-        drive,
+        |mut live| drive(&mut live),
     )
     .report
 }
@@ -398,10 +397,10 @@ fn the_level_decides_the_verdict_but_not_the_trace() {
         })
     };
     let error = steal(HintLevel::Error, 1);
-    assert_eq!((error.verdict, error.as_expected), (Verdict::Fail, false));
+    assert_eq!((error.verdict, error.as_expected()), (Verdict::Fail, false));
     assert_eq!(
-        Fingerprint::of(&error),
-        Fingerprint::of(&steal(HintLevel::Error, 2))
+        error.fingerprint(),
+        steal(HintLevel::Error, 2).fingerprint()
     );
     for (level, warnings) in [(HintLevel::Off, 0), (HintLevel::Warn, 1)] {
         let report = steal(level, 1);

@@ -14,9 +14,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use zabsim::plan::{Action, EventPattern, Fault, Plan, Target, Trigger, Unsynced};
 use zabsim::recipes::{election::Election, fenced::FencedResource, lock::Lock};
-use zabsim::{Program, RunOptions, RunOutcome, Runtime};
+use zabsim_simulator::spec::{Action, EventPattern, Fault, Plan, Target, Trigger, Unsynced};
+use zabsim_simulator::{Program, RunOptions, RunOutcome, Runtime};
 use zabsim_types::run::{TimelineEntry, Verdict};
 use zabsim_types::{CreateMode, ServerId, Time};
 
@@ -79,7 +79,7 @@ fn describe_run(outcome: &RunOutcome) -> String {
 
 #[test]
 fn three_servers_elect_a_leader_and_serve() {
-    let outcome = zabsim::run(&plan(3, 3), 1, writers(3), RunOptions::default());
+    let outcome = zabsim_simulator::run(&plan(3, 3), 1, writers(3), RunOptions::default());
     println!("{}", describe_run(&outcome));
     assert_eq!(
         outcome.report.verdict,
@@ -129,7 +129,7 @@ fn contenders(clients: u32) -> Vec<Program> {
 #[test]
 fn locks_and_elections_hold_under_faults() {
     for seed in 1..=4 {
-        let outcome = zabsim::run(
+        let outcome = zabsim_simulator::run(
             &plan_with_faults(seed),
             seed,
             contenders(3),
@@ -161,7 +161,7 @@ fn locks_and_elections_hold_under_faults() {
 fn plan_with_faults(seed: u64) -> Plan {
     let mut plan = plan(3, 3);
     plan.safety_us = 20_000_000;
-    plan.faults = zabsim::generate_faults(seed, "swarm", &plan);
+    plan.faults = zabsim_simulator::generate_faults(seed, "swarm", &plan);
     plan
 }
 
@@ -170,7 +170,7 @@ fn trace_hash_and_events(seed: u64, runtime: Runtime) -> (String, u64) {
         runtime,
         ..RunOptions::default()
     };
-    let report = zabsim::run(&plan_with_faults(seed), seed, writers(3), options).report;
+    let report = zabsim_simulator::run(&plan_with_faults(seed), seed, writers(3), options).report;
     (report.trace_hash, report.events)
 }
 
@@ -215,7 +215,10 @@ fn every_fault_fires_and_the_ensemble_recovers() {
         Action::Pause {
             target: Target::Leader,
         },
-        Action::RollingRestart { gap_us: 3_000_000 },
+        Action::RollingRestart {
+            gap_us: 3_000_000,
+            waits: false,
+        },
         Action::Partition {
             groups: vec![vec![Target::Leader], vec![Target::Rest]],
         },
@@ -314,6 +317,7 @@ fn every_fault_fires_and_the_ensemble_recovers() {
         plan.safety_us = 8_000_000;
         // Crash a server first, because some faults apply only to a server that is down.
         let first = Fault {
+            generated: false,
             label: "first".into(),
             trigger: Trigger::At(Time(2_500_000)),
             action: match action {
@@ -329,6 +333,7 @@ fn every_fault_fires_and_the_ensemble_recovers() {
             lasts_us: Some(2_000_000),
         };
         let second = Fault {
+            generated: false,
             label: "second".into(),
             trigger: Trigger::After {
                 label: "first".into(),
@@ -341,11 +346,11 @@ fn every_fault_fires_and_the_ensemble_recovers() {
         // Validation rejects a duration on an instantaneous fault. Remove durations, starting with
         // the second fault's, until the plan is valid.
         for fault in [1, 0] {
-            if zabsim::validate(&plan).is_err() {
+            if zabsim_simulator::validate(&plan).is_err() {
                 plan.faults[fault].lasts_us = None;
             }
         }
-        let outcome = zabsim::run(&plan, 1, writers(3), RunOptions::default());
+        let outcome = zabsim_simulator::run(&plan, 1, writers(3), RunOptions::default());
         let report = &outcome.report;
         assert_eq!(
             report.verdict,
@@ -375,6 +380,7 @@ fn every_fault_fires_and_the_ensemble_recovers() {
 fn a_script_waits_for_a_protocol_event() {
     let mut plan = plan(3, 2);
     plan.faults = vec![Fault {
+        generated: false,
         label: "learner dies at NEWLEADER".into(),
         trigger: Trigger::On {
             event: EventPattern::Receive {
@@ -397,7 +403,7 @@ fn a_script_waits_for_a_protocol_event() {
         keep_trace: true,
         ..RunOptions::default()
     };
-    let outcome = zabsim::run(&plan, 1, writers(2), options);
+    let outcome = zabsim_simulator::run(&plan, 1, writers(2), options);
     assert_eq!(
         outcome.report.verdict,
         Verdict::Pass,
@@ -432,6 +438,7 @@ fn a_leader_that_stays_down_does_not_block_the_others() {
     plan.leave_broken = true;
     plan.safety_us = 5_000_000;
     plan.faults = vec![Fault {
+        generated: false,
         label: "dead".into(),
         trigger: Trigger::At(Time(4_500_000)),
         action: Action::Crash {
@@ -441,7 +448,7 @@ fn a_leader_that_stays_down_does_not_block_the_others() {
         },
         lasts_us: Some(60_000_000),
     }];
-    let outcome = zabsim::run(&plan, 1, writers(2), RunOptions::default());
+    let outcome = zabsim_simulator::run(&plan, 1, writers(2), RunOptions::default());
     assert_eq!(
         outcome.report.verdict,
         Verdict::Pass,
@@ -462,7 +469,7 @@ fn a_program_that_panics_is_a_crash() {
             panic!("the account does not add up");
         })
     });
-    let outcome = zabsim::run(&plan(3, 1), 1, vec![program], RunOptions::default());
+    let outcome = zabsim_simulator::run(&plan(3, 1), 1, vec![program], RunOptions::default());
     assert_eq!(outcome.report.verdict, Verdict::Crashed);
     let message = outcome
         .report
@@ -477,6 +484,7 @@ fn a_program_that_panics_is_a_crash() {
 
 fn fault_at(label: &str, at_ms: u64, action: Action) -> Fault {
     Fault {
+        generated: false,
         label: label.into(),
         trigger: Trigger::At(Time::from_ms(at_ms)),
         action,
@@ -501,7 +509,7 @@ fn skipped_damage_does_not_count_as_applied() {
         fault_at("one", 3_000, wipe(1)),
         fault_at("two", 3_001, wipe(2)),
     ];
-    let outcome = zabsim::run(&plan, 1, writers(1), RunOptions::default());
+    let outcome = zabsim_simulator::run(&plan, 1, writers(1), RunOptions::default());
     let report = &outcome.report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", describe_run(&outcome));
     let applied: Vec<&str> = report.faults.iter().map(|f| f.what.as_str()).collect();
@@ -539,7 +547,7 @@ fn a_fault_without_a_target_is_reported() {
         fault_at("nobody", 8_000, crash(Target::Learner)),
         fault_at("rot", 9_000, rot),
     ];
-    let outcome = zabsim::run(&plan, 1, writers(1), RunOptions::default());
+    let outcome = zabsim_simulator::run(&plan, 1, writers(1), RunOptions::default());
     let report = &outcome.report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", describe_run(&outcome));
     assert!(
@@ -577,7 +585,7 @@ fn a_minority_that_stays_down_does_not_block_the_others() {
     crash.lasts_us = Some(2_000_000);
     plan.faults = vec![crash];
     for seed in 1..=3 {
-        let outcome = zabsim::run(&plan, seed, writers(3), RunOptions::default());
+        let outcome = zabsim_simulator::run(&plan, seed, writers(3), RunOptions::default());
         assert_eq!(
             outcome.report.verdict,
             Verdict::Pass,
@@ -615,7 +623,7 @@ impl Future for BusyLoop {
 /// A program that prevents virtual time from advancing ends the run with an explanation.
 #[test]
 fn a_program_that_never_blocks_is_stuck() {
-    type EndlessProgram = fn(zabsim::ProgramContext) -> zabsim::BoxFuture;
+    type EndlessProgram = fn(zabsim_simulator::ProgramContext) -> zabsim_simulator::BoxFuture;
     let cases: [(EndlessProgram, &str); 3] = [
         (
             |_| Box::pin(BusyLoop),
@@ -650,7 +658,7 @@ fn a_program_that_never_blocks_is_stuck() {
                 runtime,
                 ..RunOptions::default()
             };
-            let outcome = zabsim::run(&plan(3, 1), 1, vec![Box::new(program)], options);
+            let outcome = zabsim_simulator::run(&plan(3, 1), 1, vec![Box::new(program)], options);
             assert_eq!(
                 outcome.report.verdict,
                 Verdict::Stuck,

@@ -10,8 +10,8 @@ use madsim::time::{Duration, Instant, sleep, timeout};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use zabsim::Sim;
-use zabsim::types::CreateMode;
-use zabsim::types::run::Verdict;
+use zabsim_types::CreateMode;
+use zabsim_types::run::Verdict;
 
 /// The task order, delays and writes recorded by one run of [`observe`].
 #[derive(Clone, Debug, Default, PartialEq)]

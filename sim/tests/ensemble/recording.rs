@@ -2,8 +2,8 @@
 //! the run, and must link each step to the step that caused it.
 
 use std::time::Duration;
-use zabsim::plan::{Action, Fault, Plan, Target, Trigger, Unsynced};
-use zabsim::{Program, RunOptions, RunOutcome};
+use zabsim_simulator::spec::{Action, Fault, Plan, Target, Trigger, Unsynced};
+use zabsim_simulator::{Program, RunOptions, RunOutcome};
 use zabsim_types::recording::{Lane, Liveness, OperationOutcome, Recording, StepInput};
 use zabsim_types::run::Verdict;
 use zabsim_types::{CreateMode, ServerId, Time};
@@ -15,6 +15,7 @@ fn plan() -> Plan {
     plan.session_timeout_ms = 5_000;
     plan.safety_us = 10_000_000;
     let fault = |label: &str, at_ms, action, lasts_ms: u64| Fault {
+        generated: false,
         label: label.into(),
         trigger: Trigger::At(Time::from_ms(at_ms)),
         action,
@@ -70,15 +71,15 @@ fn writers() -> Vec<Program> {
 /// Runs the plan with seed 1, and records the run if `draw` is true.
 fn run_with_recording(draw: bool) -> RunOutcome {
     let options = RunOptions {
-        draw,
+        record: draw,
         ..RunOptions::default()
     };
-    zabsim::run(&plan(), 1, writers(), options)
+    zabsim_simulator::run(&plan(), 1, writers(), options)
 }
 
 fn recording() -> Recording {
     run_with_recording(true)
-        .picture
+        .recording
         .expect("recording is enabled")
 }
 
@@ -87,7 +88,7 @@ fn recording_does_not_change_a_run() {
     let (plain, recorded) = (run_with_recording(false), run_with_recording(true));
     assert_eq!(plain.report.verdict, Verdict::Pass);
     assert_eq!(plain.report.trace_hash, recorded.report.trace_hash);
-    assert!(plain.picture.is_none());
+    assert!(plain.recording.is_none());
 }
 
 #[test]

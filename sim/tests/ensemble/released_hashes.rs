@@ -6,9 +6,9 @@
 use std::time::Duration;
 use zabsim::client::Client;
 use zabsim::recipes::{election::Election, lock::Lock};
-use zabsim::types::CreateMode;
-use zabsim::types::run::Verdict;
 use zabsim::{Setup, Sim, ensemble};
+use zabsim_types::CreateMode;
+use zabsim_types::run::Verdict;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);

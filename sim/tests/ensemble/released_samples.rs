@@ -6,8 +6,8 @@
 mod clients;
 
 use std::path::Path;
-use zabsim::types::run::RunReport;
 use zabsim_driver::internal::cargo::{Record, Script};
+use zabsim_types::run::RunReport;
 
 fn sample(name: &str) -> String {
     let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/released-e232a93b");

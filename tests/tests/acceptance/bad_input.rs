@@ -5,9 +5,9 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
+use zabsim_format::format::Scenario;
+use zabsim_format::library::LIBRARY;
 use zabsim_scenarios::command::{Output, run_with};
-use zabsim_scenarios::format::Scenario;
-use zabsim_scenarios::library::LIBRARY;
 use zabsim_tests::{Ran, zabsim};
 use zabsim_types::run::RUN_SCHEMA;
 
@@ -595,7 +595,7 @@ fn mangled_scenarios_never_cause_a_panic() {
     let texts: Vec<&str> = LIBRARY.iter().map(|entry| entry.text).collect();
     let lines: Vec<&str> = texts.iter().flat_map(|text| text.lines()).collect();
     let words: Vec<&str> = lines.iter().flat_map(|line| line.split(' ')).collect();
-    let mut random = zabsim::Stream::new(1, "mangled scenarios", 0);
+    let mut random = zabsim_simulator::Stream::new(1, "mangled scenarios", 0);
     let mut pick = |n: usize| random.below(n as u64) as usize;
     let (mut accepted, mut rejected) = (0, 0);
     for _ in 0..4_000 {
@@ -629,8 +629,8 @@ fn mangled_scenarios_never_cause_a_panic() {
         match Scenario::parse("mangled.toml", &text.join("\n")) {
             Ok(scenario) => {
                 accepted += 1;
-                let generated = scenario.draw(1);
-                zabsim::validate(&generated.plan)
+                let generated = scenario.generate(1);
+                zabsim_simulator::validate(&generated.plan)
                     .expect("a parsed scenario generates a valid plan");
             }
             Err(error) => {

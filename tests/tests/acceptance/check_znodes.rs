@@ -8,7 +8,7 @@ use super::runs::first_runs;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
-use zabsim_scenarios::library::{self, Entry, LIBRARY};
+use zabsim_format::library::{self, Entry, LIBRARY};
 use zabsim_tests::{Ran, zabsim};
 use zabsim_types::run::Verdict;
 

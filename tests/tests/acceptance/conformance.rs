@@ -5,8 +5,8 @@
 
 use std::fs;
 use std::io::Write;
+use zabsim_conformance::{OnEnsemble, Placement, run_on_ensemble, run_over_tcp};
 use zabsim_model::conformance::{Case, parse};
-use zabsim_scenarios::conform::{OnEnsemble, Placement, run_on_ensemble, run_over_tcp};
 use zabsim_tests::{Ran, spread, zabsim};
 
 /// The path of the main file of recorded cases.

@@ -11,10 +11,9 @@ use super::runs::{first_runs, run};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 use std::sync::{LazyLock, OnceLock};
-use zabsim::{RunOptions, Runtime};
-use zabsim_scenarios::library::{Entry, LIBRARY};
-use zabsim_scenarios::runner::{programs_of, run_scenario};
-use zabsim_scenarios::workload;
+use zabsim_format::library::{Entry, LIBRARY};
+use zabsim_runner::run::{programs_of, run_scenario};
+use zabsim_simulator::{RunOptions, Runtime};
 use zabsim_tests::spread;
 
 /// A library scenario and a seed.
@@ -140,15 +139,15 @@ fn print_hashes() {
 #[test]
 fn runs_reproduce_on_madsim() {
     let on_madsim = |(entry, seed): &Pair| {
-        let scenario = entry.scenario().expect("library scenarios are valid");
-        let generated = scenario.draw(*seed);
-        let plan = workload::allowed(&generated.workloads, generated.plan.clone());
+        let scenario = zabsim_format::library::parse(entry).expect("library scenarios are valid");
+        let generated = scenario.generate(*seed);
+        let plan = zabsim_workloads::allowed(&generated.workloads, generated.plan.clone());
         let (programs, _held) = programs_of(&generated, &plan);
         let options = RunOptions {
             runtime: Runtime::Madsim,
             ..RunOptions::default()
         };
-        let report = zabsim::run(&plan, *seed, programs, options).report;
+        let report = zabsim_simulator::run(&plan, *seed, programs, options).report;
         format_hash_line(entry, *seed, &report.trace_hash)
     };
     let pairs = pairs();
@@ -161,7 +160,7 @@ fn runs_reproduce_on_madsim() {
 #[test]
 fn reports_histories_and_traces_reproduce() {
     for entry in LIBRARY.iter().step_by(MIN_PAIRS.map_or(20, |_| 10)) {
-        let scenario = entry.scenario().expect("library scenarios are valid");
+        let scenario = zabsim_format::library::parse(entry).expect("library scenarios are valid");
         let run_once = || {
             let mut finished = run_scenario(&scenario, entry.name, 5, true);
             finished.report.wall_ms = 0.0;

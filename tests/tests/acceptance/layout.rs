@@ -5,8 +5,6 @@
 //!
 //! Modules are identified by their path below `src`, such as `world/clock`. The crate root is `""`.
 
-mod boundary;
-
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 

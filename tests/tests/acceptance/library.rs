@@ -9,10 +9,10 @@
 
 use super::runs::{first_runs, run};
 use std::collections::BTreeSet;
-use zabsim_scenarios::format::Scenario;
-use zabsim_scenarios::library::{Entry, LIBRARY};
-use zabsim_scenarios::runner::run_scenario;
-use zabsim_scenarios::situations;
+use zabsim_format::format::Scenario;
+use zabsim_format::library::{Entry, LIBRARY};
+use zabsim_format::situations;
+use zabsim_runner::run::run_scenario;
 use zabsim_tests::spread;
 use zabsim_types::run::RunReport;
 
@@ -113,7 +113,7 @@ fn scenarios_of_real_bugs_are_fully_scripted() {
     ] {
         let name = format!("zookeeper-{issue}");
         let entry = LIBRARY.iter().find(|entry| entry.name == name);
-        let scenario = entry.expect(&name).scenario().expect(&name);
+        let scenario = zabsim_format::library::parse(entry.expect(&name)).expect(&name);
         assert!(scenario.random.is_none(), "{name} has random faults");
         let required_checks = &scenario.expect.examine;
         assert!(!required_checks.is_empty(), "{name}");

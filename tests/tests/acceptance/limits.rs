@@ -1,14 +1,14 @@
 //! Tests what clients observe at the limits of an ensemble, in complete runs.
 
-use zabsim_scenarios::format::Scenario;
-use zabsim_scenarios::runner::run_scenario;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::run_scenario;
 
 /// Asserts that the scenario meets its expectations with several seeds.
 fn assert_meets_expectations(text: &str) {
     let scenario = Scenario::parse("limits", text).unwrap_or_else(|error| panic!("{error}"));
     for seed in 1..=5 {
         let report = run_scenario(&scenario, "limits", seed, false).report;
-        assert!(report.as_expected, "seed {seed}: {:?}", report.unmet);
+        assert!(report.as_expected(), "seed {seed}: {:?}", report.unmet);
     }
 }
 

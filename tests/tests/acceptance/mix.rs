@@ -2,8 +2,8 @@
 //! must issue every kind of request and get both successes and errors.
 
 use std::collections::BTreeMap;
-use zabsim_scenarios::library;
-use zabsim_scenarios::runner::run_scenario;
+use zabsim_format::library;
+use zabsim_runner::run::run_scenario;
 use zabsim_tests::spread;
 use zabsim_types::run::Verdict;
 use zabsim_types::{CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpKind, Reply};

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 use tempfile::TempDir;
-use zabsim::types::CreateMode;
 use zabsim_tests::zabsim;
+use zabsim_types::CreateMode;
 
 /// A transcript of commands and their output. In both, the word `saved` stands for a temporary
 /// directory.

@@ -4,7 +4,7 @@
 use proptest::prelude::*;
 use std::fs;
 use std::path::Path;
-use zabsim_scenarios::library::LIBRARY;
+use zabsim_format::library::LIBRARY;
 use zabsim_server::{ConnId, Txn, TxnBody};
 use zabsim_tests::readers::{self, ALL};
 use zabsim_tests::{wire, zabsim};

@@ -3,8 +3,8 @@
 //! `scenarios/src/bug_catalog/home_scenarios.rs` tests each bug in its own scenario.
 
 use zab::{Bug, InjectedBugs};
-use zabsim_scenarios::library::find;
-use zabsim_scenarios::runner::run_scenario;
+use zabsim_format::library::find;
+use zabsim_runner::run::run_scenario;
 use zabsim_tests::spread;
 use zabsim_types::run::Verdict;
 
@@ -22,7 +22,7 @@ fn tree_cache_bugs_are_detected_through_the_node_cache() {
     ];
     for (bug, name) in cases {
         let mut scenario = find(name).expect("the scenario is in the library");
-        scenario.plan.bugs = InjectedBugs::of(&[bug]);
+        scenario.plan.bugs = InjectedBugs::from_bugs(&[bug]);
         let caught = (1..=SEEDS).any(|seed| {
             let report = run_scenario(&scenario, name, seed, false).report;
             report

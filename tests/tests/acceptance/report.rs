@@ -2,8 +2,8 @@
 //! documented key.
 
 use serde_json::Value;
-use zabsim_scenarios::format::Scenario;
-use zabsim_scenarios::runner::run_scenario;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::run_scenario;
 use zabsim_tests::zabsim;
 use zabsim_types::run::Verdict;
 

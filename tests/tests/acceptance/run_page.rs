@@ -5,7 +5,7 @@
 use super::replay::run_of_a_failed_test;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
-use zabsim_scenarios::library;
+use zabsim_format::library;
 use zabsim_tests::browser::Browser;
 use zabsim_tests::zabsim;
 use zabsim_types::run::{RunReport, Topic, Verdict};
@@ -215,7 +215,7 @@ fn the_controls_show_the_data_of_the_run() {
         .iter()
         .filter(|line| line.topic == Topic::Leader);
     let leaders: Vec<_> = leaders
-        .filter(|line| line.what.starts_with("leads epoch"))
+        .filter(|line| line.text().starts_with("leads epoch"))
         .collect();
     assert!(leaders.len() > 1, "the leader crashed");
     for leader in leaders {

@@ -4,8 +4,8 @@
 use std::fs;
 use std::path::Path;
 use std::sync::OnceLock;
-use zabsim_scenarios::library::{Entry, LIBRARY};
-use zabsim_scenarios::runner::run_scenario;
+use zabsim_format::library::{Entry, LIBRARY};
+use zabsim_runner::run::run_scenario;
 use zabsim_tests::{Ran, spread, zabsim};
 use zabsim_types::run::RunReport;
 
@@ -51,6 +51,6 @@ fn first_run(entry: &Entry) -> FirstRun {
 
 /// Runs a library scenario with `seed`, without saving the run.
 pub(crate) fn run(entry: &Entry, seed: u64) -> RunReport {
-    let scenario = entry.scenario().expect("library scenarios are valid");
+    let scenario = zabsim_format::library::parse(entry).expect("library scenarios are valid");
     run_scenario(&scenario, entry.name, seed, false).report
 }

@@ -7,10 +7,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
-use zabsim_scenarios::fingerprint::Fingerprint;
-use zabsim_scenarios::format::Scenario;
-use zabsim_scenarios::runner::run_scenario;
-use zabsim_scenarios::shrink::{self, Request, SEEDS, Shrunk, State, Threads};
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::fingerprint::Fingerprint;
+use zabsim_runner::run::run_scenario;
+use zabsim_runner::shrink::{self, Request, SEEDS, Shrunk, State, Threads};
 use zabsim_tests::{Ran, zabsim};
 
 /// A scenario that loses data because it wipes too many disks.
@@ -88,7 +88,7 @@ fn shrink_scenario(scenario: &Scenario, budget: u64, threads: usize) -> Shrunk {
         named: "loss",
         seed: 1,
         budget,
-        hands: &Threads(threads),
+        runner: &Threads(threads, Default::default()),
     };
     shrink::shrink(&request, &mut |_| true).expect("the run fails")
 }
@@ -106,7 +106,9 @@ fn loss() -> Scenario {
 /// Runs `scenario`, and returns the fingerprint that identifies its failure, or `None` if it
 /// passes.
 fn fingerprint(scenario: &Scenario, seed: u64) -> Option<Fingerprint> {
-    Fingerprint::of(&run_scenario(scenario, "shrunk", seed, false).report)
+    run_scenario(scenario, "shrunk", seed, false)
+        .report
+        .fingerprint()
 }
 
 #[test]
@@ -165,7 +167,7 @@ fn a_stopped_shrink_returns_its_best_result() {
         named: "loss",
         seed: 1,
         budget: shrink::BUDGET,
-        hands: &Threads(2),
+        runner: &Threads(2, Default::default()),
     };
     let mut progress = Vec::new();
     let stopped = shrink::shrink(&request, &mut |best| {

@@ -81,11 +81,6 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Type-check for macOS, ARM64 and Windows; test the core on ARM64",
             ),
             task(
-                "semver",
-                "tests/xtask/scripts/semver",
-                "Compare the public APIs with the releases",
-            ),
-            task(
                 "slurm",
                 "tests/nights/slurm",
                 "Test the Slurm template in a local Slurm cluster",

@@ -36,12 +36,40 @@
 
 pub mod checks;
 mod committed_log;
-mod compat;
-mod history_file;
+pub mod history_file;
 pub mod holders;
-#[doc(hidden)]
-pub mod internal;
 pub mod reference;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use checks::reconstruction::{
+    accepts, allows_release_3_4, diagnose, name_changes, without_cause,
+};
+pub use checks::replay::call::stat_of;
+pub use checks::replay::effects::is_result;
+pub use checks::replay::permissions::{could_return, write_with_permissions};
+pub use checks::service::linearizable_writes::describe_call;
+pub use checks::{all_overlaps, diagnose_run, first_overlap};
+pub use committed_log::{life_of, sequence_of};
+pub use reference::acl::is_known_scheme;
+pub use reference::model::Mark;
+pub use reference::service::{makes_ephemeral, service_with_access};
+pub use reference::start::Start;
+pub use reference::tree::Fnv;
+pub use reference::watches::watch_of;
+
+/// Journaling and state digests of the reference model.
+pub mod backtracking {
+    pub use crate::reference::backtracking::*;
+}
+
+/// The indexed form of a history, which the checks share.
+pub mod history {
+    pub use crate::checks::replay::history::{Call, History, Outcome, Step};
+}
 
 pub use checks::{Options, Staleness, check_all};
 pub use committed_log::{CommittedLog, CommittedTxn, TxnKind};

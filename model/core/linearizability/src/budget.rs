@@ -84,11 +84,3 @@ impl Budget {
         }
     }
 }
-
-// The former name, kept for compatibility.
-impl Budget {
-    #[doc(hidden)]
-    pub fn lend<R>(&mut self, steps: u64, run: impl FnOnce(&mut Budget) -> R) -> R {
-        self.with_sub_budget(steps, run)
-    }
-}

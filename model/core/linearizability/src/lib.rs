@@ -37,17 +37,15 @@ mod trie;
 pub use budget::{Budget, Effort, Limit, MEMORY_MAX};
 pub use history::{Call, History, NEVER, Position};
 pub use shrink::{Core, Others, Prefix, core, replace_core};
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use shrink::replace_core as told_by;
 pub use spec::{InferredOutcome, NONE, Spec, Value};
 
-/// Items that are public only for zabsim's other crates. Any release can change them.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::alternatives::check_alternatives;
-    pub use crate::shrink::{Start, find_core};
+    pub use crate::*;
 }
+
+pub use alternatives::check_alternatives;
+pub use shrink::{Start, find_core};
 
 /// The result of checking a history.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -194,7 +192,3 @@ fn check_in_rounds(
     }
     out_of_memory
 }
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::InferredOutcome as Became;

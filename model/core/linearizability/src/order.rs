@@ -108,7 +108,3 @@ fn replay_calls<S: Spec>(
     }
     Ok(())
 }
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::OrderError as Misfit;

@@ -65,7 +65,7 @@ impl RunReport {
     /// A report that was stored before violations had codes keeps its original fingerprint, which
     /// is made from its message.
     pub fn fingerprint(&self) -> Option<Fingerprint> {
-        let violation = match self.verdict() {
+        let violation = match self.verdict {
             Verdict::Pass => return None,
             _ => self.violation.as_ref()?,
         };
@@ -161,7 +161,7 @@ pub(crate) fn phase_at(timeline: &[TimelineEntry], at_ms: u64) -> EnsemblePhase 
                 leading.insert(who, EnsemblePhase::Synchronization);
             }
             // Any other role, or a crash, ends the server's leadership.
-            Topic::Role | Topic::Crash => {
+            Topic::Role | Topic::Death => {
                 leading.remove(who);
             }
             _ => {}

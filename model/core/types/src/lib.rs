@@ -11,7 +11,6 @@ pub mod authentication;
 pub mod campaign;
 pub mod cause;
 mod claim;
-mod compat;
 pub mod discovery;
 mod engine;
 mod error;
@@ -20,9 +19,7 @@ pub mod fingerprint;
 mod frame;
 mod history;
 mod ids;
-#[doc(hidden)]
-pub mod internal;
-mod machine;
+pub mod machine;
 mod op;
 mod path;
 pub mod phrases;
@@ -30,11 +27,11 @@ pub mod pipeline;
 pub mod presentation;
 mod recipe_step;
 pub mod recording;
-mod redaction;
+pub mod redaction;
 mod report;
 mod report_cause;
 pub mod routing;
-mod stack_traces;
+pub mod stack_traces;
 mod stat;
 pub mod text;
 mod text_shape;
@@ -42,9 +39,27 @@ pub mod visible;
 mod watch;
 pub mod workflow;
 
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use cause::normalization::{normalized, without_list_items};
+pub use engine::numbers::{counted, grouped};
+pub use engine::{
+    acceptance, access, api_log, committed_log, facts, fault_coverage, insights, seed_cycles,
+    sequential_names, symptom, write_error,
+};
+pub use fault_labels::{RANDOM_PREFIX, aim_label, first_part, implies_generated, kind_in_label};
+pub use report::{behavior, circumstances, downtime, stack};
+
+/// The engine's report of a run.
+pub mod run {
+    pub use crate::report::*;
+}
+
 pub use acl::{Acl, AclEntry, Id, Perms};
 pub use claim::{ClaimEnd, ClaimEvent, GRACE_US, UNLIMITED_GRACE_US, Unaware};
-pub use compat::run;
 pub use error::ErrorCode;
 pub use frame::{
     ClientFrame, ConnectReply, ConnectRequest, FRAME_BYTES_MAX, ServerFrame, WatchEvent, WatchKind,
@@ -60,10 +75,6 @@ pub use recipe_step::RecipeStep;
 pub use report::timeline;
 pub use stat::Stat;
 pub use watch::{AddWatchMode, WatcherType};
-
-// Aliases for the names in the first release.
-#[doc(hidden)]
-pub use {recording as picture, text as spell};
 
 /// Whether this crate was built with debug assertions. Some other crates always disable debug
 /// assertions, to avoid the cost of the standard library's checks. Those crates test this constant

@@ -65,10 +65,6 @@ pub struct Recording {
     pub contradiction: Option<String>,
 }
 
-// An alias for the name in the first release.
-#[doc(hidden)]
-pub use self::Recording as Picture;
-
 /// The process at which something happens. It displays as `s1`, `c2`, `p1`, or `--` for the
 /// simulator.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]

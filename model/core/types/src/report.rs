@@ -96,7 +96,8 @@ pub struct RunReport {
     /// The injected bugs whose code path the run reached. The others cannot have had any effect.
     #[serde(rename = "consulted", default, skip_serializing_if = "Vec::is_empty")]
     pub reached_bugs: Vec<String>,
-    verdict: Verdict,
+    #[serde(rename = "verdict")]
+    decided: Decided,
     as_expected: bool,
     /// Everything that the checks have found, except for accepted violations.
     #[serde(skip)]
@@ -140,7 +141,7 @@ pub struct RunReport {
     /// Each check's verdict.
     pub checks: Vec<CheckReport>,
     /// The first violation or the reason why the run is stuck, if any.
-    pub violation: Option<RunViolation>,
+    pub violation: Option<Violation>,
     /// The command that reproduces this run.
     pub reproduce: String,
     /// The number of inputs from external clients, or `None` if the run accepted none. They are
@@ -181,6 +182,23 @@ pub struct RunReport {
     /// codes. It serves only for display: it is never stored, and fingerprints ignore it.
     #[serde(skip)]
     pub inferred_cause: Option<Cause>,
+}
+
+/// The part of a [`RunReport`] that callers can read, but not change.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Decided {
+    /// How the run ended.
+    pub verdict: Verdict,
+}
+
+/// Makes `report.verdict` a read-only field.
+impl std::ops::Deref for RunReport {
+    type Target = Decided;
+
+    fn deref(&self) -> &Decided {
+        &self.decided
+    }
 }
 
 /// The parts of the description of a run with injected bugs.
@@ -231,15 +249,6 @@ impl RunReport {
         self.checks
             .iter()
             .any(|check| check.name == name && check.examined > 0)
-    }
-
-    /// Returns a report that has only the verdict of a released one, which its owner can set.
-    pub(crate) fn of_released(verdict: Verdict, as_expected: bool) -> RunReport {
-        RunReport {
-            verdict,
-            as_expected,
-            ..RunReport::default()
-        }
     }
 }
 
@@ -371,10 +380,10 @@ impl TimelineEntry {
     }
 
     /// Whether the entry records a claim: the application under test reported that it holds a
-    /// resource. The topic `Hold` alone does not identify a claim, because built-in recipes also
+    /// resource. The topic `Turn` alone does not identify a claim, because built-in recipes also
     /// use that topic.
     pub fn is_claim(&self) -> bool {
-        self.topic == Topic::Hold
+        self.topic == Topic::Turn
             && matches!(
                 self.event,
                 TimelineEvent::Held {
@@ -443,8 +452,7 @@ pub enum Topic {
     /// A server stops itself, gets a new disk or restarts.
     Process,
     /// A process crashes, possibly losing unsynced data.
-    #[serde(rename = "death")]
-    Crash,
+    Death,
     /// A client learns that its session has expired.
     Expiry,
     /// A server recovers from its disk or is synchronized.
@@ -458,8 +466,7 @@ pub enum Topic {
     /// A recipe notices that it has lost a lock or a leadership term, or acts after losing it.
     RecipeLoss,
     /// A client or program starts to hold a lock, a leadership term or a claim.
-    #[serde(rename = "turn")]
-    Hold,
+    Turn,
     /// A program prints a line to standard output.
     Output,
     /// A program prints a line to standard error, where many programs log.
@@ -529,41 +536,10 @@ pub const HOLDERS_NOT_JUDGED: &str = "mutual exclusion was not checked: no clien
 /// A violation of a check.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Violation {
-    /// The check's name.
-    pub check: String,
-    /// When the violation was detected, in milliseconds of virtual time.
-    pub at_ms: u64,
-    /// A description of the observed and the allowed behavior.
-    pub message: String,
-}
-
-/// The engine's form of a [`Violation`].
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct RunViolation {
     /// The check.
     pub check: CheckId,
     /// When the violation was detected, in milliseconds of virtual time.
     pub at_ms: u64,
     /// A description of the observed and the allowed behavior.
     pub message: String,
-}
-
-impl From<Violation> for RunViolation {
-    fn from(violation: Violation) -> RunViolation {
-        RunViolation {
-            check: violation.check.into(),
-            at_ms: violation.at_ms,
-            message: violation.message,
-        }
-    }
-}
-
-impl From<RunViolation> for Violation {
-    fn from(violation: RunViolation) -> Violation {
-        Violation {
-            check: violation.check.into(),
-            at_ms: violation.at_ms,
-            message: violation.message,
-        }
-    }
 }

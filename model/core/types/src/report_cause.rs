@@ -51,7 +51,7 @@ impl RunReport {
             Some(check) => check.cause = Some(cause),
             None => self.checks.push(CheckReport {
                 name: violation.check.clone(),
-                ok: self.verdict() == Verdict::Undecided,
+                ok: self.verdict == Verdict::Undecided,
                 examined: 0,
                 detail: violation.message.clone(),
                 cause: Some(cause),

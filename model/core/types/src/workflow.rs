@@ -182,14 +182,6 @@ impl<'a> TaskPath<'a> {
     }
 }
 
-// The former name, kept for compatibility.
-impl Workflow {
-    #[doc(hidden)]
-    pub fn dates_due(&self, now_ms: u64) -> impl Iterator<Item = u64> {
-        self.due_times(now_ms)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

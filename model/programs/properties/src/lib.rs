@@ -9,14 +9,20 @@ pub mod claims;
 mod evaluation;
 pub mod expectations;
 pub mod history;
-#[doc(hidden)]
-pub mod internal;
 mod observed;
-mod sanitizers;
+pub mod sanitizers;
 mod spec;
 #[cfg(test)]
 mod tests;
 mod znodes;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use evaluation::{DISTINCT_MAX, line_field};
+pub use spec::VIEW;
 
 pub use evaluation::{Evaluation, Failure};
 pub use observed::{Instance, LINE_IDLE_US, Line, Observed};

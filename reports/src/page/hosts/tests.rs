@@ -8,7 +8,7 @@ use crate::hosts::lanes::{Period, ServerCut};
 use serde_json::json;
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::recording::{Connection, Cut, FaultSpan, Lane, ProgramLane, Recording};
 use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
@@ -59,7 +59,7 @@ impl Run {
     fn claim(&mut self, at: u64, who: &str, object: &str, end: HoldEnd) {
         let (kind, object) = (HoldKind::Claim, object.into());
         let held = TimelineEvent::Held { kind, object, end };
-        self.event(at, who, Topic::Hold, held);
+        self.event(at, who, Topic::Turn, held);
     }
 
     /// Connects a client to s1. The session's ID is the client's number.
@@ -111,7 +111,7 @@ impl Run {
     /// Gives the run a violation at the time `at`.
     fn fail(&mut self, at: u64, verdict: Verdict, cause: Cause) {
         crate::text::tests::load_with_verdict(&mut self.report, verdict, false);
-        self.report.violation = Some(RunViolation {
+        self.report.violation = Some(Violation {
             check: "check".into(),
             at_ms: time(at).as_ms(),
             message: String::new(),

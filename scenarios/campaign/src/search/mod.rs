@@ -7,7 +7,6 @@ pub use summary::{SearchFailure, SearchSummary, StrategyTotals};
 pub use zabsim_simulator::internal::guide::Strategy;
 
 use super::CampaignScenario;
-use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -36,14 +35,4 @@ pub struct SearchOptions {
     pub memory_mib: u64,
     /// The total time limit for shrinking failures at the end.
     pub shrink_for: Duration,
-}
-
-/// Searches until a limit is reached or a signal arrives. Returns the results, and warnings for the
-/// user. Progress messages go to `log`.
-pub fn search(
-    options: &SearchOptions,
-    log: &mut dyn Write,
-) -> Result<(SearchSummary, Vec<String>), String> {
-    let (summary, ended) = engine::search_campaign(options, log)?;
-    Ok((summary, ended.remarks))
 }

@@ -376,7 +376,7 @@ pub fn run_as(
     let mut recording = outcome.recording;
     let is_unmet =
         report.violates(CheckKind::Expectation) || report.violates(CheckKind::NotExercised);
-    if let (Some(recording), Verdict::Fail) = (&mut recording, report.verdict())
+    if let (Some(recording), Verdict::Fail) = (&mut recording, report.verdict)
         && !is_unmet
         && !is_applications
     {

@@ -190,7 +190,7 @@ fn a_client_waiting_for_its_own_lock_node_is_diagnosed() {
     let scenario = library::find("lock-waits-for-itself").expect("a library scenario");
     for seed in 1..=5 {
         let report = run_scenario(&scenario, "lock", seed, false).report;
-        assert!(report.as_expected, "seed {seed}: {:?}", report.unmet);
+        assert!(report.as_expected(), "seed {seed}: {:?}", report.unmet);
         let (_, check, message) = violation(&report);
         assert_eq!(check, "liveness");
         let reason = "c1 has waited since 10.";
@@ -205,7 +205,7 @@ fn a_client_waiting_for_its_own_lock_node_is_diagnosed() {
 fn a_resource_without_a_holder_makes_the_run_stuck() {
     let scenario = library::find("election-node-reaped").expect("a library scenario");
     let report = run_scenario(&scenario, "election", 1, false).report;
-    assert!(report.as_expected, "{:?}", report.unmet);
+    assert!(report.as_expected(), "{:?}", report.unmet);
     let (verdict, check, message) = violation(&report);
     assert_eq!((verdict, check), (Verdict::Stuck, "liveness"));
     assert!(

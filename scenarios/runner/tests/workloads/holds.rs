@@ -110,7 +110,7 @@ at = "8s"
 fn a_hold_keeps_its_term_while_its_session_survives() {
     let moved = "do = { client_move = [1] }";
     let report = run_election(moved, "held");
-    assert!(report.as_expected, "{:?}", report.unmet);
+    assert!(report.as_expected(), "{:?}", report.unmet);
     let report = run_election(moved, "never");
     let unmet = report.unmet.join("; ");
     let found = "hold-1 (client 1, election /leader, for 15s) ended as held (from 3.0";
@@ -121,5 +121,5 @@ fn a_hold_keeps_its_term_while_its_session_survives() {
     // The session expires, and the client is reelected in a new term.
     let cut = "do = { client_cut = [1] }\nfor = \"8s\"";
     let report = run_election(cut, "interrupted");
-    assert!(report.as_expected, "{:?}", report.unmet);
+    assert!(report.as_expected(), "{:?}", report.unmet);
 }

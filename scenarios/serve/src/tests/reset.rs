@@ -118,7 +118,7 @@ fn every_test_starts_with_the_same_tree() {
         assert_eq!(seen[2], seen[0]);
     });
     let report = run.expect("the ensemble starts").1.report;
-    assert_eq!(report.verdict().word(), "pass", "{:?}", report.violation);
+    assert_eq!(report.verdict.word(), "pass", "{:?}", report.violation);
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn assert_loads_and_survives_reset(count: i32) {
         },
     );
     let report = run.expect("the ensemble starts").1.report;
-    assert_eq!(report.verdict().word(), "pass", "{:?}", report.violation);
+    assert_eq!(report.verdict.word(), "pass", "{:?}", report.violation);
 }
 
 #[test]

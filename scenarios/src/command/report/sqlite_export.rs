@@ -127,7 +127,7 @@ fn row_of_run(finished: &Finished) -> RunRow {
         scenario: report.scenario.clone(),
         seed: report.seed.clone(),
         source: source_of(&report.version),
-        verdict: report.verdict().word().to_string(),
+        verdict: report.verdict.word().to_string(),
         as_expected: report.as_expected(),
         trace_hash: report.trace_hash.clone(),
         events: report.events,

@@ -98,7 +98,7 @@ impl Counts {
                 (Verdict::Fail.word(), Some(it.summary.clone()))
             }
             _ => (
-                report.verdict().word(),
+                report.verdict.word(),
                 result.failure().map(|_| reason(report)),
             ),
         };

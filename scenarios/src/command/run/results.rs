@@ -12,7 +12,7 @@ use zabsim_types::internal::run::Verdict;
 pub(in crate::command) fn exit_code(finished: &Finished) -> u8 {
     match finished.report.as_expected() {
         true => 0,
-        false => finished.report.verdict().exit_code().max(1),
+        false => finished.report.verdict.exit_code().max(1),
     }
 }
 

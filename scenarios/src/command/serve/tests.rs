@@ -62,13 +62,13 @@ fn with_server_and_control(
                 let next = live.next_at().expect("there is an election");
                 live.advance(next);
             }
-            sockets.serve(&mut live.into(), &|_| stop.load(Ordering::Relaxed));
+            sockets.serve_until(&mut live, &|_| stop.load(Ordering::Relaxed));
         })
     });
     test(address, control);
     is_over.store(true, Ordering::Relaxed);
     let report = run.join().expect("the server thread does not panic").report;
-    assert_eq!(report.verdict(), Verdict::Pass, "{:?}", report.violation);
+    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.violation);
     too_many.try_recv().ok()
 }
 

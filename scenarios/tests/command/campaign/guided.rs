@@ -1,21 +1,21 @@
 //! Tests campaigns that derive runs from earlier ones.
 
 use super::*;
-use zabsim_campaign::{Line, RunLine, read_journal};
+use zabsim_campaign::{Entry, RunRecord, read_journal};
 
-fn runs(test_dir: &TestDir, dir: &str) -> Vec<RunLine> {
+fn runs(test_dir: &TestDir, dir: &str) -> Vec<RunRecord> {
     let mut runs = Vec::new();
     // The journal may not exist yet.
     let _ = read_journal(&test_dir.path(dir).join("campaign.jsonl"), |line| {
-        if let Line::Run(run) = line {
-            runs.push(run);
+        if let Entry::Run(run) = line {
+            runs.push(*run);
         }
         Ok(())
     });
     runs
 }
 
-fn failed(runs: &[RunLine]) -> u64 {
+fn failed(runs: &[RunRecord]) -> u64 {
     runs.iter().filter(|run| run.failure.is_some()).count() as u64
 }
 

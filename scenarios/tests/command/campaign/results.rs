@@ -66,7 +66,7 @@ fn injected_bugs_are_reported_and_reproduced() {
         .join(failure.saved.as_ref().expect("the run was saved"));
     let text = fs::read_to_string(saved.join("run.json")).expect("a run");
     let report: zabsim_types::run::RunReport = serde_json::from_str(&text).expect("a report");
-    assert_eq!(report.planted, injected);
+    assert_eq!(report.injected_bugs, injected);
     test_dir.assert_exit(0, &format!("replay {}", saved.display()));
     // A campaign can be resumed only with the same bugs.
     test_dir.assert_exit(0, "campaign small.toml --seeds 1..2 --out sound");

@@ -385,7 +385,7 @@ fn a_run_has_the_same_verdict_in_every_format() {
         let json = test_dir.assert_exit(code, "run case.toml --json").stdout;
         for json in [&json[..], read("saved/run.json").as_bytes()] {
             let report: RunReport = serde_json::from_slice(json).expect("a report");
-            assert_eq!((report.verdict, report.as_expected), (verdict, false));
+            assert_eq!((report.verdict, report.as_expected()), (verdict, false));
         }
         let text = printed(&test_dir.assert_exit(0, "explain saved"));
         assert!(text.contains(reason), "{text}");

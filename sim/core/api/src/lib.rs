@@ -40,24 +40,24 @@
 //!
 //! ```toml
 //! [dev-dependencies]
-//! zabsim = { package = "zabsim-core", version = "0.1" }
+//! zabsim = { package = "zabsim-core", path = "../zabsim/sim/core/api" }
 //! ```
 //!
 //! Use `zabsim` itself to test unmodified programs, or to serve a real client library.
 
 #[doc(hidden)]
-pub mod internal;
+pub mod harness;
 pub mod model;
 #[cfg(feature = "proptest")]
 pub mod strategy;
 pub mod testing;
 
 pub use testing::{Setup, Sim, check, ensemble, simulate};
-pub use zabsim_engine::internal::compat::outcome::RunOutcome;
 pub use zabsim_engine::internal::directed::error::{Error, Result};
 pub use zabsim_engine::internal::directed::process::ProcessHandle;
 pub use zabsim_engine::internal::directed::rng::SimRng;
 pub use zabsim_engine::internal::faults::PROFILES;
+pub use zabsim_engine::internal::run::RunOutcome;
 pub use zabsim_server::Rules;
 
 pub use zabsim_client::recipes;
@@ -88,8 +88,8 @@ pub mod types {
     pub mod run {
         pub use zabsim_types::cause::Cause;
         pub use zabsim_types::run::{
-            CheckReport, ClientOps, FaultRecord, Reached, RefusalRecord, RunReport, TimelineEntry,
-            Topic, Verdict, Violation,
+            CheckId, CheckKind, CheckReport, ClientOps, Decided, FaultRecord, Reached,
+            RefusalRecord, RunReport, TimelineEntry, Topic, Verdict, Violation,
         };
         pub use zabsim_types::timeline::{
             ConnectionEnd, HoldEnd, HoldKind, Preemption, PreemptionScript, TimelineEvent,
@@ -99,7 +99,5 @@ pub mod types {
 
 /// The faults that [`Sim::fault`] can inject.
 pub mod plan {
-    pub use zabsim_engine::internal::compat::action::Action;
-    pub use zabsim_engine::internal::compat::target::Target;
-    pub use zabsim_engine::internal::spec::{HostTarget, ProgramFault, Unsynced};
+    pub use zabsim_engine::internal::spec::{Action, HostTarget, ProgramFault, Target, Unsynced};
 }

@@ -386,7 +386,7 @@ impl Setup {
             Closure::new(&self.held, &self.profile),
             self.run_of(seed, None),
         );
-        closure.prepare(run, Box::new(|sim| Box::pin(test(sim))))(None, false).into()
+        closure.prepare(run, Box::new(|sim| Box::pin(test(sim))))(None, false)
     }
 }
 
@@ -644,7 +644,7 @@ mod tests {
         assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.violation);
         let mut timeline = report.timeline.iter();
         assert!(
-            timeline.any(|line| line.what.contains("excused")),
+            timeline.any(|line| line.text().contains("excused")),
             "{:?}",
             report.timeline
         );

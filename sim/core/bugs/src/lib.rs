@@ -6,25 +6,19 @@
 //! the faulty implementation. Generators, faults and checks never look at which bugs are injected.
 //!
 //! **Injection compiles out.** Without the `injected-bugs` feature, [`InjectedBugs`] is always
-//! empty and [`InjectedBugs::has`] is the constant `false`. The test harness enables the feature. A
+//! empty and [`InjectedBugs::reach`] is the constant `false`. The test harness enables the feature. A
 //! program that uses the `zab` crate on its own does not.
 //!
 //! Sources: the issue trackers of ZooKeeper, Curator and kazoo. A reported bug has its issue's ID.
 
-mod compat;
 mod table;
 
-/// Items that are public only for zabsim's other crates. Any release can change them.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::table::Bug;
+    pub use crate::*;
 }
 
-pub use compat::Bug;
-pub use table::{Component, Entry, Kind};
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use {self::InjectedBugs as Planted, reached_bugs as consulted, table::Component as Room};
+pub use table::{Bug, Component, Entry, Kind};
 
 #[cfg(feature = "injected-bugs")]
 use std::cell::Cell;
@@ -75,9 +69,8 @@ impl InjectedBugs {
     };
 
     /// Returns the set of `bugs`, or the empty set without the `injected-bugs` feature.
-    #[doc(hidden)]
     #[inline]
-    pub const fn from_bugs(bugs: &[table::Bug]) -> InjectedBugs {
+    pub const fn from_bugs(bugs: &[Bug]) -> InjectedBugs {
         let (mut set, mut at) = (InjectedBugs::NONE, 0);
         while at < bugs.len() {
             set = set.with(bugs[at]);
@@ -87,10 +80,9 @@ impl InjectedBugs {
     }
 
     /// Returns this set with `bug` added, or the empty set without the `injected-bugs` feature.
-    #[doc(hidden)]
     #[inline]
     #[must_use]
-    pub const fn with(self, bug: table::Bug) -> InjectedBugs {
+    pub const fn with(self, bug: Bug) -> InjectedBugs {
         #[cfg(feature = "injected-bugs")]
         {
             let mut set = self.set;
@@ -111,9 +103,8 @@ impl InjectedBugs {
 
     /// Whether `bug` is injected. If so, also records it in [`reached_bugs`]. Use this in the code
     /// that implements the bug.
-    #[doc(hidden)]
     #[inline]
-    pub fn reach(self, bug: table::Bug) -> bool {
+    pub fn reach(self, bug: Bug) -> bool {
         let has = self.contains(bug);
         #[cfg(feature = "injected-bugs")]
         if has {
@@ -123,9 +114,8 @@ impl InjectedBugs {
     }
 
     /// Whether `bug` is injected, without recording it as reached.
-    #[doc(hidden)]
     #[inline]
-    pub const fn contains(self, bug: table::Bug) -> bool {
+    pub const fn contains(self, bug: Bug) -> bool {
         self.has_any(InjectedBugs::NONE.with(bug))
     }
 
@@ -144,9 +134,8 @@ impl InjectedBugs {
     }
 
     /// Iterates over the injected bugs in catalog order.
-    #[doc(hidden)]
-    pub fn members(self) -> impl Iterator<Item = table::Bug> {
-        let all = table::Bug::ALL.iter().copied();
+    pub fn members(self) -> impl Iterator<Item = Bug> {
+        let all = Bug::ALL.iter().copied();
         all.filter(move |bug| self.contains(*bug))
     }
 }
@@ -157,7 +146,7 @@ thread_local! {
     static REACHED: Cell<InjectedBugs> = const { Cell::new(InjectedBugs::NONE) };
 }
 
-/// Returns the injected bugs whose code this thread has reached through [`InjectedBugs::has`]. A
+/// Returns the injected bugs whose code this thread has reached through [`InjectedBugs::reach`]. A
 /// bug that was never reached had no effect. The result is for reports only, so the code under test
 /// must not call this function.
 pub fn reached_bugs() -> InjectedBugs {
@@ -190,7 +179,7 @@ impl fmt::Debug for InjectedBugs {
 
 #[cfg(test)]
 mod tests {
-    use super::table::Bug;
+    use super::Bug;
     use super::{InjectedBugs, reached_bugs};
     use std::collections::BTreeSet;
 

@@ -418,11 +418,3 @@ impl Drop for Notices {
         self.port.lock().unsubscribe(self.id);
     }
 }
-
-// Former names, kept for compatibility.
-impl Client {
-    #[doc(hidden)]
-    pub fn is_of(&self, port: &Port) -> bool {
-        self.belongs_to(port)
-    }
-}

@@ -32,14 +32,21 @@ mod client;
 mod combine;
 mod error;
 mod frame_len;
-#[doc(hidden)]
-pub mod internal;
 mod log_attachment;
 mod multi;
 mod port;
 pub mod recipes;
 mod session;
 mod watches;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use api_log::SharedLog;
+pub use frame_len::reply_len;
+pub use log_attachment::attach_log;
 
 pub use api::*;
 pub use claim::Claim;
@@ -50,7 +57,3 @@ pub use multi::{Multi, MultiRead, Reconfig};
 pub use port::{Notice, Port, ReadyList, SessionState, Watched};
 pub use recipes::loss::Loss;
 pub use session::Session;
-
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::{ReadyList as Calling, WatchStream as Standing};

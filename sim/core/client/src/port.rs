@@ -745,11 +745,3 @@ const fn splitmix64(counter: u64) -> u64 {
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     z ^ (z >> 31)
 }
-
-// Former names, kept for compatibility.
-impl Port {
-    #[doc(hidden)]
-    pub fn plant(&self, bugs: InjectedBugs) {
-        self.set_injected_bugs(bugs)
-    }
-}

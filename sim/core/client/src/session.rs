@@ -671,16 +671,3 @@ impl Session {
         });
     }
 }
-
-// Former names, kept for compatibility.
-impl Session {
-    #[doc(hidden)]
-    pub fn let_go_when_closed(&mut self) {
-        self.abandon_after_lost_close()
-    }
-
-    #[doc(hidden)]
-    pub fn take_distrust(&mut self) -> Option<&'static str> {
-        self.take_protocol_violation()
-    }
-}

@@ -9,23 +9,40 @@
 //!
 //! This crate is compiled into users' Cargo tests, so it knows no scenario files or reports.
 
-mod cargo;
+pub mod cargo;
 mod deadline;
 mod derive;
-mod edit;
+pub mod edit;
 mod error;
 mod groups;
 mod host_lines;
-#[doc(hidden)]
-pub mod internal;
-mod outputs;
+pub mod outputs;
 mod pool;
 mod result;
 mod seeds;
 mod set;
-mod shrink;
+pub mod shrink;
 mod subject;
 mod symptoms;
-mod syntax;
+pub mod syntax;
 mod tally;
 mod verify;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use deadline::{Deadline, parse_time_limit};
+pub use derive::{Derivable, Moves, logarithmic_us};
+pub use error::Error;
+pub use groups::{Example, Group, Groups};
+pub use host_lines::{HostOutput, Remarks, Skip};
+pub use pool::{Job, Reuse, STACK_BYTES, Worker, cores, in_order, map};
+pub use result::{Failure, Outcome, Reason, RunResult};
+pub use seeds::{SEED_VARIABLE, Seeds, Selection, VERIFY_VARIABLE, Variables, parse_open_range};
+pub use set::{Event, Options, Purpose, Test, run_set};
+pub use subject::Subject;
+pub use symptoms::{Behaviors, Symptom, Symptoms, fingerprint_of};
+pub use tally::{SetOutcome, Summary, Tally};
+pub use verify::{Verified, VerifiedText, other_seeds, run_other_faults, run_variations};

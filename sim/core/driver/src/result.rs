@@ -139,7 +139,7 @@ fn decide(report: &RunReport, processes: &[Process<'_>], expects_progress: bool)
         return Outcome::Disturbed(problem.into());
     }
     // A scenario that expects a failure also expects the hosts' reports of it.
-    if report.as_expected() && report.verdict() != Verdict::Pass {
+    if report.as_expected() && report.verdict != Verdict::Pass {
         return Outcome::Passed;
     }
     let tracebacks = Vec::from_iter(processes.iter().filter(|it| it.traceback.is_some()));
@@ -193,13 +193,13 @@ fn decide(report: &RunReport, processes: &[Process<'_>], expects_progress: bool)
 /// Whether the run has no violation other than the exit of a host that skipped the test.
 fn has_failed_only_by_skips(report: &RunReport) -> bool {
     let is_skip = |it: &Cause| it.fields.get("status").is_some_and(|it| it == SKIP_STATUS);
-    matches!(report.verdict(), Verdict::Pass | Verdict::Crashed)
+    matches!(report.verdict, Verdict::Pass | Verdict::Crashed)
         && (report.checks.iter()).all(|it| it.ok || it.cause.as_ref().is_some_and(is_skip))
 }
 
 fn describe(report: &RunReport) -> String {
     match &report.violation {
         Some(violation) => format!("{}: {}", violation.check, violation.message),
-        None => format!("{}: {}", report.verdict().word(), report.unmet.join("; ")),
+        None => format!("{}: {}", report.verdict.word(), report.unmet.join("; ")),
     }
 }

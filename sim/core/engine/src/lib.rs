@@ -15,8 +15,6 @@
 //!
 //! | file or directory | contents |
 //! | --- | --- |
-//! | `internal.rs` | the interface for zabsim's other crates |
-//! | `compat` | the released types that tests use, which convert to and from the engine's |
 //! | `verification` | decides from variations of a failure whether it is fixed |
 //! | `guide` | chooses the runs of a search from the results of earlier ones |
 //! | `account` | what a set of runs exercised, and its warnings |
@@ -28,16 +26,18 @@
 //! | `environment` | network, disks, clocks, and server and client processes |
 //! | `spec.rs`, `spec` | the description of a run, with its random faults already generated |
 
-mod account;
-mod compat;
-mod directed;
-mod environment;
-mod faults;
-mod guide;
+pub mod account;
+pub mod directed;
+pub mod environment;
+pub mod faults;
+pub mod guide;
+pub mod record;
+pub mod run;
+pub mod simulator;
+pub mod spec;
+pub mod verification;
+
 #[doc(hidden)]
-pub mod internal;
-mod record;
-mod run;
-mod simulator;
-mod spec;
-mod verification;
+pub mod internal {
+    pub use crate::*;
+}

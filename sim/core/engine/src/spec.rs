@@ -46,7 +46,7 @@ pub use deployment::CLIENT_PORT;
 pub use deployment::{Deployment, IpVersions, Platform};
 pub(crate) use hints::is_hint;
 pub use hints::reference;
-pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, hint_warnings};
+pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak};
 pub use host_target::HostTarget;
 pub use inference::{
     AcceptedLoss, Continuation, CopyShare, Departure, DepartureKind, ExceptionalRole, Inference,

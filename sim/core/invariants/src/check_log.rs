@@ -120,7 +120,7 @@ impl CheckLog {
         self.results[check as usize].first.clone_from(&message);
         if self.first.is_none() {
             let violation = Violation {
-                check: STEP_CHECKS[check as usize].0.to_owned(),
+                check: STEP_CHECKS[check as usize].0.into(),
                 at_ms: self.now.as_ms(),
                 message,
             };

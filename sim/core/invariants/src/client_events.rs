@@ -223,11 +223,3 @@ impl Checks {
         }
     }
 }
-
-// Former names, kept for compatibility.
-impl Checks {
-    #[doc(hidden)]
-    pub fn awaits_turn(&mut self, server: ServerId, awaits: bool) {
-        self.set_apply_scheduled(server, awaits)
-    }
-}

@@ -85,7 +85,6 @@ mod commit_consistency;
 mod commit_tracking;
 mod committed_durability;
 mod committed_monotonic;
-mod compat;
 mod decode;
 mod disk_only_recovery;
 mod durability_before_ack;
@@ -101,8 +100,6 @@ mod history_consistency;
 mod idle_leader;
 mod initial_history_integrity;
 mod integrity;
-#[doc(hidden)]
-pub mod internal;
 mod known_transactions;
 mod leadership;
 mod listings;
@@ -132,12 +129,21 @@ mod timely_join;
 mod timely_reconnect;
 mod timing;
 mod total_order;
-mod verdicts;
 
 #[cfg(test)]
 mod test_ensemble;
 #[cfg(test)]
 mod tests;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::*;
+}
+
+pub use health::Conditions;
+pub use progress_events::ProgressEvent;
+pub use timely_reconnect::Search;
+pub use timing::Timing;
 
 pub use calm::Restless;
 use check_log::CheckLog;
@@ -152,7 +158,7 @@ use std::sync::Arc;
 use zab::{DiskOp, Message, Phase, Zxid};
 use zabsim_server::Monitor;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::Violation;
+use zabsim_types::internal::run::{CheckReport, Violation};
 use zabsim_types::recording::ServerState;
 use zabsim_types::{ServerId, Time};
 
@@ -337,6 +343,11 @@ impl Checks {
         }
     }
 
+    /// Returns each check's verdict, in the order of [`STEP_CHECKS`].
+    pub fn reports(&self) -> Vec<CheckReport> {
+        self.check_log.reports()
+    }
+
     /// Makes the checks expect servers with the settings in `service`. Without this call, they do
     /// not check upgrades of local sessions or require that containers and TTL nodes are removed.
     pub fn with_service(mut self, service: ServiceFacts) -> Checks {
@@ -499,7 +510,3 @@ impl Checks {
         self.check_log.cause().cloned()
     }
 }
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::ClientEvent as AtClients;

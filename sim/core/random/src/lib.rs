@@ -4,8 +4,9 @@
 
 mod stream;
 
-/// The interface for zabsim's other crates. Any release can change it.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::stream::{Stream, duplicate_stream, reseed_streams};
+    pub use crate::*;
 }
+
+pub use stream::{Stream, duplicate_stream, reseed_streams};

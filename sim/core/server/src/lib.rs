@@ -142,7 +142,3 @@ pub use encoding::txn::{Owner, SessionStep, Txn, TxnBody, session_step};
 pub use prepare::reconfig::{Change, first_configuration};
 pub use server::Server;
 pub use server::monitor::{Monitor, NodeState, Serves};
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::live_sessions as signs_of_life;

@@ -138,6 +138,6 @@ pub use marks::MARKS;
 pub use memory::MemoryDisk;
 pub use peer::Peer;
 pub use storage::{Offline, format_files, format_files_after, recover_offline};
-pub use zabsim_bugs::{Bug, InjectedBugs, reached_bugs};
 #[doc(hidden)]
-pub use zabsim_bugs::{InjectedBugs as Planted, breakable_rules, reached_bugs as consulted};
+pub use zabsim_bugs::breakable_rules;
+pub use zabsim_bugs::{Bug, InjectedBugs, reached_bugs};

@@ -15,27 +15,23 @@
 mod disk;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod network;
-mod supervisor;
+pub mod supervisor;
 mod writeback;
 
-/// The interface for zabsim's other crates. Any release can change it.
 #[doc(hidden)]
 pub mod internal {
-    /// The supervisor of programs.
-    pub mod supervisor {
-        pub use crate::supervisor::*;
-    }
-
-    pub use crate::writeback::unsynced_us_max;
-    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-    pub use crate::{
-        disk::{Disk, Files, Loss, create_for_host, renumber},
-        network::{
-            Delivery, Flow, GatewayInput, GatewayOutput, HOSTS_MAX, HostId, Network, is_incoming,
-        },
-    };
-    pub use zabsim_random::internal::{Stream, reseed_streams};
-    pub use zabsim_types::internal::machine::FileSystem;
-    pub use zabsim_types::internal::machine::ProgramEnd;
-    pub use zabsim_types::internal::machine::{Impairment, Unsynced};
+    pub use crate::*;
 }
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+pub use crate::{
+    disk::{Disk, Files, Loss, create_for_host, renumber},
+    network::{
+        Delivery, Flow, GatewayInput, GatewayOutput, HOSTS_MAX, HostId, Network, is_incoming,
+    },
+};
+pub use writeback::unsynced_us_max;
+pub use zabsim_random::internal::{Stream, reseed_streams};
+pub use zabsim_types::internal::machine::FileSystem;
+pub use zabsim_types::internal::machine::ProgramEnd;
+pub use zabsim_types::internal::machine::{Impairment, Unsynced};

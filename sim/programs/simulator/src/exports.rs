@@ -1,10 +1,4 @@
-//! The engine's items that zabsim's other crates use, through `internal`.
-
-/// The description of a run.
-pub mod spec {
-    pub use crate::spec::*;
-    pub use zabsim_engine::internal::spec::*;
-}
+//! The items of this crate and of the engine that other crates use.
 
 pub use crate::evaluation::check::Requirements;
 pub use crate::evaluation::checks::holders::fault_free_period;
@@ -43,7 +37,6 @@ pub use zabsim_engine::internal::faults::{
 };
 pub use zabsim_engine::internal::record::recording::{PICTURE, recording_of_saved_run};
 pub use zabsim_engine::internal::record::redaction::{Redaction, Tokens};
-pub use zabsim_engine::internal::record::stored_waits::longest_first;
 pub use zabsim_engine::internal::record::test_record::TestRecord;
 pub use zabsim_engine::internal::record::trace::TraceLine;
 pub use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
@@ -73,7 +66,6 @@ pub use crate::spec::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, ProgramSpec, WHAT, validate_fault_hosts,
     validate_host_targets, validate_programs,
 };
-pub use crate::{debugger, divergence, origin};
 pub use zabsim_engine::internal::directed::DirectedTest;
 pub use zabsim_engine::internal::run::catalog::marks;
 pub use zabsim_engine::internal::run::{NOT_EXERCISED, RunOutcome, Runtime, Trace};
@@ -96,7 +88,7 @@ pub use zabsim_server::{ConnId, Monitor, NodeState, Rules};
 /// # Errors
 /// Always fails, because real servers require x86-64 Linux with glibc.
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
-pub fn find_servers(_: &spec::RealServerSettings) -> Result<(), String> {
+pub fn find_servers(_: &crate::spec::RealServerSettings) -> Result<(), String> {
     Err("`[server]` requires Linux on x86-64 with glibc".to_string())
 }
 

@@ -114,7 +114,3 @@ pub use request::Refusal;
 pub use server::{Closed, Ending, Event, HANDSHAKE_MS, Limits, ServerConnection};
 pub use tap::{ObservedFrame, Tap};
 pub use txn::{Change, NodeLife, Txn};
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::ObservedFrame as Heard;

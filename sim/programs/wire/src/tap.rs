@@ -217,16 +217,3 @@ fn hex_prefix(frame: &[u8]) -> String {
     };
     shown.collect::<String>() + more
 }
-
-// Former names, kept for compatibility.
-impl Tap {
-    #[doc(hidden)]
-    pub fn client_says(&mut self, bytes: &[u8]) -> Vec<ObservedFrame> {
-        self.receive_from_client(bytes)
-    }
-
-    #[doc(hidden)]
-    pub fn server_says(&mut self, bytes: &[u8]) -> Vec<ObservedFrame> {
-        self.receive_from_server(bytes)
-    }
-}

@@ -4,15 +4,13 @@
 
 use super::Programs;
 use std::time::Duration;
-use zabsim_core::internal::SetupInternals;
+use zabsim_core::harness::SetupInternals;
 use zabsim_driver::internal::cargo::parse_accepted;
 use zabsim_simulator::internal::spec::{
-    DeliberateExit, Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness,
-    RestartPolicy, Signal, Trigger,
+    Action, DeliberateExit, Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind,
+    Readiness, RestartPolicy, Signal, Trigger,
 };
-use zabsim_simulator::plan::Action;
 use zabsim_types::Time;
-use zabsim_types::internal::released::Released;
 
 impl Programs {
     /// Changes any setting of the program's hosts, including those without a method of their own.
@@ -193,7 +191,7 @@ impl Programs {
         faults.push(Fault {
             label: format!("fault-{}", faults.len() + 1),
             trigger: Trigger::At(Time(Time::micros(at))),
-            action: action.to_engine(),
+            action,
             generated: false,
             lasts_us: lasts.map(Time::micros),
         });

@@ -73,7 +73,7 @@ impl Programs {
 mod tests {
     use super::*;
     use std::time::Duration;
-    use zabsim_simulator::plan::PollSource;
+    use zabsim_simulator::spec::PollSource;
 
     fn workers(script: &str) -> Programs {
         let test = crate::programs().faults("calm", Duration::from_secs(2));
@@ -98,7 +98,7 @@ mod tests {
     fn a_final_check_decides_the_verdict() {
         for (command, passes) in [("true", true), ("false", false)] {
             let test = workers("sleep 1").start("audit", 1, [command]);
-            assert_eq!(test.final_check().outcome(1).report.as_expected, passes);
+            assert_eq!(test.final_check().outcome(1).report.as_expected(), passes);
         }
     }
 

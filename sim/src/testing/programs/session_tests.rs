@@ -6,8 +6,8 @@ use std::fs;
 use std::panic::{AssertUnwindSafe, Location};
 use std::path::Path;
 use std::time::Duration;
-use zabsim_core::internal::call::{self, env_var};
-use zabsim_core::internal::{SetupInternals, branch};
+use zabsim_core::harness::call::{self, env_var};
+use zabsim_core::harness::{SetupInternals, branch};
 use zabsim_driver::internal::cargo::{Case, Code, Record, Runs, SCRIPT_FILE, Script};
 use zabsim_driver::internal::{Event, Options, SEED_VARIABLE, Selection, Variables};
 use zabsim_simulator::panics;
@@ -161,7 +161,7 @@ fn a_programs_claim_has_a_grace_period() {
             .start("new", 1, ["sh", "-c", "sleep 2; echo in; sleep 3"])
             .claims("lock", "in", "out")
             .script("fault = [{ at = '1s', do = { pause = 'old' }, for = '2s' }]");
-        test.outcome(1).report.as_expected
+        test.outcome(1).report.as_expected()
     };
     assert_eq!([SECOND / 2, 2 * SECOND].map(passes), [false, true]);
 }

@@ -21,13 +21,13 @@ fn a_full_recording_ends_the_run() {
     assert_passes(&outcome);
     assert!(outcome.report.client_ops.unknown > 50);
     let mut timeline = outcome.report.timeline.iter();
-    assert!(timeline.any(|line| line.what.contains("recording reaches its limit of 1 MiB")));
+    assert!(timeline.any(|line| line.text().contains("recording reaches its limit of 1 MiB")));
 }
 
 #[test]
 fn programs_that_fill_the_recording_leave_the_run_undecided() {
-    use zabsim::types::ProgramId;
-    use zabsim::{ProgramEvent, RecordedInputs};
+    use zabsim_simulator::{ProgramEvent, RecordedInputs};
+    use zabsim_types::ProgramId;
     for (line_bytes, verdict) in [(1, Verdict::Pass), (2 << 20, Verdict::Undecided)] {
         let events = [
             ProgramEvent::Starts("app".into()),
@@ -104,13 +104,13 @@ fn clients_can_be_served_after_the_recording_is_full() {
     let (sender, receiver) = std::sync::mpsc::channel();
     let run = |continues_when_full: bool| {
         let sender = sender.clone();
-        let drive = move |live: &mut Live<'_>| {
+        let drive = move |mut live: Live<'_>| {
             if continues_when_full {
                 live.continue_past_record_limit(move |recorded| {
                     sender.send(recorded).expect("the receiver is alive")
                 });
             }
-            drive(&mut Clients::new(live));
+            drive(&mut Clients::new(&mut live));
         };
         let options = RunOptions::default();
         run_live(&Plan::of(3, 0), 1, Vec::new(), options, SETTINGS, drive)

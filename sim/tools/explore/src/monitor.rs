@@ -120,7 +120,7 @@ impl Monitor {
             observe(&mut checks, ServerId(server), observation);
             if let Some(violation) = checks.violation() {
                 return Err(Violation {
-                    check: violation.check,
+                    check: violation.check.into(),
                     code: checks.cause().unwrap_or_default().code,
                     message: violation.message,
                 });

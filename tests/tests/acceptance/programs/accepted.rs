@@ -6,7 +6,7 @@ use super::cluster::{fault, shell};
 use super::run;
 use std::panic;
 use std::time::Duration;
-use zabsim::plan::{Action, ProgramFault};
+use zabsim_simulator::spec::{Action, ProgramFault};
 
 const ACCEPTED: &str = r#"
     [[accept]]

@@ -55,7 +55,7 @@ impl Outcome {
             .iter()
             .filter(|entry| entry.who.starts_with(host));
         entries
-            .filter_map(|entry| entry.what.strip_prefix("prints: "))
+            .filter_map(|entry| entry.text().strip_prefix("prints: ").map(String::from))
             .collect::<Vec<_>>()
             .join("|")
     }

@@ -36,10 +36,9 @@ fn printed(scenario: &str) -> Vec<String> {
     assert_eq!(ran.code, 0, "{ran:?}");
     let report: RunReport =
         serde_json::from_slice(&fs::read(saved.join("run.json")).unwrap()).unwrap();
-    let lines = (report.timeline.iter()).filter_map(|it| it.what.strip_prefix("prints: "));
-    BTreeSet::from_iter(lines.map(String::from))
-        .into_iter()
-        .collect()
+    let lines = (report.timeline.iter())
+        .filter_map(|entry| entry.text().strip_prefix("prints: ").map(String::from));
+    BTreeSet::from_iter(lines).into_iter().collect()
 }
 
 /// Returns the distinct results of 40 copies of [`store`] after a random power loss.

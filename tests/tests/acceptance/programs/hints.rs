@@ -7,7 +7,7 @@ use super::client::Client;
 use super::{path_str, run, test_command};
 use std::time::Duration;
 use std::{env, panic, thread};
-use zabsim::plan::{Hint, HintLevel};
+use zabsim_simulator::spec::{Hint, HintLevel};
 use zabsim_tests::zabsim;
 use zabsim_types::{Acl, CreateMode, Op};
 

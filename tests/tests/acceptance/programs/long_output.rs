@@ -28,7 +28,7 @@ fn the_last_lines_and_those_for_pytest_are_kept() {
     let program = verbose("app", &format!("{NEVER}\n{claim}"), script);
     let outcome = Outcome::passing(&format!("servers = 0\n{program}"));
     let mut timeline = outcome.report.timeline.iter();
-    assert!(timeline.any(|entry| entry.what.contains("app printed 300800 more lines")));
+    assert!(timeline.any(|entry| entry.text().contains("app printed 300800 more lines")));
     let printed = outcome.printed("app");
     assert!(printed.contains("|zabsim: created claim it|299802|"));
     assert!(printed.ends_with("|299999|300000|bye"));

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 use std::{env, panic, thread};
-use zabsim::plan::{Action, HintLevel, ProgramFault};
+use zabsim_simulator::spec::{Action, HintLevel, ProgramFault};
 use zabsim_tests::Ran;
 use zabsim_types::Op;
 

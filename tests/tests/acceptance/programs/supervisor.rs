@@ -8,7 +8,7 @@ use super::run;
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::Duration;
-use zabsim::plan::{Action, FileSource, HostTarget, ProgramFault, Unsynced};
+use zabsim_simulator::spec::{Action, FileSource, HostTarget, ProgramFault, Unsynced};
 use zabsim_types::run::Verdict;
 
 #[test]
@@ -275,7 +275,7 @@ fn the_rust_api_configures_hosts() {
             .report
             .timeline
             .iter()
-            .any(|entry| entry.what == "prints: store store")
+            .any(|entry| entry.text() == "prints: store store")
     );
 }
 
@@ -292,7 +292,9 @@ fn a_fault_that_names_a_program_affects_all_its_copies() {
         .fault(second, pause, Some(second))
         .outcome(1);
     let timeline = outcome.report.timeline;
-    let is_paused = timeline.iter().any(|entry| entry.what.contains("pauses "));
+    let is_paused = timeline
+        .iter()
+        .any(|entry| entry.text().contains("pauses "));
     assert!(is_paused, "{timeline:?}");
 }
 

@@ -39,8 +39,9 @@ fn socket_probes_have_the_same_results_as_on_linux() {
         assert_eq!(ran.code, 0, "{ran:?}");
         let report: RunReport = serde_json::from_str(&ran.out).unwrap();
         let entries = report.timeline.iter().filter(|entry| entry.who == "client");
-        let lines = entries.filter_map(|entry| entry.what.strip_prefix("prints: "));
-        results.extend(lines.map(String::from));
+        let lines =
+            entries.filter_map(|entry| entry.text().strip_prefix("prints: ").map(String::from));
+        results.extend(lines);
     }
     assert_eq!(results, LINUX.lines().map(String::from).collect());
 }

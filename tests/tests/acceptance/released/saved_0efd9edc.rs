@@ -7,12 +7,11 @@ use super::samples::{
 };
 use serde_json::Value;
 use std::fs;
-use zabsim::plan::limits::HostActivity;
-use zabsim::plan::{HostTarget, ProgramKind, Readiness};
 use zabsim_format::format::Scenario;
 use zabsim_runner::host_files;
 use zabsim_runner::run::{InputSource, RunSettings, inputs, run_as};
-use zabsim_types::fingerprint::Fingerprint;
+use zabsim_simulator::spec::limits::HostActivity;
+use zabsim_simulator::spec::{HostTarget, ProgramKind, Readiness};
 
 const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/released-0efd9edc");
 
@@ -96,7 +95,7 @@ fn histories_keep_their_verdicts() {
 fn failures_keep_the_fingerprints_that_name_their_directories() {
     for dir in [CAMPAIGN_FAILURE, PROGRAM_FAILURE, SEARCH_FAILURE] {
         let report = report_of(format!("{SAMPLES}/{dir}/run.json").as_ref());
-        let id = Fingerprint::of(&report).expect("the run failed").id();
+        let id = report.fingerprint().expect("the run failed").id();
         assert!(dir.contains(&format!("/{id}")), "{dir} now has {id}");
     }
 }
@@ -104,11 +103,11 @@ fn failures_keep_the_fingerprints_that_name_their_directories() {
 #[test]
 fn scenarios_keep_their_options() {
     let seeded = scenario_of("seeded");
-    assert_eq!(seeded.tree_source(), Some("data/datadirs/3.8.0-plain"));
-    assert!(seeded.plan.client_options().wire && seeded.plan.client_options().varied);
+    assert_eq!(seeded.tree.as_deref(), Some("data/datadirs/3.8.0-plain"));
+    assert!(seeded.plan.client_options.wire && seeded.plan.client_options.varied);
 
     let Scenario { plan, programs, .. } = scenario_of("cluster");
-    let (store, app) = (programs[0].host(), programs[1].host());
+    let (store, app) = (&programs[0].host, &programs[1].host);
     assert_eq!(store.ready, Some(Readiness::Port(7000)));
     assert_eq!(store.kind, Some(ProgramKind::Service));
     assert_eq!(store.volumes, ["shared"]);
@@ -119,7 +118,7 @@ fn scenarios_keep_their_options() {
         HostTarget::Program("store".into()),
     ];
     assert_eq!(plan.faults[1].action.host_targets(), targets);
-    let branching = plan.branching();
+    let branching = &plan.branching;
     assert_eq!(branching.warm_up.and_then(|warm_up| warm_up.seed), Some(1));
     assert_eq!(
         (branching.points[0].at_us, branching.points[0].parent_seed),
@@ -134,12 +133,12 @@ fn host_events_reproduce_their_run_and_are_saved_again_without_loss() {
     let count = saved.inputs.expect("the run has inputs");
     let recorded = inputs::read(&copy.path("cluster/inputs.jsonl"), count).expect("valid inputs");
     let settings = RunSettings {
-        outside: Some(InputSource::Recorded(recorded)),
+        input: Some(InputSource::Recorded(recorded)),
         ..RunSettings::default()
     };
     let again = run_as(&scenario_of("cluster"), "cluster", 1, settings);
     assert_eq!(again.report.trace_hash, saved.trace_hash);
-    assert_eq!(Fingerprint::of(&again.report), Fingerprint::of(&saved));
+    assert_eq!(again.report.fingerprint(), saved.fingerprint());
 
     again
         .save(&copy.path("again"))
@@ -182,7 +181,7 @@ fn a_replay_gets_the_recorded_path() {
         "PATH".to_string(),
         "/usr/bin:/bin:/usr/local/bin".to_string(),
     );
-    assert!(pinned.programs[0].variables().contains(&path), "{pinned:?}");
+    assert!(pinned.programs[0].environment.contains(&path), "{pinned:?}");
 }
 
 #[test]

@@ -318,7 +318,7 @@ impl Check {
                 #[cfg(test)]
                 zabsim_types::internal::facts::assert_facts_match(&found.cause, &found.message);
                 let violation = Violation {
-                    check: self.name.to_owned(),
+                    check: self.name.into(),
                     at_ms: at.as_ms(),
                     message: found.message,
                 };

@@ -571,11 +571,3 @@ fn with_sequence_number(requested: &str, number: i32) -> ZPath {
     name.push_str(str::from_utf8(&digits).expect("digits are valid UTF-8"));
     name.into()
 }
-
-// The former name, kept for compatibility.
-impl Model {
-    #[doc(hidden)]
-    pub fn meet_local(&mut self, session: SessionId) {
-        self.register_local_session(session)
-    }
-}

@@ -38,7 +38,3 @@ pub use size::frame_len;
 pub use tree::Life;
 pub use watches::WatchTable;
 pub(crate) use watches::watch_of;
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::AccessContext as Rights;

@@ -595,22 +595,3 @@ impl Model {
         }
     }
 }
-
-// Former names, kept for compatibility.
-impl Model {
-    #[doc(hidden)]
-    pub fn would_answer(&self, op: &Op, observed: Result<&Reply, ErrorCode>) -> bool {
-        self.read_matches(op, observed)
-    }
-
-    #[doc(hidden)]
-    pub fn would_answer_as(
-        &self,
-        op: &Op,
-        session: SessionId,
-        rights: AccessContext<'_>,
-        observed: Result<&Reply, ErrorCode>,
-    ) -> bool {
-        self.read_as_matches(op, session, rights, observed)
-    }
-}

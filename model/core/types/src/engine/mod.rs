@@ -8,7 +8,6 @@ pub mod facts;
 pub mod fault_coverage;
 pub mod insights;
 pub(crate) mod numbers;
-pub mod released;
 mod report_redaction;
 pub mod seed_cycles;
 pub mod sequential_names;

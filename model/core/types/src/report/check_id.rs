@@ -55,6 +55,11 @@ pub struct CheckId {
 }
 
 impl CheckId {
+    /// Returns the check's name, as reports show it.
+    pub fn as_str(&self) -> &str {
+        &self.name
+    }
+
     /// Returns the ID of this check for one subject. A second call adds a number or another suffix.
     #[must_use]
     pub fn about(mut self, subject: impl fmt::Display) -> CheckId {

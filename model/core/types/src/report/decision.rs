@@ -12,7 +12,7 @@
 
 use super::check_id::{CheckId, CheckKind};
 use super::timeline::TimelineEvent;
-use super::{RunReport, RunViolation, TimelineEntry, Topic, Verdict};
+use super::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use crate::Time;
 use crate::cause::{Cause, Diagnosis};
 use std::collections::BTreeSet;
@@ -104,8 +104,8 @@ impl Finding {
     }
 
     /// Creates a finding from the result of a released check.
-    pub fn of(class: Class, violation: impl Into<RunViolation>, cause: Cause) -> Finding {
-        let RunViolation {
+    pub fn of(class: Class, violation: impl Into<Violation>, cause: Cause) -> Finding {
+        let Violation {
             check,
             at_ms,
             message,
@@ -115,8 +115,8 @@ impl Finding {
     }
 
     /// Returns the finding as a report stores it.
-    pub fn violation(&self) -> RunViolation {
-        RunViolation {
+    pub fn violation(&self) -> Violation {
+        Violation {
             check: self.check.clone(),
             at_ms: self.at.as_ms(),
             message: self.diagnosis.message.clone(),
@@ -191,11 +191,6 @@ impl Finding {
 }
 
 impl RunReport {
-    /// Returns how the run ended.
-    pub fn verdict(&self) -> Verdict {
-        self.verdict
-    }
-
     /// Whether the run had the expected verdict, and met its scenario's other expectations.
     pub fn as_expected(&self) -> bool {
         self.as_expected
@@ -269,7 +264,7 @@ impl RunReport {
                 let end = Time::from_ms(finding.at.as_ms()).plus(999);
                 self.add_violation_entry(&finding.check, end);
             }
-            (self.verdict, self.violation) = (finding.verdict, Some(finding.violation()));
+            (self.decided.verdict, self.violation) = (finding.verdict, Some(finding.violation()));
             for check in &mut self.checks {
                 check.cause = None;
                 if check.name == finding.check && finding.class > Class::Incomplete {
@@ -346,7 +341,7 @@ mod tests {
         for batches in [&[&one[..], &other][..], &[&other, &one], &[&both]] {
             let report = decided(batches);
             assert_eq!(report.violation, Some(winner.violation()), "{loser:?}");
-            assert_eq!(report.verdict(), winner.verdict);
+            assert_eq!(report.verdict, winner.verdict);
             assert_eq!(report.cause().unwrap().code, winner.diagnosis.cause.code);
             assert!(!report.as_expected());
         }

@@ -400,7 +400,3 @@ pub(super) fn invalid_call<T>(call: &RawCall, what: &str, found: &Value) -> Resu
         ),
     ))
 }
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::CallOutcome as Fate;

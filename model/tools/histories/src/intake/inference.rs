@@ -84,11 +84,3 @@ fn is_balances(value: &Value) -> bool {
         !map.is_empty() && map.values().all(|balance| integer(balance).is_some())
     })
 }
-
-// The former name, kept for compatibility.
-impl Object {
-    #[doc(hidden)]
-    pub fn guess_why(calls: &Calls) -> Option<(Object, &'static str)> {
-        Self::guess_with_reason(calls)
-    }
-}

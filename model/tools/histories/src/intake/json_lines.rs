@@ -242,10 +242,6 @@ impl<R: BufRead> BufRead for JsonLines<R> {
     }
 }
 
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::is_surrounding_text as is_around;
-
 #[cfg(test)]
 mod tests {
     use super::*;

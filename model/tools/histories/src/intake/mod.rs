@@ -49,8 +49,6 @@ mod thousands;
 mod transactions;
 mod typography;
 
-#[doc(hidden)]
-pub use error::InputError as Fault;
 pub use error::{InputError, json_error_message};
 pub use keys::part_keys;
 pub use pairs::Pairs;
@@ -62,11 +60,3 @@ pub use {
     keys::{CallInput, Group, by_key},
     transactions::{aborted_steps, done, first_values},
 };
-
-// Aliases that keep the module paths of earlier releases working.
-#[doc(hidden)]
-pub use {compression as packed, leftovers as left};
-
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::{doubtful_initial_values as held_at_first, json_error_message as said_of_json};

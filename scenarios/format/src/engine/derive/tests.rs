@@ -110,7 +110,7 @@ fn a_crash_fires_at_its_disk_step() {
         let Process::Server(server) = step.process else {
             panic!("only servers have disks: {step:?}");
         };
-        let mut crashes = timeline.iter().filter(|it| it.topic == Topic::Crash);
+        let mut crashes = timeline.iter().filter(|it| it.topic == Topic::Death);
         let is_at_step = crashes.any(|it| it.at.0 == step.at_us && it.who == server.to_string());
         assert!(is_at_step, "{step:?}");
     }
@@ -157,7 +157,7 @@ fn crashes_with(name: &str) -> Vec<RunOutcome> {
 fn crashed_servers(outcome: &RunOutcome) -> Vec<&str> {
     let report = &outcome.report;
     assert!(report.violation.is_none(), "{:?}", report.violation);
-    let crashes = report.timeline.iter().filter(|it| it.topic == Topic::Crash);
+    let crashes = report.timeline.iter().filter(|it| it.topic == Topic::Death);
     crashes.map(|it| it.who.as_str()).collect()
 }
 

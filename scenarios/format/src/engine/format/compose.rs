@@ -1,13 +1,12 @@
 //! Gives the translation of Compose files access to this machine's files, variables and images.
 
+use super::BYTES_MAX;
 use super::reader::{Base, FormatError};
-use super::{BYTES_MAX, Scenario};
 use crate::engine::text_file::{has_extension, read_bounded};
 use std::path::{Path, PathBuf};
 use zabsim_compose::internal::{Options, RunningServers, translate_with_references};
 use zabsim_compose::{Context, Error, ImageFacts};
 use zabsim_simulator::internal::image_configuration;
-use zabsim_simulator::internal::spec::Platform;
 use zabsim_types::internal::redaction::is_credential;
 
 /// Whether `path` is a Compose file, a file of Kubernetes manifests, or a directory of those.
@@ -55,25 +54,6 @@ pub(super) fn translate(
         origins: translated.origins,
         warnings: translated.warnings,
     })
-}
-
-/// Removes the parts of a translation for which the released types have no field.
-pub(super) fn remove_platform(scenario: &mut Scenario) {
-    /// Without a backoff, a shorter restart delay would look like a crash loop.
-    const RESTART_US_MIN: u64 = 1_000_000;
-    let deployment = &mut scenario.plan.deployment;
-    if deployment.platform == Platform::Docker {
-        deployment.platform = Platform::BareMetal;
-        deployment.networks.clear();
-        deployment.published_ports.clear();
-        for delay_us in scenario
-            .programs
-            .iter_mut()
-            .flat_map(|it| &mut it.restart_us)
-        {
-            *delay_us = RESTART_US_MIN.max(*delay_us);
-        }
-    }
 }
 
 pub(super) struct Machine;

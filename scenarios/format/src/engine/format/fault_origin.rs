@@ -1,6 +1,5 @@
 //! The `generated` key of a fault, and the upgrade of files that earlier releases wrote without it.
 
-use super::Dialect;
 use super::key_names::KeyNames;
 use super::reader::{FormatError, Table};
 use zabsim_simulator::internal::spec::Fault;
@@ -12,11 +11,7 @@ const WRITTEN_KEYS: [&str; 5] = ["name", "about", "servers", "clients", "duratio
 /// Marks the faults that an earlier release generated. A fault without a `generated` key is
 /// scripted, unless the file has the form in which releases write scenarios. Then its label
 /// decides.
-pub(super) fn read(
-    top: &Table<'_>,
-    dialect: Dialect,
-    faults: &mut [Fault],
-) -> Result<(), FormatError> {
+pub(super) fn read(top: &Table<'_>, faults: &mut [Fault]) -> Result<(), FormatError> {
     let Some(list) = top.get("fault") else {
         return Ok(());
     };
@@ -25,7 +20,7 @@ pub(super) fn read(
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
     let is_written = WRITTEN_KEYS.iter().all(|key| top.has(key))
         && tables.iter().all(|table| table.has("label"));
-    if dialect == Dialect::Released || is_written {
+    if is_written {
         for (fault, table) in faults.iter_mut().zip(&tables) {
             fault.generated |= !table.has("generated") && implies_generated(&fault.label);
         }

@@ -93,16 +93,6 @@ pub const SERVERS_MAX: i64 = 21;
 /// The maximum number of clients in a scenario.
 pub const CLIENTS_MAX: i64 = 500;
 
-/// How to read a file that uses no newer key.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dialect {
-    /// As the `zabsim` command reads it.
-    Current,
-    /// As the released types have always read it: a fault's label implies its origin, and the
-    /// session timeout bounds of a `zoo_cfg` are ignored.
-    Released,
-}
-
 /// The parser's warnings. They do not affect a run, so scenarios are equal whatever their warnings.
 #[derive(Clone, Debug, Default)]
 pub struct ParserWarnings(pub Vec<String>);
@@ -166,7 +156,7 @@ pub struct Scenario {
 impl Scenario {
     /// Parses and validates a scenario. `file` is the name to use in errors.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, FormatError> {
-        Scenario::parse_with(file, text, Dialect::Current)
+        Scenario::parse_observed(file, text, &RunningServers::new())
     }
 
     /// Like [`Scenario::parse`], for the text in a saved run or a campaign. zabsim never writes a
@@ -184,28 +174,10 @@ impl Scenario {
         Scenario::parse(file, text)
     }
 
-    /// Like [`Scenario::parse`], in this dialect.
-    pub(crate) fn parse_with(
-        file: &str,
-        text: &str,
-        dialect: Dialect,
-    ) -> Result<Scenario, FormatError> {
-        Scenario::parse_all(file, text, dialect, &RunningServers::new())
-    }
-
     /// Like [`Scenario::parse`], for a deployment whose earlier run has shown these `servers`.
     pub fn parse_observed(
         file: &str,
         text: &str,
-        servers: &RunningServers,
-    ) -> Result<Scenario, FormatError> {
-        Scenario::parse_all(file, text, Dialect::Current, servers)
-    }
-
-    fn parse_all(
-        file: &str,
-        text: &str,
-        dialect: Dialect,
         servers: &RunningServers,
     ) -> Result<Scenario, FormatError> {
         if text.trim().is_empty() {
@@ -240,19 +212,10 @@ impl Scenario {
             workloads: optional_list(&top, "workload")?,
             holds: optional_list(&top, "hold")?,
         };
-        fault_origin::read(&top, dialect, &mut scenario.plan.faults)?;
-        if dialect == Dialect::Released {
-            scenario
-                .plan
-                .ensemble
-                .reset_newer_settings(|key| top.has(key));
-        }
+        fault_origin::read(&top, &mut scenario.plan.faults)?;
         tree::read(&top, &mut scenario)?;
         names::read(&top, &mut scenario)?;
         scenario.is_translated.0 = bases.iter().any(|it| !it.origins.is_empty());
-        if dialect == Dialect::Released && scenario.is_translated.0 {
-            compose::remove_platform(&mut scenario);
-        }
         branching::read(&top, &mut scenario)?;
         top.finish()?;
         program::expand_program_names(&mut scenario, &locations)?;

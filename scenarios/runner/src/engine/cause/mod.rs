@@ -29,7 +29,7 @@ use search::Period;
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::faults_begin;
 use zabsim_types::Time;
-use zabsim_types::internal::run::{CheckKind, RunViolation, TimelineEntry};
+use zabsim_types::internal::run::{CheckKind, TimelineEntry, Violation};
 
 /// The smallest budget that suffices to sample evenly spaced moments and to test one rise.
 pub const BUDGET_MIN: u64 = 40;
@@ -65,7 +65,7 @@ pub struct Request<'a> {
 #[non_exhaustive]
 pub struct Analysis {
     /// The run's violation.
-    pub violation: RunViolation,
+    pub violation: Violation,
     /// The outcomes of the branches, and the conclusions from them.
     pub curve: Curve,
     /// A branch at the end of the largest confirmed rise. Without such a rise, it is the earliest
@@ -189,7 +189,7 @@ pub fn analyze(
 fn verify_reproduction(
     request: &Request<'_>,
     fingerprint: &Fingerprint,
-    violation: &RunViolation,
+    violation: &Violation,
 ) -> Result<(), NotAnalyzed> {
     let may_be_absence = matches!(
         violation.check.kind,

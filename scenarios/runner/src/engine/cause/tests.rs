@@ -42,7 +42,7 @@ fn the_rise_contains_the_crash_that_the_bug_needs() {
             panic!("expected one rise: {:?}", analysis.curve);
         };
         let mut timeline = run.report.timeline.iter();
-        let crash = timeline.find(|it| it.topic == Topic::Crash);
+        let crash = timeline.find(|it| it.topic == Topic::Death);
         assert!(analysis.is_within(&rise, crash.expect("a server crashes").at));
         assert_eq!(rise.to.at_ms - rise.from.at_ms, 1);
 

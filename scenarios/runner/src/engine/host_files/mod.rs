@@ -75,7 +75,7 @@ pub fn save(
 ) -> Result<Option<Summary>, String> {
     let target = dir.join(DIRECTORY);
     remove_earlier(&target)?;
-    let has_failed = report.verdict() != Verdict::Pass || !report.as_expected();
+    let has_failed = report.verdict != Verdict::Pass || !report.as_expected();
     let Some(hosts) = hosts else {
         return Ok(None);
     };

@@ -70,7 +70,7 @@ impl Problems {
         let report = &mut outcome.report;
         let all = self.wrong.iter().chain(&self.unexercised);
         report.unmet.extend(all.map(|found| found.message.clone()));
-        let (has_passed, end) = (report.verdict() == Verdict::Pass, report.virtual_ms);
+        let (has_passed, end) = (report.verdict == Verdict::Pass, report.virtual_ms);
         let finding = decisive.first().filter(|_| has_passed).map(|first| {
             let causes = decisive.iter().map(|found| found.cause.clone());
             let mut first = first.clone().map_message(|_| join(&report.unmet));
@@ -115,7 +115,7 @@ impl<'a> Expectations<'a> {
             scenario,
             generated,
             script,
-            ended_early: report.verdict() != Verdict::Pass && is_halted
+            ended_early: report.verdict != Verdict::Pass && is_halted
                 || !programs.is_empty() && fault_free.is_none(),
             fault_free,
         }
@@ -125,7 +125,7 @@ impl<'a> Expectations<'a> {
     pub(super) fn check(&self, outcome: &mut RunOutcome, examiner: Examiner<'_>) {
         let (expect, mut problems) = (&self.scenario.expect, Problems::default());
         let is_evaluated =
-            |report: &RunReport| [Verdict::Pass, expect.verdict].contains(&report.verdict());
+            |report: &RunReport| [Verdict::Pass, expect.verdict].contains(&report.verdict);
         if is_evaluated(&outcome.report) {
             self.check_holders(outcome, &mut problems, examiner);
         }
@@ -135,7 +135,7 @@ impl<'a> Expectations<'a> {
         let processed = processed.unwrap_or_default();
         describe_queues(&processed, &mut outcome.report);
 
-        if outcome.report.verdict() != expect.verdict {
+        if outcome.report.verdict != expect.verdict {
             let expected = expect.verdict.word();
             let message = (outcome.report.mark_unexpected(expect.verdict)).unwrap_or_else(|| {
                 format!("no check was violated, expected the verdict {expected}")
@@ -208,7 +208,7 @@ impl<'a> Expectations<'a> {
             .for_each(|finding| finding.at = finding.at.min(end));
         let (found, verdict) = (
             remove_accepted(outcome, found, examiner),
-            outcome.report.verdict(),
+            outcome.report.verdict,
         );
         if verdict == Verdict::Pass {
             return outcome.decide(found, self.scenario.expect.verdict);
@@ -232,7 +232,7 @@ impl<'a> Expectations<'a> {
         let original = report.cause().unwrap_or_default();
         let stuck = original.presentation();
         let (Verdict::Stuck, Some(violation), Some(log)) =
-            (report.verdict(), &mut report.violation, &outcome.log)
+            (report.verdict, &mut report.violation, &outcome.log)
         else {
             return;
         };

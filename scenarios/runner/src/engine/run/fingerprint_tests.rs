@@ -20,7 +20,7 @@ fn the_most_advanced_server_determines_the_phase() {
     let elected = first(Topic::Role, "is elected");
     let (leads, crashes) = (
         first(Topic::Leader, "leads"),
-        first(Topic::Crash, "crashes"),
+        first(Topic::Death, "crashes"),
     );
     let phase = |at_ms| {
         let mut failed = report.clone();

@@ -10,7 +10,7 @@ use zabsim_simulator::internal::ExtraRuns;
 use zabsim_simulator::internal::account::Warning;
 use zabsim_simulator::internal::recovery::Basis;
 use zabsim_simulator::internal::spec::{
-    Action, Fault, Hint, HintLevel, ProgramFault, SuspectedLeak, Trigger, hint_warnings,
+    Action, Fault, Hint, HintLevel, ProgramFault, SuspectedLeak, Trigger,
 };
 use zabsim_types::Time;
 use zabsim_types::text::duration;
@@ -76,7 +76,7 @@ fn confirm(scenario: &Scenario, suspect: &SuspectedLeak) -> Option<Warning> {
         ..RunSettings::default()
     };
     let report = run_as(&repeated, &scenario.plan.name, SEED, settings).report;
-    let (hint, message) = hint_warnings(&report).find(|(hint, _)| *hint == Hint::Leak)?;
+    let (hint, message) = Hint::warnings(&report).find(|(hint, _)| *hint == Hint::Leak)?;
     let message = format!(
         "{message}\nhint: a separate run confirmed this; to reproduce it, inject \
          `{key} = \"{}\"` {REPEATS} times, {} apart",

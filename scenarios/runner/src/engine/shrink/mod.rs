@@ -57,7 +57,7 @@ use crate::engine::verify::Situation;
 use passes::Scenarios;
 use zabsim_driver::internal::shrink::{Found, Search, Shrinker};
 use zabsim_format::internal::format::Scenario;
-use zabsim_types::internal::run::RunViolation;
+use zabsim_types::internal::run::Violation;
 
 /// The maximum number of seeds to try for one candidate. The search rejects a candidate if none of
 /// these seeds reproduces the failure.
@@ -93,7 +93,7 @@ pub struct Shrunk {
     /// The text of the behavior that they share, if it identifies the bug.
     pub bug: Option<String>,
     /// The violation in the shrunk scenario's run.
-    pub violation: RunViolation,
+    pub violation: Violation,
     /// The conditions under which that run failed.
     pub situation: Situation,
     /// The run that shrinking started from.

@@ -393,7 +393,7 @@ fn a_recipe_may_stay_when_other_workloads_become_explicit() {
     };
     let again = run_scenario(held, "held", 3, false);
     assert_eq!(
-        again.report.verdict().word(),
+        again.report.verdict.word(),
         "pass",
         "{:?}",
         again.report.violation

@@ -229,7 +229,7 @@ fn describe_end(rerun: &Rerun) -> String {
         Rerun::Reproduced { finished, .. } => (&finished.report, "exactly as the saved run did"),
         Rerun::Diverged { finished, .. } => (&finished.report, "but differs from the saved run"),
     };
-    let (end, verdict) = (Time::from_ms(report.virtual_ms), report.verdict().word());
+    let (end, verdict) = (Time::from_ms(report.virtual_ms), report.verdict.word());
     format!("the run ended at {end} with the verdict {verdict}, {comparison}")
 }
 

@@ -4,7 +4,7 @@
 use super::*;
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as, run_scenario};
-use zabsim_simulator::Checkpoints;
+use zabsim_simulator::{Checkpoints, RunContext};
 use zabsim_types::run::Verdict;
 
 /// Two copies of a program that keeps unsynced data in an open file, and prints random bytes and a
@@ -82,20 +82,30 @@ fn hash(scenario: &Scenario, seed: u64) -> String {
     run(scenario, seed).report.trace_hash
 }
 
+fn run_with(checkpoints: &Checkpoints, scenario: &Scenario, seed: u64) -> Finished {
+    RunContext::with_checkpoints(Some(checkpoints), |context| {
+        let settings = RunSettings {
+            context,
+            ..RunSettings::default()
+        };
+        run_as(scenario, "test", seed, settings)
+    })
+}
+
 #[test]
 fn a_run_from_a_checkpoint_equals_a_cold_run_and_its_replay() {
     for branching in [WARM_UP, BRANCH, &format!("{WARM_UP}{BRANCH}")] {
         let (scenario, checkpoints) = (scenario(&[STORE, branching]), Checkpoints::new(1));
         let mut hashes = BTreeSet::new();
         for seed in 1..=3 {
-            let branched = checkpoints.during(|| run_scenario(&scenario, "test", seed, false));
+            let branched = run_with(&checkpoints, &scenario, seed);
             assert_eq!(
                 branched.report.trace_hash,
                 hash(&scenario, seed),
                 "{branching}"
             );
             let recorded = RunSettings {
-                outside: branched.inputs.map(InputSource::Recorded),
+                input: branched.inputs.map(InputSource::Recorded),
                 ..RunSettings::default()
             };
             let replayed = run_as(&scenario, "test", seed, recorded).report;
@@ -131,7 +141,7 @@ fn a_checkpoint_of_a_different_beginning_is_not_used() {
         (&other_fault, 0),
         (&other_end, 1),
     ] {
-        let branched = checkpoints.during(|| run_scenario(scenario, "test", 1, false));
+        let branched = run_with(&checkpoints, scenario, 1);
         assert_eq!(branched.report.trace_hash, hash(scenario, 1));
         assert_eq!(checkpoints.hits(), hits);
     }
@@ -141,7 +151,7 @@ fn a_checkpoint_of_a_different_beginning_is_not_used() {
 /// at which it resumed, in milliseconds.
 fn resume(checkpoints: &Checkpoints, parts: &[&str], seed: u64) -> u64 {
     let scenario = scenario(&[&parts.concat(), WARM_UP]);
-    let resumed = checkpoints.during(|| run_scenario(&scenario, "test", seed, false));
+    let resumed = run_with(checkpoints, &scenario, seed);
     assert_eq!(
         resumed.report.trace_hash,
         hash(&scenario, seed),

@@ -101,16 +101,13 @@ fn only_failures_can_be_verified() {
 }
 
 #[test]
-fn a_cargo_test_fails_until_its_regression_is_fixed() {
+fn verify_fails_until_a_regression_is_fixed() {
     let test_dir = TestDir::new();
-    let (file, head) = (
-        test_dir.path("bug.toml"),
-        "name = 'bug'\nseed = 1\nduration = '1s'\n",
-    );
+    let head = "name = 'bug'\nseed = 1\nduration = '1s'\n";
     test_dir.write_file("bug.toml", &format!("{head}bugs = ['fear#5']"));
-    std::panic::catch_unwind(|| zabsim_scenarios::verify(&file)).expect_err("the bug is present");
+    test_dir.assert_exit(1, "verify bug.toml");
     test_dir.write_file("bug.toml", head);
-    zabsim_scenarios::verify(&file);
+    test_dir.assert_exit(0, "verify bug.toml");
 }
 
 #[test]

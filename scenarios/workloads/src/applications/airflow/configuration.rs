@@ -5,7 +5,7 @@ use super::{CONFIG, HOSTS, HostPart, unless_session_over};
 use crate::{ANY_VERSION, SessionOver};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use zabsim_client::recipes::group::Group;
+use zabsim_client::recipes::group::GroupMembership;
 use zabsim_client::select;
 use zabsim_types::{CreateMode, Data, RecipeEvent, RecipeStep, Stat, SyncMode, Zxid};
 
@@ -48,7 +48,9 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) async fn follow(part: &mut HostPart) -> Result<(), SessionOver> {
     let name = part.host_number.to_string();
     // The host is a member until this value is dropped.
-    let membership = Group::new(&part.client, HOSTS).join(&name, "").await;
+    let membership = GroupMembership::new(&part.client, HOSTS)
+        .join(&name, "")
+        .await;
     let _membership = unless_session_over(membership)?;
     loop {
         match unless_session_over(part.client.get_data_watch(CONFIG).await)? {
@@ -96,7 +98,7 @@ pub(super) async fn catch_up(part: &HostPart, min_zxid: Zxid) -> Result<bool, Se
 /// Sets the number of workers per host, which is higher if there are few hosts. The write is
 /// unconditional, because a concurrent writer has equally recent information.
 pub(super) async fn tune(part: &HostPart) -> Result<(), SessionOver> {
-    let mut hosts = Group::new(&part.client, HOSTS).members();
+    let mut hosts = GroupMembership::new(&part.client, HOSTS).members();
     if unless_session_over(hosts.refresh().await)?.is_none() {
         return Ok(());
     }

@@ -6,7 +6,7 @@ use super::{HostPart, ROOT, TUNE_TASK, configuration, unless_session_over};
 use crate::applications::bugs::BreakableRules;
 use crate::{ANY_VERSION, SessionOver};
 use std::time::Duration;
-use zabsim_client::recipes::counter::Counter;
+use zabsim_client::recipes::atomic_long::DistributedAtomicLong;
 use zabsim_client::recipes::locking_queue::{Claimed, LockingQueue};
 use zabsim_client::{ClientError, Either, select};
 use zabsim_types::{ErrorCode, ZPath, Zxid, parent_of};
@@ -44,7 +44,7 @@ async fn attempt(part: &mut HostPart, claimed: &Claimed) -> Result<bool, Session
     if !configuration::catch_up(part, Zxid(config_zxid.parse().unwrap_or(0))).await? {
         return Ok(false);
     }
-    let attempts = Counter::new(&part.client, format!("{ROOT}/attempts"));
+    let attempts = DistributedAtomicLong::new(&part.client, format!("{ROOT}/attempts"));
     unless_session_over(attempts.add(1).await)?;
 
     let warehouse = part.warehouse.clone();

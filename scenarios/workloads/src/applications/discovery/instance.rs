@@ -3,13 +3,13 @@
 
 use super::{INSTANCES_PATH, POLL_INTERVAL, ProcessPart, unless_session_over};
 use crate::SessionOver;
-use zabsim_client::recipes::group::Group;
+use zabsim_client::recipes::group::GroupMembership;
 use zabsim_types::discovery::READY;
 
 /// Registers this process as an instance whenever the installed release selects it. A release with
 /// N instances selects processes 1 to N.
 pub(super) async fn run(part: &mut ProcessPart) -> Result<(), SessionOver> {
-    let group = Group::new(&part.client, INSTANCES_PATH);
+    let group = GroupMembership::new(&part.client, INSTANCES_PATH);
     let name = part.process_number.to_string();
     loop {
         if !is_selected_by_release(part) {
@@ -25,13 +25,13 @@ pub(super) async fn run(part: &mut ProcessPart) -> Result<(), SessionOver> {
             // Occasionally report a temporary health problem, during which callers must avoid this
             // instance.
             if part.stream.per_mille(20) {
-                unless_session_over(instance.say("ailing").await)?;
+                unless_session_over(instance.set_data("ailing").await)?;
                 part.work().await;
-                unless_session_over(instance.say(READY).await)?;
+                unless_session_over(instance.set_data(READY).await)?;
             }
         }
         // Keep serving while draining, so that callers have time to notice.
-        unless_session_over(instance.say("draining").await)?;
+        unless_session_over(instance.set_data("draining").await)?;
         part.work().await;
         unless_session_over(instance.leave().await)?;
     }

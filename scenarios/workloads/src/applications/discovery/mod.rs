@@ -39,8 +39,8 @@ use metrics::Metrics;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use zab::InjectedBugs;
-use zabsim_client::recipes::config;
-use zabsim_client::recipes::group::Group;
+use zabsim_client::recipes::group::GroupMembership;
+use zabsim_client::recipes::node_cache;
 use zabsim_client::{Client, ClientError, Either, join_all, select};
 use zabsim_simulator::internal::{Stopping, Stream};
 use zabsim_support::streams;
@@ -156,7 +156,7 @@ impl ProcessPart {
 
 /// Repeatedly calls instances that are registered and ready.
 async fn call_instances(part: &mut ProcessPart) -> Result<(), SessionOver> {
-    let mut instances = Group::new(&part.client, INSTANCES_PATH).members();
+    let mut instances = GroupMembership::new(&part.client, INSTANCES_PATH).members();
     // The start time of the last successful refresh. The view includes all earlier changes.
     let mut refreshed_at: Option<Time> = None;
     loop {
@@ -213,5 +213,5 @@ async fn write_metrics(part: &ProcessPart) -> Result<(), ClientError> {
         format!("/discovery/metrics/{}", part.process_number),
         part.process_state().metrics.to_string(),
     );
-    config::set(&part.client, path, text).await
+    node_cache::set(&part.client, path, text).await
 }

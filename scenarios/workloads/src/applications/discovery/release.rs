@@ -7,7 +7,7 @@ use crate::applications::bugs::BreakableRules;
 use std::fmt;
 use std::time::Duration;
 use zabsim_client::recipes::election::Election;
-use zabsim_client::recipes::view::View;
+use zabsim_client::recipes::tree_cache::TreeCache;
 use zabsim_types::{CreateMode, RecipeEvent, RecipeStep, Stat, SyncMode, Time, Zxid};
 
 const RELEASE_PATH: &str = "/discovery/release";
@@ -109,7 +109,7 @@ pub(super) async fn publish_releases(part: &mut ProcessPart) -> Result<(), Sessi
 /// Installs each new release. If several are published during an installation, it may skip all but
 /// the latest.
 pub(super) async fn install_releases(part: &mut ProcessPart) -> Result<(), SessionOver> {
-    let mut view = View::new(&part.client, RELEASE_PATH, 0);
+    let mut view = TreeCache::new(&part.client, RELEASE_PATH, 0);
     loop {
         if unless_session_over(view.changed().await)?.is_none() {
             part.think().await;

@@ -4,7 +4,7 @@ use super::{NODES, NodePart, ROOT, ROUTING, count_with_children, unless_session_
 use crate::applications::bugs::BreakableRules;
 use crate::{ANY_VERSION, SessionOver};
 use zabsim_client::recipes::election::Election;
-use zabsim_client::recipes::group::{Group, Members};
+use zabsim_client::recipes::group::{GroupMembership, Members};
 use zabsim_client::recipes::ring::Ring;
 use zabsim_types::CreateMode;
 use zabsim_types::routing::Routing;
@@ -16,7 +16,7 @@ const UNASSIGNED: u32 = 0;
 pub(super) async fn run_master(part: &mut NodePart) -> Result<(), SessionOver> {
     let name = format!("node {}", part.node_number);
     let election = Election::new(&part.client, format!("{ROOT}/master"), name);
-    let mut members = Group::new(&part.client, NODES).members();
+    let mut members = GroupMembership::new(&part.client, NODES).members();
     loop {
         let Some(leadership) = unless_session_over(election.campaign().await)? else {
             part.think().await;

@@ -39,9 +39,9 @@ use std::future::pending;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use zab::InjectedBugs;
-use zabsim_client::recipes::config::Config;
-use zabsim_client::recipes::group::{Group, Member, Members};
+use zabsim_client::recipes::group::{GroupMember, GroupMembership, Members};
 use zabsim_client::recipes::locking_queue::LockingQueue;
+use zabsim_client::recipes::node_cache::NodeCache;
 use zabsim_client::{Client, Either, MultiRead, join_all, select};
 use zabsim_simulator::internal::{Stopping, Stream};
 use zabsim_support::streams;
@@ -136,7 +136,7 @@ impl NodePart {
 /// Joins the cluster and follows the routing table.
 async fn join_cluster(part: &mut NodePart) -> Result<(), SessionOver> {
     let (nodes, name) = (
-        Group::new(&part.client, NODES),
+        GroupMembership::new(&part.client, NODES),
         part.node_number.to_string(),
     );
     // The node is a member until this value is dropped.
@@ -156,9 +156,9 @@ async fn join_cluster(part: &mut NodePart) -> Result<(), SessionOver> {
 async fn mark_leaving(
     client: Client,
     stopping: Stopping,
-    member: &Member,
+    member: &GroupMember,
 ) -> Result<(), SessionOver> {
-    while !stopping.is_set() || unless_session_over(member.say(LEAVING).await)?.is_none() {
+    while !stopping.is_set() || unless_session_over(member.set_data(LEAVING).await)?.is_none() {
         client.sleep(POLL_INTERVAL).await;
     }
     pending().await
@@ -166,7 +166,7 @@ async fn mark_leaving(
 
 /// Keeps the node's copy of the routing table up to date.
 async fn follow_routing(part: &mut NodePart) -> Result<(), SessionOver> {
-    let mut table = Config::new(&part.client, ROUTING);
+    let mut table = NodeCache::new(&part.client, ROUTING);
     loop {
         let Some(data) = unless_session_over(table.next().await)? else {
             part.think().await;
@@ -194,7 +194,7 @@ async fn submit_changes(part: &mut NodePart) -> Result<(), SessionOver> {
         part.think().await;
     }
     // This node submits nothing more. Other nodes wait for their own remaining changes.
-    let mut members = Group::new(&part.client, NODES).members();
+    let mut members = GroupMembership::new(&part.client, NODES).members();
     while !is_drained(part, &mut members).await? {
         part.client.sleep(POLL_INTERVAL).await;
     }

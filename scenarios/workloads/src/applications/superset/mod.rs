@@ -30,7 +30,7 @@ use crate::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tables::{NodeChange, Tables, Write, WriteOp};
-use zabsim_client::recipes::view::View;
+use zabsim_client::recipes::tree_cache::TreeCache;
 use zabsim_client::{Client, ClientError};
 use zabsim_types::{CreateMode, RecipeEvent, RecipeStep, ZPath};
 
@@ -55,7 +55,7 @@ pub(crate) struct Database {
     client: Client,
     tables: Tables,
     /// A cache of the tree, kept current by watches. The tables are copied from it.
-    view: View,
+    view: TreeCache,
     /// Whether the rows of deleted nodes are removed. It is false only with an injected bug.
     drops_deleted: bool,
 }
@@ -106,7 +106,7 @@ impl Database {
         let database = Database {
             client: actor.client.clone(),
             tables: unwrap_sqlite(Tables::new()),
-            view: View::new(&actor.client, ROOT, 1),
+            view: TreeCache::new(&actor.client, ROOT, 1),
             drops_deleted: actor.bugs.drops_deleted_rows(),
         };
         let (view, levels) = (TABLES_VIEW_ID, 1);

@@ -2,7 +2,7 @@
 
 use rusqlite::{Connection, MAIN_DB, OptionalExtension, Result, params};
 use std::collections::BTreeMap;
-use zabsim_client::recipes::view::Node;
+use zabsim_client::recipes::tree_cache::Node;
 use zabsim_types::{ZPath, Zxid, parent_of};
 
 /// An in-memory database with the schema in `tables.sql`.

@@ -2,12 +2,11 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use zabsim_driver::internal::cargo::Execution;
-use zabsim_engine::internal::compat::ambient;
 use zabsim_engine::internal::directed::sim::Sim;
 use zabsim_engine::internal::directed::{LocalBody, ProcessFaults, TestCode, run_test};
 use zabsim_engine::internal::environment::executor::{BoxFuture, is_inside_runtime};
 use zabsim_engine::internal::record::vacancy::first_vacancy;
-use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::internal::run::{RunOptions, RunOutcome};
 use zabsim_engine::internal::spec::{AIMED_PROFILE, RequiredHolder};
 use zabsim_engine::internal::verification::Variation;
 use zabsim_guarantees::holders::calm;
@@ -59,9 +58,11 @@ impl<'a> Closure<'a> {
 
     fn execution<'b>(&'b self, run: Variation, code: TestCode<'b>) -> Execution<'b> {
         Box::new(move |capture, record| {
-            let mut options = ambient::options();
-            options.capture = capture.unwrap_or(options.capture);
-            options.record = record;
+            let options = RunOptions {
+                capture: capture.unwrap_or_default(),
+                record,
+                ..RunOptions::default()
+            };
             let faults = run.aimed.map(|selection| ProcessFaults {
                 selection,
                 replaces_faults: self.replaces_faults,
@@ -69,7 +70,7 @@ impl<'a> Closure<'a> {
             let mut outcome = run_test(code, &run.plan, run.seed, faults, options);
             self.check_holders(&mut outcome);
             // A run that passes is neither saved nor printed.
-            if outcome.report.verdict() != Verdict::Pass {
+            if outcome.report.verdict != Verdict::Pass {
                 outcome.redact();
             }
             outcome
@@ -85,7 +86,7 @@ impl<'a> Closure<'a> {
         for (held, was_checked) in &self.held {
             let result = first_vacancy(held, &outcome.history, &periods, &[]);
             was_checked.fetch_or(result.is_ok(), Relaxed);
-            if let (Verdict::Pass, Ok(Some(gap))) = (outcome.report.verdict(), result) {
+            if let (Verdict::Pass, Ok(Some(gap))) = (outcome.report.verdict, result) {
                 let found = Finding::new(
                     CheckKind::NoHolder,
                     Class::Vacancy,

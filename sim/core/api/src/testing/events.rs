@@ -64,7 +64,7 @@ fn is_relevant(entry: &TimelineEntry, subjects: &[String]) -> bool {
         Topic::Fault | Topic::FaultOver | Topic::Violation | Topic::Leader => true,
         // Recovery is routine, and so is acquiring a resource without a claim.
         Topic::Recovery => false,
-        Topic::Hold => is_own && entry.is_claim(),
+        Topic::Turn => is_own && entry.is_claim(),
         // A run has hundreds of random preemptions. The shrunk script keeps those that matter.
         _ if entry
             .preemption()

@@ -113,7 +113,7 @@ impl Reporter {
     ) -> Failure {
         // A run that has failed for another `reason` has not been masked yet.
         let mut outcome = Cow::Borrowed(outcome);
-        if outcome.report.verdict() == Verdict::Pass {
+        if outcome.report.verdict == Verdict::Pass {
             outcome.to_mut().redact();
         }
         let outcome = &*outcome;
@@ -129,14 +129,14 @@ impl Reporter {
             // A failed assertion is an ordinary failure, not a crash of the simulator.
             Some(violation) if is_test_panic => (Verdict::Fail.word(), violation.message.clone()),
             Some(violation) => (
-                report.verdict().word(),
+                report.verdict.word(),
                 format!(
                     "{}: {}",
                     violation.check,
                     by_name(condensed.as_ref().unwrap_or(&violation.message))
                 ),
             ),
-            None => (report.verdict().word(), "no check failed".to_string()),
+            None => (report.verdict.word(), "no check failed".to_string()),
         };
         let timeline = match events::leading_to_failure(report, &names).join("\n") {
             none if none.is_empty() => none,
@@ -286,7 +286,6 @@ mod tests {
 
     use zabsim_client::Client;
     use zabsim_types::CreateMode;
-    use zabsim_types::internal::released::Released;
 
     async fn create_with_retry(client: &Client, mode: CreateMode) {
         while client.create("/office", "", mode).await.is_err() {
@@ -316,7 +315,8 @@ mod tests {
         let timeline = outcome.report.timeline.iter();
         use zabsim_types::run::Topic;
         let entries = timeline.filter(|line| {
-            line.topic == Topic::Death || line.what == zabsim_types::run::STARTS_AGAIN
+            line.topic == Topic::Death
+                || line.event() == zabsim_types::timeline::TimelineEvent::Restarted
         });
         let entries: Vec<_> = entries.map(|line| (&line.who, line.topic)).collect();
         let [(crashed, Topic::Death), (restarted, Topic::Process)] = entries[..] else {
@@ -345,7 +345,7 @@ mod tests {
         let unchecked = |mode, claims| {
             let outcome = ensemble(3).outcome(1, move |sim| contend_for_node(sim, mode, claims));
             assert_eq!(outcome.report.verdict.word(), "pass");
-            unchecked_lock(&outcome.report.to_engine(), &outcome.history)
+            unchecked_lock(&outcome.report, &outcome.history)
         };
         assert_eq!(
             unchecked(CreateMode::Ephemeral, false).as_deref(),

@@ -231,19 +231,3 @@ impl DistributedBarrier {
             .record_step(&self.path, RecipeStep::GateFound { visit, closed });
     }
 }
-
-/// Aliases for the names in the first release.
-#[doc(hidden)]
-impl DistributedBarrier {
-    pub async fn close(&self) -> Result<(), ClientError> {
-        self.set().await
-    }
-
-    pub async fn open(&self) -> Result<(), ClientError> {
-        self.remove().await
-    }
-
-    pub async fn pass(&self) -> Result<(), ClientError> {
-        self.wait().await
-    }
-}

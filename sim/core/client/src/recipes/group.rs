@@ -258,14 +258,3 @@ impl Members {
         members
     }
 }
-
-#[doc(hidden)]
-pub use {GroupMember as Member, GroupMembership as Group};
-
-/// Aliases for the names in the first release.
-#[doc(hidden)]
-impl GroupMember {
-    pub async fn say(&self, data: impl AsRef<[u8]>) -> Result<(), ClientError> {
-        self.set_data(data).await
-    }
-}

@@ -38,23 +38,3 @@ pub mod semaphore;
 pub mod tree_cache;
 pub mod two_phase_commit;
 mod wait_queue;
-
-/// Defines hidden modules that keep the module and type names of the first release working.
-macro_rules! released_aliases {
-    ($($old:ident = $new:ident { $($item:ident $(as $name:ident)?),+ })+) => {
-        $(#[doc(hidden)]
-        pub mod $old {
-            pub use super::$new::{$($item $(as $name)?),+};
-        })+
-    };
-}
-
-released_aliases! {
-    barrier = double_barrier { DistributedDoubleBarrier as Barrier, Entered }
-    commitment = two_phase_commit { TwoPhaseCommit as Transaction }
-    config = node_cache { NodeCache as Config, set }
-    counter = atomic_long { DistributedAtomicLong as Counter }
-    gate = distributed_barrier { DistributedBarrier as Gate }
-    numbers = id_generator { IdGenerator as Numbers }
-    view = tree_cache { Node, TreeCache as View }
-}

@@ -132,11 +132,3 @@ pub async fn set(
         }
     }
 }
-
-/// Aliases for the names in the first release.
-#[doc(hidden)]
-impl NodeCache {
-    pub async fn newest(&mut self) -> Result<Data, ClientError> {
-        self.refresh().await
-    }
-}

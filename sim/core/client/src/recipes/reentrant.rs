@@ -248,19 +248,3 @@ impl Drop for Held {
         }
     }
 }
-
-/// Aliases for the names in the first release.
-#[doc(hidden)]
-impl ReentrantLock {
-    pub async fn demand(&self) -> Result<Held, ClientError> {
-        self.acquire_revoking().await
-    }
-}
-
-/// Aliases for the names in the first release.
-#[doc(hidden)]
-impl Held {
-    pub async fn asked_back(&self) -> Result<(), ClientError> {
-        self.revocation_requested().await
-    }
-}

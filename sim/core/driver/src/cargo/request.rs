@@ -20,7 +20,7 @@ use zabsim_engine::internal::spec::Plan;
 use zabsim_engine::internal::spec::limits::Capture;
 use zabsim_engine::internal::spec::settings::SETTINGS;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::{RunViolation, Verdict};
+use zabsim_types::internal::run::{Verdict, Violation};
 use zabsim_types::text::by_name;
 
 /// The environment variable with the directory of a request.
@@ -169,7 +169,7 @@ impl Request {
             trace_hash: report.trace_hash.clone(),
             events: report.events,
             changes,
-            verdict: report.verdict(),
+            verdict: report.verdict,
             fingerprint: failure.as_ref().map(|failure| failure.fingerprint.id()),
             violation: failure.map(|failure| in_words(&failure.violation)),
         }))
@@ -226,7 +226,7 @@ impl Request {
     }
 }
 
-fn in_words(violation: &RunViolation) -> String {
+fn in_words(violation: &Violation) -> String {
     format!("{}: {}", violation.check, by_name(&violation.message))
 }
 

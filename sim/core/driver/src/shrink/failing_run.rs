@@ -5,7 +5,7 @@ use zabsim_engine::internal::environment::external::RecordedInputs;
 use zabsim_engine::internal::spec::Aim;
 use zabsim_engine::internal::verification::{ObservedRun, Situation, situation_of_failure};
 use zabsim_types::fingerprint::Fingerprint;
-use zabsim_types::internal::run::{CheckKind, RunViolation};
+use zabsim_types::internal::run::{CheckKind, Violation};
 use zabsim_types::internal::symptom::has_same_first_failure;
 use zabsim_types::timeline::Preemption;
 use zabsim_types::{HistoryEvent, Time};
@@ -16,7 +16,7 @@ pub struct FailingRun {
     /// The identity of the failure.
     pub fingerprint: Fingerprint,
     /// The violated check, with its time and message.
-    pub violation: RunViolation,
+    pub violation: Violation,
     /// The client history. Its times count from `Scenario::clients_start_us`, like the times of
     /// explicit operations. Empty if the scenario has no workload to convert to operations, or if
     /// the run hung or aborted its process.

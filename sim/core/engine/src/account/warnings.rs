@@ -3,7 +3,7 @@
 
 use crate::environment::external::RecordedInputs;
 use crate::environment::host_event::HostEvent;
-use crate::spec::{Hint, hint_warnings, is_hint};
+use crate::spec::{Hint, is_hint};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use zabsim_types::internal::run::{RunReport, Topic};
@@ -70,7 +70,7 @@ pub fn warnings_of(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<W
         }
     }
     warnings.extend(
-        hint_warnings(report).map(|(hint, message)| Warning::of_hint(hint, message.into())),
+        Hint::warnings(report).map(|(hint, message)| Warning::of_hint(hint, message.into())),
     );
     // The checks after a run of programs add their warnings only to the timeline.
     let entries = inputs.map_or(&[][..], |_| &report.timeline).iter();

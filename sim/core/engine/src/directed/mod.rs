@@ -198,5 +198,5 @@ fn control_run(
     };
     let code = TestCode::Local(create);
     let (outcome, holders) = execute(code, (&plan, seed), None, RunOptions::default(), true);
-    (outcome.report.verdict() == Verdict::Pass).then_some(holders)
+    (outcome.report.verdict == Verdict::Pass).then_some(holders)
 }

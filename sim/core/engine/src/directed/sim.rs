@@ -202,6 +202,17 @@ impl Sim {
         }
     }
 
+    /// Injects any fault that a scenario can contain. `lasts` is its duration, if it has one.
+    /// Returns a description of its effect, or `None` if it had no target.
+    #[track_caller]
+    pub fn fault(
+        &self,
+        action: Action,
+        lasts: Option<Duration>,
+    ) -> impl Future<Output = Option<String>> {
+        self.inject(action, lasts, Some(Location::caller()))
+    }
+
     /// Injects a fault. `lasts` is its duration, if it has one.
     /// Returns a description of its effect, or `None` if it had no target.
     pub(crate) async fn inject(
@@ -233,12 +244,6 @@ impl Sim {
             ServerId(server),
             Some(Location::caller()),
         )
-    }
-
-    /// The former name of `raw_connection`.
-    #[doc(hidden)]
-    pub async fn wire(&self, server: u8) -> RawConnection {
-        self.raw_connection(server).await
     }
 
     fn request(&self, request: TestRequest) -> PendingRequest {

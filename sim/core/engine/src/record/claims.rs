@@ -30,7 +30,7 @@ pub(crate) fn lines(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<Timeli
                 object: claim.what.to_string(),
                 end,
             };
-            TimelineEntry::new(at, who, Topic::Hold, &held)
+            TimelineEntry::new(at, who, Topic::Turn, &held)
         };
         if !claim.held {
             if let Some(line) = open.remove(&(&*claim.who, &*claim.what)) {

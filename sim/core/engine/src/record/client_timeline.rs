@@ -484,7 +484,7 @@ impl<'a> TimelineBuilder<'a> {
                     true => self.push_event(
                         at,
                         who,
-                        Topic::Crash,
+                        Topic::Death,
                         TimelineEvent::Crashed {
                             disk: None,
                             in_flight: unanswered,
@@ -520,7 +520,7 @@ impl<'a> TimelineBuilder<'a> {
             SessionChange::Closed => {
                 client.had_session = true;
                 client.disconnect = None;
-                self.push_note(at, who, Topic::Hold, "closes its session");
+                self.push_note(at, who, Topic::Turn, "closes its session");
             }
             SessionChange::WatchesSet { .. } | SessionChange::WatchesNamed(_) => {}
         }
@@ -575,7 +575,7 @@ impl<'a> TimelineBuilder<'a> {
                     paths: vec![object.to_string()],
                     summary: format!("applies {object}"),
                 };
-                self.push_event(at, who, Topic::Hold, event);
+                self.push_event(at, who, Topic::Turn, event);
             }
             // Only holds and applied effects appear in the timeline.
             _ => {}
@@ -588,7 +588,7 @@ impl<'a> TimelineBuilder<'a> {
         let line = self.push_event(
             at,
             who,
-            Topic::Hold,
+            Topic::Turn,
             TimelineEvent::Held { kind, object, end },
         );
         let client = self.clients.entry(who).or_default();

@@ -29,7 +29,7 @@ pub(crate) fn of_ensemble(report: &RunReport, pauses: &[PauseChange]) -> Option<
     for entry in &report.timeline {
         let is_established = entry.topic == Topic::Leader
             && matches!(entry.event(), TimelineEvent::LeaderEstablished { .. });
-        let is_stop = matches!(entry.topic, Topic::Role | Topic::Crash);
+        let is_stop = matches!(entry.topic, Topic::Role | Topic::Death);
         if let Some((leader, _, until @ None)) = terms.last_mut()
             && (is_established || is_stop && *leader == entry.who)
         {

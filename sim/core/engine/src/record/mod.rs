@@ -9,7 +9,6 @@ pub(crate) mod holders;
 pub(crate) mod operation_text;
 pub mod recording;
 pub mod redaction;
-pub mod stored_waits;
 pub mod test_record;
 pub mod trace;
 pub mod unchecked_locks;

@@ -10,7 +10,6 @@ use std::time::Duration;
 use zabsim_collections::CompactSort;
 use zabsim_guarantees::internal::all_overlaps;
 use zabsim_guarantees::{CommittedLog, Options};
-use zabsim_invariants::internal::check_reports;
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::CheckKind::{Limitation, Liveness, OneHolder};
 use zabsim_types::internal::run::{CheckReport, Class, Finding};
@@ -44,7 +43,7 @@ impl FinalChecks {
         // recording has stopped, because the history is incomplete. The checks' earlier results
         // remain valid.
         if matches!(ending, Ending::Panicked(_)) || !simulator.recorder.is_recording() {
-            checks.reports = check_reports(simulator.checks.invariants());
+            checks.reports = simulator.checks.invariants().reports();
         } else if let Err(message) = panics::caught(AssertUnwindSafe(|| {
             checks.check_all(simulator, options, extension)
         })) {
@@ -67,7 +66,7 @@ impl FinalChecks {
         if let Some((violation, cause)) = invariants.violation().zip(invariants.cause()) {
             (self.findings).push(Finding::of(Class::Safety, violation, cause));
         }
-        self.reports = check_reports(invariants);
+        self.reports = invariants.reports();
         lost_ensembles::add_invariant_counts(&simulator.servers.log().lost, &mut self.reports);
         // Make room for the history checks.
         simulator.servers.release();

@@ -439,7 +439,7 @@ fn the_trace_hash_covers_no_prose() {
     let with_topic = |topic| lines.clone().filter(move |line| line.topic == topic);
     let mut sentences: Vec<&str> = records.faults.iter().map(|fault| &*fault.what).collect();
     assert!(sentences.len() > 3, "the run has faults");
-    let texts: Vec<String> = with_topic(Topic::Crash)
+    let texts: Vec<String> = with_topic(Topic::Death)
         .chain(with_topic(Topic::Role))
         .map(|line| line.text())
         .collect();

@@ -116,15 +116,15 @@ impl Hint {
             Hint::Growth => "processes that ran for long enough",
         }
     }
-}
 
-/// Iterates over the hints that a run raised as warnings, each with its first message.
-pub fn hint_warnings(report: &RunReport) -> impl Iterator<Item = (Hint, &str)> {
-    report.checks.iter().filter_map(|check| {
-        let hint = *HINTS.iter().find(|hint| check.name == hint.name())?;
-        let is_raised = check.ok && report.noteworthy_checks.contains(&check.name);
-        is_raised.then_some((hint, &*check.detail))
-    })
+    /// Iterates over the hints that a run raised as warnings, each with its first message.
+    pub fn warnings(report: &RunReport) -> impl Iterator<Item = (Hint, &str)> {
+        report.checks.iter().filter_map(|check| {
+            let hint = *HINTS.iter().find(|hint| check.name == hint.name())?;
+            let is_raised = check.ok && report.noteworthy_checks.contains(&check.name);
+            is_raised.then_some((hint, &*check.detail))
+        })
+    }
 }
 
 /// The page of the manual that has a section for each hint.

@@ -297,19 +297,6 @@ impl Ensemble {
         self.auth_providers = AUTH_PROVIDERS[index].to_string();
     }
 
-    /// Resets the settings that a `zoo.cfg` can supply but the released `Ensemble` cannot express,
-    /// except those for whose key `is_kept` returns true.
-    pub fn reset_newer_settings(&mut self, is_kept: impl Fn(&str) -> bool) {
-        if !is_kept("min_session_timeout") && !is_kept("max_session_timeout") {
-            (self.min_session_timeout_us, self.max_session_timeout_us) = (0, 0);
-        }
-        self.skip_acl &= is_kept("skip_acl");
-        self.reconfig_enabled &= is_kept("reconfig_enabled");
-        if !is_kept("auth_providers") {
-            self.auth_providers = AUTH_PROVIDERS[0].to_string();
-        }
-    }
-
     /// Whether the servers can be observed only through their responses to clients. This is the
     /// case for real servers that do not use ZAB.
     pub fn is_opaque(&self) -> bool {

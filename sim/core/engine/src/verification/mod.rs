@@ -104,7 +104,7 @@ impl Verifier {
                 .unwrap_or_else(|| self.matches(report));
             return Outcome::Failed(FailedVariation {
                 details: describe(),
-                is_same: report.verdict() != Verdict::Undecided && is_same,
+                is_same: report.verdict != Verdict::Undecided && is_same,
                 is_stretched: !run.aims.is_empty()
                     || pairs.any(|(new, old)| new.lasts_us > old.lasts_us),
             });

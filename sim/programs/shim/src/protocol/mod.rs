@@ -5,15 +5,9 @@
 //! is 0 on success, and a description that may be empty. After that, each step is one [`Request`]
 //! followed by one or more [`Report`]s.
 //! `checkpoint.rs` describes the messages of checkpoints.
-//!
-//! [`Setup`]: internal::Setup
-//! [`Request`]: internal::Request
-//! [`Report`]: internal::Report
 
 mod checkpoint;
 mod codec;
-#[cfg(not(preloaded))]
-mod compat;
 mod container;
 pub mod dns;
 mod files;
@@ -30,8 +24,6 @@ mod threads;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
-#[cfg(not(preloaded))]
-pub use compat::{Report, Request, Resume, Setup};
 pub use container::{END_OF_FAILED_CHECK, END_OF_PROBE, Probe, Root, STUB_PREFIX};
 pub use files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
 pub use frames::{DiskSetup, Mount};
@@ -44,22 +36,24 @@ pub use preemption::{
 pub use ranges::Ranges;
 pub use relocation::Relocation;
 
-/// The current top-level messages. Any release can change them.
+#[doc(hidden)]
 pub mod internal {
-    pub use super::container::Container;
-    pub use super::frames::{Report, Request, Resume, Setup};
-    pub use super::pod::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
-    pub use super::preemption::Analysis;
-    pub use super::standby::{AGENT_CLASS, Invocation, Standby};
-    pub use super::threads::ThreadState;
-
-    /// A [`watch`](super::watch) word that the shim sets to 1 if a real disk is full.
-    pub const DISK_FULL: usize = 52;
-    /// Like [`DISK_FULL`], if a `noexec` mount keeps code from running.
-    pub const NOEXEC: usize = 56;
-    /// Like [`DISK_FULL`], if Linux refuses another process or thread.
-    pub const NO_PROCESSES: usize = 60;
+    pub use super::*;
 }
+
+pub use container::Container;
+pub use frames::{Report, Request, Resume, Setup};
+pub use pod::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
+pub use preemption::Analysis;
+pub use standby::{AGENT_CLASS, Invocation, Standby};
+pub use threads::ThreadState;
+
+/// A [`watch`] word that the shim sets to 1 if a real disk is full.
+pub const DISK_FULL: usize = 52;
+/// Like [`DISK_FULL`], if a `noexec` mount keeps code from running.
+pub const NOEXEC: usize = 56;
+/// Like [`DISK_FULL`], if Linux refuses another process or thread.
+pub const NO_PROCESSES: usize = 60;
 
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;

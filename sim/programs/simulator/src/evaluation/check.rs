@@ -61,7 +61,7 @@ impl<'a> Run<'a> {
     /// Whether the earlier checks have found nothing. A failed run may end early, so a check of
     /// something that must eventually happen needs this.
     pub(crate) fn has_passed(&self) -> bool {
-        self.outcome.report.verdict() == Verdict::Pass
+        self.outcome.report.verdict == Verdict::Pass
     }
 
     /// Iterates over the programs' starts, exits, lines and other events, in time order. Secrets

@@ -43,7 +43,7 @@ pub fn conclude(
         Evaluation::of(outcome).processes.release();
         // A test that expects a failure may get it from the comparison.
         let report = &outcome.report;
-        let may_recover = report.verdict() == Verdict::Pass
+        let may_recover = report.verdict == Verdict::Pass
             || required.verdict != Verdict::Pass && report.class() == Some(Class::Expectation);
         if let Some(comparison) = comparison.as_ref().filter(|_| may_recover) {
             comparison.compare(outcome, dumps.as_ref());

@@ -48,7 +48,7 @@ pub(super) fn search(
         let found = named.and_then(|report| report.violation.as_ref());
         Violation {
             at_ms: found.map_or(simulator.now.as_ms(), |violation| violation.at_ms),
-            check: conflict.check,
+            check: conflict.check.into(),
             message: conflict.sentence,
         }
     });

@@ -43,7 +43,7 @@ fn parse(topic: Topic, text: &str) -> Option<TimelineEvent> {
                 summary: text.into(),
             }
         }
-        Topic::Crash => {
+        Topic::Death => {
             let (text, in_flight) = split_in_flight(text);
             let disk = text
                 .strip_prefix("dies")?
@@ -56,7 +56,7 @@ fn parse(topic: Topic, text: &str) -> Option<TimelineEvent> {
         },
         Topic::Session => parse_session_opened(text).or_else(|| parse_session_expiry(text))?,
         Topic::Connection => parse_connection_change(text)?,
-        Topic::Hold => parse_hold(text)?,
+        Topic::Turn => parse_hold(text)?,
         Topic::RecipeLoss => parse_recipe_loss(text)?,
         Topic::Operation => {
             let paths = text

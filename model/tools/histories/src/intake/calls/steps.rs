@@ -98,7 +98,3 @@ pub(in crate::intake) fn read_step(step: &Value) -> Option<Step<'_>> {
         value,
     })
 }
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::is_step_list as is_one;

@@ -63,7 +63,7 @@ fn infer_liveness(report: &RunReport) -> Vec<Life> {
             state: Liveness::Up,
         });
         for line in report.timeline.iter().filter(|line| line.who == name) {
-            let is_up = line.topic != Topic::Crash;
+            let is_up = line.topic != Topic::Death;
             if is_up != up {
                 up = is_up;
                 let state = if up { Liveness::Up } else { Liveness::Down };
@@ -93,7 +93,7 @@ fn infer_roles(report: &RunReport) -> Vec<RoleChange> {
                 TimelineEvent::Observing { leader } => ("observing", "broadcast", Some(leader)),
                 _ => ("looking", "election", None),
             },
-            Topic::Crash => ("looking", "stopped", None),
+            Topic::Death => ("looking", "stopped", None),
             _ => continue,
         };
         let before = roles.iter().rev().find(|role| Some(role.server) == leader);

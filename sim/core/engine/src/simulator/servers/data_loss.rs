@@ -16,7 +16,6 @@ use crate::simulator::Simulator;
 use crate::spec::{Unsynced, quorum_config};
 use zabsim_guarantees::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_invariants::Observed;
-use zabsim_invariants::internal::check_reports;
 use zabsim_types::internal::run::Topic;
 use zabsim_types::{Xid, Zxid};
 
@@ -55,7 +54,7 @@ impl Simulator {
             start: self.servers.starting_tree.clone(),
             history_len: self.recorder.history().len(),
             log: self.close_log(),
-            checks: check_reports(self.checks.invariants()),
+            checks: self.checks.invariants().reports(),
         };
         self.servers.log.lost.push(lost);
 

@@ -369,7 +369,7 @@ impl Simulator {
             disk: Some(disk),
             in_flight: 0,
         };
-        self.log_event(Topic::Crash, id, &event);
+        self.log_event(Topic::Death, id, &event);
         self.check_observation(server, &Observed::Crashed);
         self.check_disk_after_crash(server);
         if let Some(after) = restart_after_us {

@@ -44,13 +44,13 @@ pub fn has_failed_at_startup(
     let shows_work = |check: &CheckReport| {
         check.examined > 0 && is_property(&check.name) && needs_work(&check.name)
     };
-    let has_examined = report.verdict() == Verdict::Fail && check.is_none_or(needs_work)
+    let has_examined = report.verdict == Verdict::Fail && check.is_none_or(needs_work)
         || report.checks.iter().any(shows_work)
         || activity.examined.contains_key("claims")
         || programs
             .iter()
             .any(|program| has_expected_output(program, &events));
-    let has_crashed = report.verdict() == Verdict::Crashed && report.violates(CheckKind::Program);
+    let has_crashed = report.verdict == Verdict::Crashed && report.violates(CheckKind::Program);
     if !has_crashed && !has_forbidden_line && !has_examined && activity.connected.is_empty() {
         return true;
     }

@@ -50,7 +50,7 @@ pub fn property_statuses(
             _ if report.accepted.iter().any(covers) => Accepted,
             _ if report.has_warned(check) => Warned,
             CheckKind::Program | CheckKind::NeverPrints => Held,
-            CheckKind::NoHolder if report.verdict() == Verdict::Pass => Held,
+            CheckKind::NoHolder if report.verdict == Verdict::Pass => Held,
             _ if report.has_examined(check) => Held,
             _ => NotExercised,
         }

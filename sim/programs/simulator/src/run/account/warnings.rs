@@ -22,7 +22,7 @@ pub fn warnings_of_programs(
         let message = format!("{} was skipped: {}", refused.fault, refused.reason);
         warnings.push(Warning::of_host(message));
     }
-    if report.verdict() == Verdict::Pass
+    if report.verdict == Verdict::Pass
         && !declares_claims(programs)
         && let Some(node) = unchecked_lock(report, history)
     {

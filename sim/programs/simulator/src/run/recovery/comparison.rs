@@ -265,7 +265,7 @@ impl Comparison<'_> {
         };
         let (outcome, seen) = (self.executor).execute(self.executor.plan, self.seed, schedule);
         let report = &outcome.report;
-        let Some(seen) = seen.filter(|_| report.verdict() != Verdict::Undecided) else {
+        let Some(seen) = seen.filter(|_| report.verdict != Verdict::Undecided) else {
             return Err(format!(
                 "{} may be lost, but the run cannot continue for long enough to confirm that: {}",
                 suspicion.properties[0].name(),

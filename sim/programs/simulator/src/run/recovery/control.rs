@@ -141,7 +141,7 @@ impl<'a> Control<'a> {
             Examiner::default(),
         );
         let report = &outcome.report;
-        if let Some(seen) = seen.filter(|_| report.verdict() == Verdict::Pass) {
+        if let Some(seen) = seen.filter(|_| report.verdict == Verdict::Pass) {
             let evaluation = Evaluation::of(outcome);
             let dumps = (self.extension_us > 0)
                 .then(|| evaluation.processes.dump())
@@ -160,7 +160,7 @@ impl<'a> Control<'a> {
             .map(|it| it.message.lines().next());
         Err(format!(
             "recovery was not checked, because a run without faults ends as {} after {} s: {}",
-            report.verdict().word(),
+            report.verdict.word(),
             report.virtual_ms / 1_000,
             reason.flatten().unwrap_or("the programs did not start")
         ))

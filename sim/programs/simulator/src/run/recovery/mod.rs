@@ -145,7 +145,7 @@ pub fn run_for_comparison<'a>(
             };
             return (outcome, Some(comparison));
         }
-        (Basis::Itself, Some(seen)) if outcome.report.verdict() == Verdict::Pass => {
+        (Basis::Itself, Some(seen)) if outcome.report.verdict == Verdict::Pass => {
             let found = Inference {
                 properties: steady_state::infer(&seen, false),
                 ..Inference::default()

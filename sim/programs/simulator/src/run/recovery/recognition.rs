@@ -24,7 +24,7 @@ impl Comparison<'_> {
     /// Returns the final stacks of a run that may show a confirmed bug. The run still has its
     /// processes, so no control run can be executed yet.
     pub(in crate::run) fn dump_if_suspect(&self, outcome: &RunOutcome) -> Option<Dumps> {
-        (self.knows_bugs() && outcome.report.verdict() == Verdict::Pass).then_some(())?;
+        (self.knows_bugs() && outcome.report.verdict == Verdict::Pass).then_some(())?;
         let control = Control::new(&self.executor, 0).known_state()?;
         self.seen
             .final_suspicion(&self.required(control.properties))?;

@@ -39,7 +39,7 @@ pub(super) fn observe<'a>(
     let plain = |text: &str| plain_line(text).into_owned();
     // The copies that a `restart` fault is stopping.
     let mut terminating = BTreeSet::new();
-    run.healed = (inputs.healed_at()).filter(|_| outcome.report.verdict() == Verdict::Pass);
+    run.healed = (inputs.healed_at()).filter(|_| outcome.report.verdict == Verdict::Pass);
     for CopyEvent {
         at,
         position,

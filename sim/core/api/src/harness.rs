@@ -1,4 +1,4 @@
-//! Items that are public only for the `zabsim` crate. Any release can change them.
+//! The parts from which the `zabsim` crate builds its tests of programs. Any release can change them.
 
 pub use crate::testing::SetupInternals;
 pub use crate::testing::session::{Session, or_fail};
