@@ -177,7 +177,7 @@ mod tests {
             ("", "unknown command"),
             ("crash\n=\n\"s1\"", "unknown command `crash = \"s1\"`"),
             ("delay", "missing duration"),
-            ("delay soon", "use a whole number with a unit"),
+            ("delay soon", "use a number with a unit"),
             ("cut 4", "there is no server 4"),
             ("cut 0", "there is no server 0"),
             ("reset for 5s", "unexpected argument"),

@@ -2,7 +2,6 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use zabsim_driver::internal::parse_time_limit;
 use zabsim_format::internal::format::{Scenario, time_span_us};
 use zabsim_simulator::internal::parse_seed;
 
@@ -12,12 +11,9 @@ pub(super) fn duration(option: &str, text: &str) -> Result<Duration, String> {
     Ok(Duration::from_micros(us))
 }
 
-/// Parses a time limit. Unlike [`duration`], it rejects zero, and accepts `1m30s` and `1.5h`.
+/// Parses a time limit. Unlike [`duration`], it rejects zero.
 pub(super) fn positive_duration(option: &str, text: &str) -> Result<Duration, String> {
-    // `time_span_us` checks the range, and explains an invalid text.
-    let plain = parse_time_limit(text).map_or(text.into(), |it| format!("{}us", it.as_micros()));
-    let us = time_span_us(&plain).map_err(|hint| invalid_duration(option, text, &hint))?;
-    let parsed = Some(Duration::from_micros(us)).filter(|parsed| !parsed.is_zero());
+    let parsed = Some(duration(option, text)?).filter(|parsed| !parsed.is_zero());
     parsed.ok_or_else(|| invalid_duration(option, text, "use a duration longer than zero"))
 }
 

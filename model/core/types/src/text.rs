@@ -239,18 +239,29 @@ pub fn rounded_duration(us: u64) -> String {
     }
 }
 
-/// Parses a duration such as `250ms` into microseconds, saturating on overflow. Returns `None` if
-/// it is invalid.
+/// Parses a duration such as `250ms`, `1.5s` or `1m30s` into microseconds. Rounds to the nearest
+/// microsecond, and saturates on overflow. Returns `None` if the text is invalid.
 pub fn parse_duration(text: &str) -> Option<u64> {
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, unit) = text.split_at(digits);
-    let (_, factor) = UNITS.iter().find(|(name, _)| *name == unit)?;
-    // `number` has only digits, so parsing fails only if it is empty or too large.
-    let number = match number {
-        "" => return None,
-        number => number.parse().unwrap_or(u64::MAX),
-    };
-    Some(number.saturating_mul(*factor))
+    let is_numeric = |letter: char| letter.is_ascii_digit() || letter == '.';
+    let (mut rest, mut total_us) = (text.strip_prefix('+').unwrap_or(text), 0.0);
+    loop {
+        let (number, tail) = rest.split_at(rest.find(|letter| !is_numeric(letter))?);
+        let (unit, tail) = tail.split_at(tail.find(is_numeric).unwrap_or(tail.len()));
+        let unit_us = match unit {
+            // Go and Compose also have these units.
+            "ns" => 1e-3,
+            "\u{b5}s" | "\u{3bc}s" => 1.0,
+            "d" => 86_400e6,
+            "w" => 604_800e6,
+            _ => UNITS.iter().find(|(name, _)| *name == unit)?.1 as f64,
+        };
+        // A whole number of microseconds is exact up to 285 years.
+        total_us += number.parse::<f64>().ok()? * unit_us;
+        if tail.is_empty() {
+            return Some(total_us.round() as u64);
+        }
+        rest = tail;
+    }
 }
 
 /// Formats microseconds in the largest unit that represents them exactly.
@@ -530,6 +541,22 @@ mod tests {
             ("a client holds \"client 1\"", "a client holds \"client 1\""),
         ] {
             assert_eq!(by_name(written), shortened);
+        }
+    }
+
+    #[test]
+    fn durations_may_have_fractions_and_several_units() {
+        for text in ["90s", "1m30s", "1.5m", ".025h", "+90000ms", "89s1000000us"] {
+            assert_eq!(parse_duration(text), Some(90_000_000), "{text}");
+        }
+        for (text, us) in [("0.000001s", 1), ("1500ns", 2), ("1d", 86_400_000_000)] {
+            assert_eq!(parse_duration(text), Some(us), "{text}");
+        }
+        assert_eq!(parse_duration("99999999999999999999s"), Some(u64::MAX));
+        for text in [
+            "", "90", "1.5", "s", "1m30", "-1s", "1 s", "1..5s", "1.+5s", "1e3s", "5sec",
+        ] {
+            assert_eq!(parse_duration(text), None, "{text}");
         }
     }
 

@@ -3,6 +3,7 @@
 use crate::Result;
 use crate::node::Node;
 use crate::reference::Piece;
+use zabsim_types::text::parse_duration;
 
 /// Escapes each `{` that could start a placeholder.
 pub fn escape_braces(text: &str) -> String {
@@ -44,27 +45,12 @@ fn literal_pieces(node: &Node) -> Vec<Piece> {
 
 /// Parses a duration such as `1m30s` or `0.5s`.
 pub fn duration_us(node: &Node) -> Result<u64> {
-    let invalid = || node.expected("a duration such as 10s or 1m30s");
-    let is_numeric = |letter: char| letter.is_ascii_digit() || letter == '.';
-    let (mut rest, mut total_us) = (node.str()?, 0.0);
-    while !["", "0"].contains(&rest) {
-        let (number, tail) = rest.split_at(rest.find(|it| !is_numeric(it)).ok_or_else(invalid)?);
-        let (unit, tail) = tail.split_at(tail.find(is_numeric).unwrap_or(tail.len()));
-        let unit_us = match unit {
-            "ns" => 1e-3,
-            "us" | "µs" => 1.0,
-            "ms" => 1e3,
-            "s" => 1e6,
-            "m" => 60e6,
-            "h" => 3_600e6,
-            "d" => 86_400e6,
-            "w" => 604_800e6,
-            _ => return Err(invalid()),
-        };
-        total_us += number.parse::<f64>().map_err(|_| invalid())? * unit_us;
-        rest = tail;
+    match node.str()? {
+        "" | "0" => Ok(0),
+        text => {
+            parse_duration(text).ok_or_else(|| node.expected("a duration such as 10s or 1m30s"))
+        }
     }
-    Ok(total_us.round() as u64)
 }
 
 /// Formats a duration, clamped to the range of a scenario's timeouts: 1 ms to 1 h.

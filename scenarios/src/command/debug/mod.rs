@@ -28,7 +28,7 @@ pub(super) struct Arguments {
     /// Debug this saved run (run.json or its directory)
     run: PathBuf,
     /// Stop at this virtual time, as in 12.5s [default: just before the violation, or the end]
-    #[arg(long, value_name = "TIME", value_parser = time_us)]
+    #[arg(long, value_name = "TIME", value_parser = time_span_us)]
     at: Option<u64>,
     /// Debug this real server or copy of a program, as in s1 or worker-2 [default: the only host,
     /// or all hosts for --stacks]
@@ -56,22 +56,6 @@ pub(super) struct Arguments {
     /// Run this command inside the host. With --gdb or --jdb, pass these arguments to the debugger
     #[arg(last = true)]
     command: Vec<OsString>,
-}
-
-/// Parses a virtual time into microseconds. In addition to a duration, accepts fractional seconds,
-/// because that is how zabsim prints times.
-fn time_us(text: &str) -> Result<u64, String> {
-    let Some((seconds, fraction)) = text.strip_suffix('s').and_then(|it| it.split_once('.')) else {
-        return time_span_us(text);
-    };
-    let is_valid =
-        (1..=6).contains(&fraction.len()) && fraction.bytes().all(|it| it.is_ascii_digit());
-    let fraction_us = format!("{fraction:0<6}")
-        .parse::<u64>()
-        .ok()
-        .filter(|_| is_valid);
-    let fraction_us = fraction_us.ok_or("use seconds with up to six decimals, as in 12.5s")?;
-    Ok(time_span_us(&format!("{seconds}s"))? + fraction_us)
 }
 
 /// Runs `zabsim debug`, and returns the exit code.
@@ -112,20 +96,5 @@ pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
              hint: debug the run on the machine that saved it"
                 .to_string(),
         )
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_may_be_fractional_seconds() {
-        for (text, us) in [("12.5s", 12_500_000), ("0.000001s", 1), ("250ms", 250_000)] {
-            assert_eq!(time_us(text), Ok(us));
-        }
-        for text in ["1.5ms", "1.s", ".5s", "1.+5s", "1.0000001s", "1.5"] {
-            assert!(time_us(text).is_err(), "{text}");
-        }
     }
 }

@@ -33,7 +33,7 @@ pub mod internal {
     pub use crate::*;
 }
 
-pub use deadline::{Deadline, parse_time_limit};
+pub use deadline::Deadline;
 pub use derive::{Derivable, Moves, logarithmic_us};
 pub use error::Error;
 pub use groups::{Example, Group, Groups};

@@ -1,10 +1,11 @@
 //! Chooses a test's seeds: those that it declares, unless environment variables override them.
 
-use crate::deadline::{Deadline, parse_time_limit};
+use crate::deadline::Deadline;
 use crate::error::Error;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use zabsim_engine::internal::spec::seed::{parse_seed, parse_seeds};
+use zabsim_types::text::parse_duration;
 
 /// The variable that selects a single seed.
 pub const SEED_VARIABLE: &str = "ZABSIM_SEED";
@@ -174,8 +175,9 @@ fn closed_range(text: &str) -> Result<RangeInclusive<u64>, String> {
 }
 
 fn positive_time_limit(text: &str) -> Result<Duration, String> {
-    parse_time_limit(text)
-        .filter(|it| !it.is_zero())
+    parse_duration(text)
+        .filter(|us| *us > 0)
+        .map(Duration::from_micros)
         .ok_or_else(|| {
             format!(
                 "invalid duration \"{text}\"\n\

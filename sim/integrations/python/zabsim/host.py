@@ -37,8 +37,8 @@ def _grace_prefix(grace: str | None) -> str:
     """Return the text before a claim's line that gives the simulator its grace period."""
     if grace is None:
         return ""
-    found = re.fullmatch(r"(\d+)(ms|s|m)", str(grace))
-    if not found or (ms := int(found[1]) * MILLISECONDS[found[2]]) > GRACE_MS_MAX:
+    found = re.fullmatch(r"(\d*\.?\d+)(ms|s|m)", str(grace))
+    if not found or (ms := round(float(found[1]) * MILLISECONDS[found[2]])) > GRACE_MS_MAX:
         raise ValueError(f'invalid grace {grace!r}: expected at most a day, as in "1200ms" or "2s"')
     return f"[grace {ms}ms] "
 

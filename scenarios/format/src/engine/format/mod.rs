@@ -57,7 +57,7 @@ pub use op::is_expressible;
 pub use outcome::{Allowed, OUTCOMES};
 pub use outcome::{unmet as unmet_outcomes, wrong_outcomes};
 pub use reader::FormatError;
-pub use reader::{not_toml, parse_time_us, time_span_us};
+pub use reader::{not_toml, time_span_us};
 pub use schema::json_schema;
 pub use target::TARGETS;
 pub use tree::{LoadedTree, is_tree_file};

@@ -13,7 +13,7 @@ use toml::de::{DeTable, DeValue};
 use zabsim_engine::internal::spec::Date;
 use zabsim_engine::internal::spec::seed::parse_seed;
 use zabsim_types::text::duration as duration_text;
-pub use zabsim_types::text::parse_duration as parse_time_us;
+use zabsim_types::text::parse_duration;
 
 /// An error in a scenario file, with its location.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -544,9 +544,9 @@ impl<'a> Value<'a> {
         let text = self
             .str()
             .map_err(|_| self.type_error("a duration with a unit, such as \"5s\""))?;
-        let us = parse_time_us(text).ok_or_else(|| {
+        let us = parse_duration(text).ok_or_else(|| {
             self.error(format!(
-                "invalid duration \"{text}\" for `{}`\nhint: use a whole number and a unit \
+                "invalid duration \"{text}\" for `{}`\nhint: use a number and a unit \
                  (us, ms, s, m, h), as in \"250ms\"",
                 self.key
             ))
@@ -627,10 +627,10 @@ const YEAR_US: u64 = 366 * 24 * 3_600_000_000;
 /// Parses a duration of up to a year from a command or option, and returns it in microseconds. The
 /// error is the text of a `hint:` line.
 pub fn time_span_us(text: &str) -> Result<u64, String> {
-    match parse_time_us(text) {
+    match parse_duration(text) {
         Some(us @ 0..=YEAR_US) => Ok(us),
         Some(_) => Err(format!("use at most a year ({})", duration_text(YEAR_US))),
-        None => Err("use a whole number with a unit (ms, s, m or h), as in 90s".to_string()),
+        None => Err("use a number with a unit (ms, s, m or h), as in 90s".to_string()),
     }
 }
 
@@ -640,16 +640,16 @@ mod tests {
 
     #[test]
     fn a_duration_requires_a_unit() {
-        assert_eq!(parse_time_us("250ms"), Some(250_000));
-        assert_eq!(parse_time_us("7us"), Some(7));
-        assert_eq!(parse_time_us("2m"), Some(120_000_000));
-        assert_eq!(parse_time_us("8784h"), Some(YEAR_US));
-        assert_eq!(parse_time_us("99999999999999999999s"), Some(u64::MAX));
+        assert_eq!(parse_duration("250ms"), Some(250_000));
+        assert_eq!(parse_duration("7us"), Some(7));
+        assert_eq!(parse_duration("2m"), Some(120_000_000));
+        assert_eq!(parse_duration("8784h"), Some(YEAR_US));
+        assert_eq!(parse_duration("99999999999999999999s"), Some(u64::MAX));
         assert_eq!(time_span_us("8784h"), Ok(YEAR_US));
         let too_long = time_span_us("8785h").expect_err("longer than a year");
         assert!(too_long.contains("at most a year"), "{too_long}");
-        for bad in ["", "5", "s", "5 s", "-5s", "1.5s", "5sec", "9000h0"] {
-            assert_eq!(parse_time_us(bad), None, "{bad}");
+        for bad in ["", "5", "s", "5 s", "-5s", "5sec", "9000h0"] {
+            assert_eq!(parse_duration(bad), None, "{bad}");
         }
     }
 
@@ -666,7 +666,7 @@ mod tests {
             90_000_000,
             3_600_000_000,
         ] {
-            assert_eq!(parse_time_us(&duration_text(us)), Some(us), "{us}");
+            assert_eq!(parse_duration(&duration_text(us)), Some(us), "{us}");
         }
         assert_eq!(duration_text(90_000_000), "90s");
         assert_eq!(duration_text(1_500), "1500us");

@@ -61,7 +61,7 @@ pub(super) fn keyword<T>(words: &[(&str, T)]) -> Value {
 }
 
 pub(super) fn duration() -> Value {
-    json!({"type": "string", "pattern": "^[0-9]+(us|ms|s|m|h)$"})
+    json!({"type": "string", "pattern": "^([0-9]*[.]?[0-9]+(ns|us|ms|s|m|h|d|w))+$"})
 }
 
 /// A target. Programs have arbitrary names, so the fixed names are only suggestions.
