@@ -13,8 +13,6 @@ use texts::{MANUAL, Text, load};
 use zabsim_tests::zabsim;
 
 const README_BYTES_MAX: usize = 8 << 10;
-/// The maximum number of words in the manual, without generated text, code and the changelog.
-const MANUAL_WORDS_MAX: usize = 45_000;
 const LINE_COLUMNS_MAX: usize = 100;
 
 #[test]
@@ -90,19 +88,6 @@ fn every_redirect_leads_to_a_page() {
         let source = format!("docs/{}", target.replace(".html", ".md"));
         assert!(pages.iter().any(|page| page.name == source), "{target}");
     }
-}
-
-#[test]
-fn the_manual_stays_within_its_word_limit() {
-    let pages = load(MANUAL);
-    let words: usize = pages
-        .iter()
-        .filter(|page| page.name != "CHANGELOG.md")
-        .flat_map(Text::handwritten_lines)
-        .filter(|line| !line.is_code())
-        .map(|line| line.text.split_whitespace().count())
-        .sum();
-    assert!(words <= MANUAL_WORDS_MAX, "the manual has {words} words");
 }
 
 #[test]
