@@ -52,9 +52,8 @@ def test_commands_of_other_versions(shared, tmp_path, events, status, error):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("commit", ["4fdc47ab", "e232a93b"])
-def test_the_released_adapters_still_work(commit, kind, tmp_path):
-    archive = HERE.parent / f"data/released-{commit}/adapters.tar.gz"
+def test_the_released_adapters_still_work(kind, tmp_path):
+    archive = HERE.parent / "data/released-7133495e/adapters.tar.gz"
     subprocess.run(["tar", "-xf", archive, "-C", tmp_path], check=True)
     project = kind(tmp_path, integrations=tmp_path)
     assert "no GPU" in project.test("basics", "skips")

@@ -1,4 +1,4 @@
-"""The files, flags and scenario keys of commits 4fdc47ab, e232a93b and 7133495e keep working."""
+"""The files of commits 4fdc47ab and later, and the flags and keys of 7133495e, keep working."""
 
 import gzip
 import json
@@ -213,7 +213,7 @@ def test_version_1_of_the_event_stream_keeps_its_fields(seeds, variables, zabsim
     assert not fields((samples / "events.jsonl").read_text()) - fields(stream)
 
 
-@written_by(FIRST, SECOND)
+@written_by(THIRD)
 def test_every_flag_is_recognized(zabsim, samples):
     def is_known(line):
         # The command prints its help or rejects a missing value, so it never starts.
@@ -226,7 +226,7 @@ def test_every_flag_is_recognized(zabsim, samples):
         assert [it for it in ["", *flags.split()] if not is_known(f"{command} {it}")] == [], command
 
 
-@written_by(FIRST, SECOND)
+@written_by(THIRD)
 def test_every_scenario_key_remains(zabsim, samples):
     def keys(schema):
         return {tuple(key for parent, key in zip(path, path[1:], strict=False)

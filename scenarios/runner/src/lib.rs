@@ -10,6 +10,6 @@ pub mod internal {
 }
 
 pub use engine::{
-    cause, checkpoints, divergence, host_files, location, run, run_directory, saved_recording, saving, shrink,
-    stored, verify, version,
+    cause, checkpoints, divergence, host_files, location, run, run_directory, saved_recording,
+    saving, shrink, stored, verify, version,
 };

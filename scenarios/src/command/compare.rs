@@ -30,7 +30,7 @@ pub(super) struct Arguments {
     seeds: String,
     /// Search up to this number of extra seeds on the faster simulated servers for behavior that
     /// only the real servers showed
-    #[arg(long, alias = "further", value_name = "N", default_value_t = 200)]
+    #[arg(long, value_name = "N", default_value_t = 200)]
     extra_seeds: u64,
 }
 

@@ -40,7 +40,7 @@ pub(super) struct Arguments {
     to: Vec<String>,
     /// Run this shell command to reset the servers' database for cases that need fresh servers
     /// (requires --to)
-    #[arg(long, alias = "fresh", value_name = "COMMAND", requires = "to")]
+    #[arg(long, value_name = "COMMAND", requires = "to")]
     reset_command: Option<String>,
 }
 

@@ -33,7 +33,6 @@ pub(super) struct Arguments {
     /// synchronization or return
     #[arg(
         long,
-        alias = "part",
         value_name = "PHASE",
         value_parser = parse_phase,
         default_value = "election"

@@ -1,6 +1,5 @@
 //! `zabsim run`: runs one scenario with one seed or a range of seeds.
 
-mod account_file;
 mod range;
 mod results;
 
@@ -73,16 +72,6 @@ pub(super) struct Arguments {
     /// transactions
     #[arg(short, long)]
     verbose: bool,
-    /// Append what the run exercised to this file, instead of reporting it (for old adapters).
-    /// With --seeds, print JSON and stop at the first unexpected result
-    #[arg(long, hide = true, value_name = "FILE")]
-    account: Option<PathBuf>,
-    /// Run nothing, and report on the runs in this file from --account
-    #[arg(long, hide = true, value_name = "FILE")]
-    conclude: Option<PathBuf>,
-    /// Treat the runs of --conclude as all the seeds that the test declares
-    #[arg(long, hide = true, requires = "conclude")]
-    all_seeds: bool,
 }
 
 pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
@@ -98,9 +87,6 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     }
     for remark in remarks(&scenario) {
         output.note(&remark);
-    }
-    if let Some(file) = &arguments.conclude {
-        return account_file::conclude(&scenario, file, arguments.all_seeds, output);
     }
     let corpus = arguments.corpus.as_deref().map(Corpus::read).transpose()?;
     if corpus.is_some() && !scenario.generate_all {
@@ -121,10 +107,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
         return run_one(arguments, &test, output);
     };
     let selection = Selection::chosen(parse_seeds(range)?);
-    match &arguments.account {
-        Some(file) => account_file::run_range(&test, &selection, file, output),
-        None => range::run(&test, &selection, arguments.json, output),
-    }
+    range::run(&test, &selection, arguments.json, output)
 }
 
 /// Runs one seed, prints and optionally saves the result, and returns the exit code.
@@ -155,10 +138,7 @@ fn run_one(
     let Conclusion {
         mut warnings,
         errors,
-    } = match &arguments.account {
-        Some(file) => account_file::append(&result, file).map(|()| Conclusion::default())?,
-        None => result.with_remarks(test.checklist.conclude_account(&finished, &result.account)),
-    };
+    } = result.with_remarks(test.checklist.conclude_account(&finished, &result.account));
     let leaks = confirmed_leaks(&test.extra_runs, scenario, &finished);
     warnings.extend(leaks.into_iter().map(|it| it.message));
     if arguments.json {
@@ -204,10 +184,9 @@ fn run_one(
         });
     }
     errors.iter().for_each(|error| output.error(error));
-    // The adapters that pass `--account` read their hosts' lines themselves.
-    Ok(match (result.outcome, &arguments.account) {
-        (Outcome::Skipped(skip), None) => results::report_skipped(&skip, output),
-        (Outcome::Failed(failure), None) if failure.reason != Reason::Violation => {
+    Ok(match result.outcome {
+        Outcome::Skipped(skip) => results::report_skipped(&skip, output),
+        Outcome::Failed(failure) if failure.reason != Reason::Violation => {
             output.error(&format!(
                 "{}\nhint: pass --verbose to see its output",
                 failure.summary

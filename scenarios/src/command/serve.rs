@@ -87,7 +87,6 @@ pub(super) struct Arguments {
     /// but no longer checked
     #[arg(
         long,
-        alias = "record",
         value_name = "MIB",
         default_value_t = RECORD_BYTES_MAX >> 20,
         value_parser = clap::value_parser!(u64).range(1..=1 << 20)

@@ -55,23 +55,6 @@ fn errors_state_the_problem_and_give_a_hint() {
 }
 
 #[test]
-fn renamed_flags_accept_their_released_names() {
-    for (line, names) in [
-        ("serve FLAG 1", ["--record-limit", "--record"]),
-        ("compare x FLAG 1", ["--extra-seeds", "--further"]),
-        ("conform x --to y FLAG z", ["--reset-command", "--fresh"]),
-        ("report x FLAG election", ["--phase", "--part"]),
-        ("bugs hunt FLAG 1", ["--max-median", "--quick"]),
-        ("bugs hunt FLAG", ["--overwrite", "--forget"]),
-        ("bugs mutants FLAG 1", ["--mutants", "--changes"]),
-    ] {
-        for name in names {
-            assert_eq!(parse(arguments(&line.replace("FLAG", name))), Ok(()));
-        }
-    }
-}
-
-#[test]
 fn explore_saves_and_replays_a_counterexample() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let file = directory.path().join("counterexample.json");

@@ -104,14 +104,14 @@ fn a_bug_that_is_no_longer_detected_is_an_error() {
 
     let text = text.replace("\"feared\"", "\"documented\"");
     fs::write(dir.join("found.json"), text).expect("the file is writable");
-    let printed_text = assert_exit(&dir, 1, "hunt --quick 1 --seeds 9 --out found.json");
+    let printed_text = assert_exit(&dir, 1, "hunt --max-median 1 --seeds 9 --out found.json");
     assert!(
         printed_text.contains("NO LONGER DETECTED: kazoo#730"),
         "{printed_text}"
     );
     assert!(
         printed_text.contains("0 of 1 detected"),
-        "--quick selects one bug: {printed_text}"
+        "--max-median selects one bug: {printed_text}"
     );
 }
 

@@ -23,7 +23,7 @@ fn the_diagrams_in_the_manual_are_current() {
         let rendered = dir.path().join(phase);
         let out = rendered.to_str().expect("a UTF-8 path");
         let ran = zabsim([
-            "report", saved, "--format", "svg", "--part", phase, "--out", out,
+            "report", saved, "--format", "svg", "--phase", phase, "--out", out,
         ]);
         assert_eq!(ran.code, 0, "{ran:?}");
         let rendered = fs::read_to_string(rendered).expect("the file is written");

@@ -398,17 +398,13 @@ struct File {
     imported: BTreeMap<String, Vec<String>>,
     /// The modules of glob imports.
     globs: Vec<Vec<String>>,
-    has_thread_local: bool,
 }
 
 impl File {
     /// Extracts the declarations and imports from source text.
     fn parse(text: &str) -> File {
         let tokens = without_tests(&tokenize(text));
-        let mut file = File {
-            has_thread_local: tokens.contains(&"thread_local"),
-            ..File::default()
-        };
+        let mut file = File::default();
         let mut at = 0;
         while at < tokens.len() {
             let follows = |offset: usize| tokens.get(at + offset).copied().unwrap_or_default();

@@ -44,7 +44,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE", default_value = FILE)]
     out: PathBuf,
     /// Select only bugs whose recorded median is at most this number of seeds
-    #[arg(long, alias = "quick", value_name = "MEDIAN")]
+    #[arg(long, value_name = "MEDIAN")]
     max_median: Option<u64>,
     /// Skip bugs that were already measured at this commit with the same number of seeds
     #[arg(long)]
@@ -53,7 +53,7 @@ pub(super) struct Arguments {
     #[arg(long, conflicts_with_all = ["resume", "overwrite"])]
     first: bool,
     /// Overwrite the recorded result of a bug that is no longer detected
-    #[arg(long, alias = "forget")]
+    #[arg(long)]
     overwrite: bool,
     /// Kill a run after this wall-clock time, excluding time spent waiting for a CPU. A killed run
     /// does not count as a detection

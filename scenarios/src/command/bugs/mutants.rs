@@ -15,7 +15,6 @@ pub(super) struct Arguments {
     /// Generate this number of mutants
     #[arg(
         long,
-        alias = "changes",
         value_name = "N",
         default_value_t = 60,
         value_parser = clap::value_parser!(u32).range(1..=1_000)

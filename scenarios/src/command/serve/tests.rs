@@ -474,7 +474,7 @@ fn address(text: &Value) -> SocketAddr {
 fn clients_are_served_after_the_recording_is_full() {
     let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let out = temp_dir.path().join("out");
-    let (code, report) = run_serve(&["--record", "1"], &out, |ready, stderr| {
+    let (code, report) = run_serve(&["--record-limit", "1"], &out, |ready, stderr| {
         let mut client = Client::new(address(&ready["servers"][0]));
         for number in 0..2_000 {
             let create = create(&format!("/{number}"), 1);

@@ -126,7 +126,7 @@ fn a_closed_pipe_changes_no_exit_code_and_no_file() {
         ("certs keys".into(), 0),
         ("run small.toml --seeds 1..3 --json".into(), 0),
         (format!("{late} --json"), 1),
-        (format!("{late} --json --account account"), 1),
+        (format!("{late} --json"), 1),
         (
             "campaign small.toml --seeds 1..3 --no-shrink --plant panic@3".into(),
             5,

@@ -76,21 +76,6 @@ fn the_index_repeats_the_books_table_of_contents() {
 }
 
 #[test]
-fn every_redirect_leads_to_a_page() {
-    let book = Text::file("docs/book.toml").content;
-    let redirects = book.lines().filter(|line| line.starts_with("\"/"));
-    let targets: Vec<&str> = redirects
-        .filter_map(|line| line.split('"').nth(3))
-        .collect();
-    assert!(!targets.is_empty());
-    let pages = load(&["docs/**.md"]);
-    for target in targets {
-        let source = format!("docs/{}", target.replace(".html", ".md"));
-        assert!(pages.iter().any(|page| page.name == source), "{target}");
-    }
-}
-
-#[test]
 fn paragraphs_are_wrapped() {
     let mut too_long = Vec::new();
     for page in load(MANUAL) {

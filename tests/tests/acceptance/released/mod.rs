@@ -6,3 +6,18 @@ mod samples;
 mod saved;
 mod saved_0efd9edc;
 mod saved_4983420;
+
+/// Defines one module for each test file that the manual of 7133495e shows.
+macro_rules! frozen_tests {
+    ($($name:ident)+) => {
+        $(mod $name {
+            include!(concat!(
+                "../../../data/released-7133495e/manual/",
+                stringify!($name),
+                ".rs"
+            ));
+        })+
+    };
+}
+
+frozen_tests!(lease lock readme_lock steps tickets);
