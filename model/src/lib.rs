@@ -41,17 +41,10 @@ pub mod conformance;
 pub mod mutate;
 pub mod znode;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use conformance::configuration::recorded_configuration;
 pub use mutate::rng::Rng;
-pub use zabsim_guarantees::internal::history_file::write_history;
-pub use zabsim_guarantees::internal::{
-    Start, all_overlaps, diagnose_run, first_overlap, is_known_scheme,
-};
+pub use zabsim_guarantees::history_file::write_history;
+pub use zabsim_guarantees::{Start, all_overlaps, diagnose_run, first_overlap, is_known_scheme};
 pub use znode::conflict::{Reference, SentenceParts};
 pub use znode::verdict::sentence_parts;
 

@@ -16,8 +16,8 @@ mod watches;
 use rng::Rng;
 use std::collections::BTreeMap;
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_guarantees::internal::history::{Call, History, Outcome};
-use zabsim_guarantees::internal::stat_of;
+use zabsim_guarantees::history::{Call, History, Outcome};
+use zabsim_guarantees::stat_of;
 use zabsim_types::{HistoryEvent, HistoryKind, Op, Reply, Stat, Zxid, parent_of};
 
 /// A kind of corruption.

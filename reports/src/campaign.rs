@@ -23,10 +23,10 @@ use crate::reproduce::seed;
 use crate::text::wrapped_list;
 use std::fmt::Write;
 use zabsim_types::campaign::Summary;
-use zabsim_types::internal::insights::Insights;
-use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
-use zabsim_types::internal::{counted, grouped};
+use zabsim_types::insights::Insights;
+use zabsim_types::seed_cycles::SEEDS_PER_FAULT_CYCLE;
 use zabsim_types::visible::shown;
+use zabsim_types::{counted, grouped};
 
 /// Renders the summary as text, with terminal escapes and CI runner commands neutralized.
 pub fn render_campaign(summary: &Summary) -> String {

@@ -2,8 +2,8 @@
 
 use crate::violation::{cause, facts};
 use zabsim_types::Time;
-use zabsim_types::internal::facts::Facts;
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::facts::Facts;
+use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 
 /// The timeline entries up to a violation, each with its decoded event.

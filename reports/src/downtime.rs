@@ -1,10 +1,9 @@
 //! Describes the downtime of a run.
 
 use std::cmp::Reverse;
-use zabsim_types::Time;
-use zabsim_types::internal::counted;
-use zabsim_types::internal::downtime::{Downtime, Gaps, Subject};
+use zabsim_types::downtime::{Downtime, Gaps, Subject};
 use zabsim_types::text::rounded_duration;
+use zabsim_types::{Time, counted};
 
 /// The maximum number of claims and services that are listed individually.
 const LISTED_MAX: usize = 5;

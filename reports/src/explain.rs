@@ -16,10 +16,10 @@ use crate::violation::{
 use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
-use zabsim_types::internal::facts::{Facts, writes_at};
-use zabsim_types::internal::run::{CheckKind, RunReport, TimelineEntry, Topic, Verdict, Violation};
-use zabsim_types::internal::stack_traces::names_error;
+use zabsim_types::facts::{Facts, writes_at};
 use zabsim_types::recording::{Evidence, FaultSpan, Lane, Operation, Recording};
+use zabsim_types::run::{CheckKind, RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::stack_traces::names_error;
 use zabsim_types::text::by_name;
 use zabsim_types::timeline::TimelineEvent;
 

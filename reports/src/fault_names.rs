@@ -1,6 +1,6 @@
 //! Names the aimed faults whose action does not show their purpose.
 
-use zabsim_types::internal::{first_part, kind_in_label};
+use zabsim_types::{first_part, kind_in_label};
 
 /// Returns the `description` of the fault with this label, after the fault's name if it has one.
 pub(crate) fn named(label: &str, description: &str) -> String {

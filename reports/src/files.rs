@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek, Write};
 use std::path::{Path, PathBuf};
-use zabsim_types::internal::run::RunReport;
-use zabsim_types::internal::write_error;
+use zabsim_types::run::RunReport;
+use zabsim_types::write_error;
 
 /// The maximum size of a `run.json` that is written or read. A busy ten-minute run has about 7 MB.
 pub const RUN_BYTES_MAX: u64 = 256 << 20;

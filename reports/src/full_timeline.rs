@@ -10,8 +10,8 @@
 //! - `event`: the description of the event.
 
 use crate::server_status::StateCursor;
-use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::{Connection, ProgramLane, Recording};
+use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::{ProcessId, ServerId, Time};
 
 /// The cells of one line, in the order that the module documentation lists.

@@ -2,8 +2,8 @@
 
 use crate::timeline::epochs_between;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::recording::{Lane, Liveness, Recording};
+use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::text::rounded_duration;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ServerId, Time};

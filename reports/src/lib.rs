@@ -49,11 +49,6 @@ mod text;
 mod timeline;
 mod violation;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use campaign::{
     CampaignPage, campaign_page, campaign_page_with, junit, render_campaign,
     render_campaign_briefly, render_campaign_with,

@@ -2,8 +2,8 @@
 
 use crate::visible;
 use maud::{Html, html};
-use zabsim_types::internal::behavior::{Behavior, Location, title};
-use zabsim_types::internal::stack::{Frame, Stack};
+use zabsim_types::behavior::{Behavior, Location, title};
+use zabsim_types::stack::{Frame, Stack};
 
 /// The remark about a behavior with weak evidence.
 pub(crate) const WEAK_EVIDENCE: &str =

@@ -3,10 +3,10 @@
 
 use rusqlite::{Connection, Transaction, params};
 use std::path::Path;
-use zabsim_types::internal::run::Violation;
 use zabsim_types::recording::{
     Operation, OperationOutcome, Place, Recording, Step, StepInput, Znode,
 };
+use zabsim_types::run::Violation;
 use zabsim_types::{Time, Zxid};
 
 /// The data that is exported for every run, even without a recording.

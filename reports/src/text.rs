@@ -5,13 +5,12 @@ use crate::reproduce::{seed, typed};
 use crate::violation::{cause, failed_check_command, failed_process, sentence, timed_out, waits};
 use crate::{downtime, timeline, visible};
 use std::fmt::Write;
-use zabsim_types::Time;
-use zabsim_types::internal::behavior::title;
-use zabsim_types::internal::run::{
+use zabsim_types::behavior::title;
+use zabsim_types::run::{
     CheckKind, CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict,
     checks_holders,
 };
-use zabsim_types::internal::{counted, grouped};
+use zabsim_types::{Time, counted, grouped};
 
 /// The value of `Violation::check` for a `zabsim serve` run with an incomplete recording. Only part
 /// of such a run was checked.
@@ -460,8 +459,8 @@ fn format_seconds(ms: u64) -> String {
 pub(crate) mod tests {
     use super::*;
     use zabsim_types::Time;
-    use zabsim_types::internal::run::*;
     use zabsim_types::recording::Recording;
+    use zabsim_types::run::*;
 
     /// Returns the report of a failed run with 60 timeline entries, one skipped fault and one
     /// untriggered fault.

@@ -16,11 +16,10 @@ use crate::full_timeline::full_timeline;
 use crate::violation::facts;
 use merged_line::{Line, SUBJECT_MAX};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::Time;
-use zabsim_types::internal::facts::Facts;
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, fault_description};
-use zabsim_types::internal::{counted, grouped};
+use zabsim_types::facts::Facts;
+use zabsim_types::run::{RunReport, TimelineEntry, Topic, fault_description};
 use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{Time, counted, grouped};
 
 /// The maximum number of lines in the short timeline.
 const LINES_MAX: usize = 40;

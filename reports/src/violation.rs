@@ -5,9 +5,9 @@ use crate::simplify::simplify;
 use crate::stored;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::facts::{Facts, facts_of};
-use zabsim_types::internal::run::{CheckKind, RunReport, Topic, Verdict, Violation};
+use zabsim_types::facts::{Facts, facts_of};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
+use zabsim_types::run::{CheckKind, RunReport, Topic, Verdict, Violation};
 use zabsim_types::timeline::TimelineEvent;
 
 /// Returns the run's cause, or a reconstruction if an earlier release stored the run.
@@ -112,7 +112,7 @@ pub fn reason(report: &RunReport) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_types::internal::run::TimelineEntry;
+    use zabsim_types::run::TimelineEntry;
 
     /// The summary must fit on one line, because `zabsim run` prints one line per seed.
     #[test]

@@ -4,7 +4,7 @@
 use super::compare::Mismatch;
 use crate::reference::Settings;
 use serde_json::Value;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 
 /// The digest of `super:test`, the super user of the recorded servers.
 const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";

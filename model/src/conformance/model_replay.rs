@@ -16,8 +16,8 @@ use crate::reference::{Notice, Service, Settings};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
-use zabsim_guarantees::internal::service_with_access;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_guarantees::service_with_access;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{ConnectReply, ErrorCode, Op, ServerId, SessionId, WatchEvent, Zxid};
 
 /// A way in which a race among pipelined requests can resolve.

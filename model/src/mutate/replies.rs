@@ -7,8 +7,8 @@ use super::{
 };
 use std::sync::Arc;
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_guarantees::internal::history::{Call, Outcome};
-use zabsim_guarantees::internal::stat_of;
+use zabsim_guarantees::history::{Call, Outcome};
+use zabsim_guarantees::stat_of;
 use zabsim_types::{ErrorCode, HistoryKind, Op, Reply, SessionId, Stat, Zxid};
 
 /// The reply to `call`, or `None` if the call failed or got no response.

@@ -2,8 +2,8 @@
 //! it. Each corruption picks a random target, and returns `None` if that target is unsuitable.
 
 use super::{Corrupted, Mutator, Rng, UNSEEN, collect_paths, read_key, set_reply, set_zxid};
-use zabsim_guarantees::internal::history::{Call, Outcome};
-use zabsim_guarantees::internal::stat_of;
+use zabsim_guarantees::history::{Call, Outcome};
+use zabsim_guarantees::stat_of;
 use zabsim_types::{
     CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, Reply, SessionChange, Zxid,
 };

@@ -14,9 +14,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 use zabsim_collections::CompactSort;
-use zabsim_guarantees::CommittedLog;
-use zabsim_guarantees::internal::describe_call;
-use zabsim_guarantees::internal::history::{Call, History, Outcome};
+use zabsim_guarantees::history::{Call, History, Outcome};
+use zabsim_guarantees::{CommittedLog, describe_call};
 use zabsim_types::cause::Cause;
 use zabsim_types::text::{self, Difference, short};
 use zabsim_types::{

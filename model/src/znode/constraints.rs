@@ -19,8 +19,8 @@ use local_sessions::SessionLifetime;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
-use zabsim_guarantees::internal::history::{Call, History, Outcome};
-use zabsim_guarantees::internal::stat_of;
+use zabsim_guarantees::history::{Call, History, Outcome};
+use zabsim_guarantees::stat_of;
 use zabsim_types::{
     HistoryEvent, HistoryKind, Op, Reply, SessionChange, SessionId, Stat, WatchKind, ZPath, Zxid,
 };

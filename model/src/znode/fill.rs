@@ -44,7 +44,7 @@ use crate::checks::Options;
 use crate::reference::Settings;
 use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_guarantees::internal::history::History;
+use zabsim_guarantees::history::History;
 use zabsim_guarantees::{CommittedLog, CommittedTxn};
 use zabsim_types::cause::Cause;
 use zabsim_types::{Xid, ZPath, Zxid, parent_of};

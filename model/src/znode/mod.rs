@@ -51,8 +51,8 @@ use verdict::{Case, WRITE_ORDER};
 
 pub use fill::{ReconstructedLog, SearchResult};
 pub use read::{CLOCK_SLACK_MS, Format, Recording, begins, read, read_initial_tree};
-pub use zabsim_guarantees::internal::history_file::{Recorded, Writer, write, write_from};
-pub use zabsim_guarantees::internal::name_changes;
+pub use zabsim_guarantees::history_file::{Recorded, Writer, write, write_from};
+pub use zabsim_guarantees::name_changes;
 
 use crate::checks::{Options, Report};
 use crate::intake::InputError;
@@ -61,9 +61,9 @@ use std::fmt;
 use std::io::Read;
 use std::path::Path;
 use zabsim_collections::LookupSet;
-use zabsim_guarantees::internal::allows_release_3_4;
-use zabsim_guarantees::internal::history::{History, Outcome};
-use zabsim_types::internal::run::{Verdict, Violation};
+use zabsim_guarantees::allows_release_3_4;
+use zabsim_guarantees::history::{History, Outcome};
+use zabsim_types::run::{Verdict, Violation};
 use zabsim_types::{HistoryEvent, HistoryKind, Id, SessionChange, SessionId, Time};
 
 /// Options for checking a history.

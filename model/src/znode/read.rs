@@ -36,8 +36,8 @@ use std::io::Read;
 use tree_lines::PartialTree;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_guarantees::CommittedLog;
-use zabsim_guarantees::internal::history_file::tree_lines::TREE;
-use zabsim_guarantees::internal::history_file::{END, SETTINGS, TXN};
+use zabsim_guarantees::history_file::tree_lines::TREE;
+use zabsim_guarantees::history_file::{END, SETTINGS, TXN};
 use zabsim_types::{CallId, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId};
 
 /// The maximum decrease of timestamps between lines, in milliseconds. A recorder's thread may be

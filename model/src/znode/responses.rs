@@ -14,7 +14,7 @@
 
 use super::conflict::{Conflict, ConflictContext, DiagnosedConflict};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
-use zabsim_guarantees::internal::history::Step;
+use zabsim_guarantees::history::Step;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::{
     HistoryKind, Op, ProcessId, SessionChange, SessionId, WatchEvent, Zxid, diagnosis,
@@ -264,7 +264,7 @@ impl<'a> Observed<'a> {
 #[cfg(test)]
 mod tests {
     use crate::znode::{CheckedHistory, Settings, check};
-    use zabsim_types::internal::run::Verdict;
+    use zabsim_types::run::Verdict;
 
     /// The start of a history in which two clients connect.
     const BEGIN: &str = r#"{"time_us":1,"process":1,"session":7,"type":"session","change":{"change":"connected","server":1,"conn":1,"timeout_ms":6000,"reattached":false}}

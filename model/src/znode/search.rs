@@ -26,11 +26,10 @@ use std::hash::{Hash, Hasher};
 use std::ops::Bound::{Excluded, Unbounded};
 use unchanged::UnchangedSpans;
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_guarantees::internal::history::History;
-use zabsim_guarantees::internal::{
-    Fnv, Mark, backtracking, could_return, is_result, write_with_permissions,
+use zabsim_guarantees::history::History;
+use zabsim_guarantees::{
+    CommittedTxn, Fnv, Mark, TxnKind, backtracking, could_return, is_result, write_with_permissions,
 };
-use zabsim_guarantees::{CommittedTxn, TxnKind};
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 
 /// The outcome of the search.

@@ -21,9 +21,8 @@ use crate::checks::Options;
 use crate::reference::Settings;
 use std::borrow::Cow;
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_guarantees::CommittedLog;
-use zabsim_guarantees::internal::accepts;
-use zabsim_guarantees::internal::history::{Call, History, Outcome};
+use zabsim_guarantees::history::{Call, History, Outcome};
+use zabsim_guarantees::{CommittedLog, accepts};
 use zabsim_types::{
     Acl, AddWatchMode, CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult,
     Reply, SyncMode, ZPath, Zxid, parent_of,
@@ -437,8 +436,7 @@ impl Subtree {
                 let inside = parent_of(path).is_some_and(|parent| self.contains(parent));
                 // If this create may have named the root or an ancestor, the subtree cannot be
                 // isolated.
-                let could_be =
-                    |made: &str| zabsim_guarantees::internal::sequence_of(made, path).is_some();
+                let could_be = |made: &str| zabsim_guarantees::sequence_of(made, path).is_some();
                 let mut above = Some(&*self.root);
                 while let (Some(node), false) = (above, inside) {
                     if could_be(node) {

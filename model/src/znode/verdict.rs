@@ -9,10 +9,9 @@ use super::fill::{self, OtherLogs, Proof, ReconstructedLog, SearchOptions, Searc
 use super::{CheckedHistory, HistorySummary, search};
 use crate::checks::{Diagnosed, Options, Report};
 use std::cell::OnceCell;
-use zabsim_guarantees::internal::{diagnose, without_cause};
-use zabsim_guarantees::{CommittedLog, CommittedTxn};
+use zabsim_guarantees::{CommittedLog, CommittedTxn, diagnose, without_cause};
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::Violation;
+use zabsim_types::run::Violation;
 use zabsim_types::{HistoryEvent, HistoryKind, ZPath};
 
 /// A history to check.

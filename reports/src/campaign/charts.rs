@@ -2,7 +2,7 @@
 
 use maud::{Html, html};
 use zabsim_types::campaign::Spread;
-use zabsim_types::internal::grouped;
+use zabsim_types::grouped;
 
 /// The unit of a chart's values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

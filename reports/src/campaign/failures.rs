@@ -7,8 +7,8 @@ use crate::visible;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Insights};
-use zabsim_types::internal::{counted, grouped};
+use zabsim_types::insights::{CauseEvidence, FailureCause, Insights};
+use zabsim_types::{counted, grouped};
 
 /// The number of triggers that an entry names.
 const TRIGGERS_MAX: usize = 3;

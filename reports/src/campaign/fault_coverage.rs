@@ -3,7 +3,7 @@
 use crate::visible;
 use maud::{Html, html};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::fault_coverage::{FaultCoverage, SiteCoverage, Trial};
+use zabsim_types::fault_coverage::{FaultCoverage, SiteCoverage, Trial};
 
 /// A program with more sites than this starts collapsed.
 const EXPANDED_SITES_MAX: usize = 30;

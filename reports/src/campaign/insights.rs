@@ -4,9 +4,9 @@ use super::charts::{Unit, histogram};
 use crate::visible;
 use maud::{Html, html};
 use zabsim_types::campaign::Spread;
-use zabsim_types::internal::downtime::Subject;
-use zabsim_types::internal::insights::Insights;
-use zabsim_types::internal::{counted, grouped};
+use zabsim_types::downtime::Subject;
+use zabsim_types::insights::Insights;
+use zabsim_types::{counted, grouped};
 
 /// Returns the lines of the text summary, each with its label.
 pub(super) fn lines(insights: &Insights) -> Vec<(&'static str, String)> {

@@ -13,7 +13,7 @@ use crate::visible;
 use maud::{DOCTYPE, Html, html};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::campaign::{Failure, Spread, Summary};
-use zabsim_types::internal::insights::Insights;
+use zabsim_types::insights::Insights;
 
 /// The inputs of a campaign's HTML report.
 #[derive(Clone, Copy, Debug)]

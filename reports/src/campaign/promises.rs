@@ -1,6 +1,6 @@
 //! States a property of programs as what it promises.
 
-use zabsim_types::internal::run::CheckId;
+use zabsim_types::run::CheckId;
 
 /// The promise of each family of properties. `{}` stands for the subject in a property's name.
 const PROMISES: [(&str, &str); 25] = [

@@ -3,10 +3,10 @@
 use super::promises::promise;
 use crate::visible;
 use maud::{Html, html};
-use zabsim_types::internal::circumstances::describe_use;
-use zabsim_types::internal::grouped;
-use zabsim_types::internal::insights::{Insights, PropertyCounts, PropertyStatus};
-use zabsim_types::internal::run::{CheckId, CheckKind};
+use zabsim_types::circumstances::describe_use;
+use zabsim_types::grouped;
+use zabsim_types::insights::{Insights, PropertyCounts, PropertyStatus};
+use zabsim_types::run::{CheckId, CheckKind};
 use zabsim_types::text::short;
 
 /// The headings of the columns that follow the name and the result.

@@ -13,9 +13,9 @@ use crate::violation::cause;
 use serde::Serialize;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::facts::facts_of;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::facts::facts_of;
 use zabsim_types::recording::Recording;
+use zabsim_types::run::{RunReport, Verdict};
 
 /// How long after its end a fault or a disruption can still count as a cause, in microseconds.
 pub(crate) const AFTERMATH_US: u64 = 10_000_000;

@@ -3,8 +3,8 @@
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::recording::{Connection, Lane, Recording};
+use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
 

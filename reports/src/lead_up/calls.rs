@@ -3,7 +3,7 @@
 
 use crate::simplify::format_operation;
 use std::collections::BTreeMap;
-use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
+use zabsim_types::committed_log::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::text::{self, short};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId, Time, Zxid,

@@ -7,7 +7,7 @@ use super::item::{item_calls, mentions_item};
 use super::run::{Run, is_failure};
 use super::subjects::Subject;
 use std::collections::BTreeSet;
-use zabsim_types::internal::run::{CheckKind, TimelineEntry, Topic};
+use zabsim_types::run::{CheckKind, TimelineEntry, Topic};
 
 /// The maximum numbers of listed requests, lines and power losses.
 const CALLS_MAX: usize = 6;

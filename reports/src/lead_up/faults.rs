@@ -4,9 +4,8 @@ use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use crate::hosts::focus::AFTERMATH_US;
 use std::collections::BTreeSet;
-use zabsim_types::Time;
-use zabsim_types::internal::first_part;
 use zabsim_types::recording::{FaultSpan, Lane, Liveness};
+use zabsim_types::{Time, first_part};
 
 /// The time after a server's fault in which a lost connection is attributed to it, in microseconds.
 const FAILOVER_US: u64 = 1_000_000;

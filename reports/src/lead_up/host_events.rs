@@ -13,10 +13,10 @@ use crate::hosts::focus::AFTERMATH_US;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
-use zabsim_types::internal::committed_log::TxnKind;
-use zabsim_types::internal::run::{CheckKind, TimelineEntry, Topic};
-use zabsim_types::internal::stack_traces::names_error;
+use zabsim_types::committed_log::TxnKind;
 use zabsim_types::recording::Lane;
+use zabsim_types::run::{CheckKind, TimelineEntry, Topic};
+use zabsim_types::stack_traces::names_error;
 use zabsim_types::text::{quoted, rounded_duration};
 use zabsim_types::timeline::TimelineEvent;
 

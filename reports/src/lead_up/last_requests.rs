@@ -7,7 +7,7 @@ use super::host_events::{add_call, add_fault};
 use super::nodes::last_request;
 use super::run::Run;
 use super::subjects::Subject;
-use zabsim_types::internal::run::CheckKind;
+use zabsim_types::run::CheckKind;
 
 /// The maximum number of requests that are listed for a program.
 const CALLS_MAX: usize = 3;

@@ -27,9 +27,9 @@ use crate::hosts::lanes::client_name;
 use facts::Facts;
 use run::Run;
 use zabsim_types::Time;
-use zabsim_types::internal::behavior::Step;
-use zabsim_types::internal::run::{RunReport, Violation};
+use zabsim_types::behavior::Step;
 use zabsim_types::recording::{FaultSpan, Recording};
+use zabsim_types::run::{RunReport, Violation};
 
 /// The facts that led up to a violation.
 pub(crate) struct LeadUp {

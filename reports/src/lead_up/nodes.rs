@@ -12,7 +12,7 @@ use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use super::tree::{author, children, created, exists, latest_node, surplus_children};
 use zabsim_types::cause::without_copy_number;
-use zabsim_types::internal::committed_log::TxnKind;
+use zabsim_types::committed_log::TxnKind;
 use zabsim_types::recording::Znode;
 use zabsim_types::{OpKind, Time, Zxid};
 

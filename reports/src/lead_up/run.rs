@@ -6,10 +6,10 @@ use crate::leader_terms::{Term, terms};
 use crate::violation::{cause, failed_check_command};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::committed_log::TxnKind;
-use zabsim_types::internal::run::{CheckKind, RunReport, TimelineEntry, Verdict, Violation};
+use zabsim_types::committed_log::TxnKind;
 use zabsim_types::presentation::Presentation;
 use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
+use zabsim_types::run::{CheckKind, RunReport, TimelineEntry, Verdict, Violation};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ProcessId, ProgramId, SessionId, Time, Zxid};
 

@@ -4,11 +4,11 @@ use super::facts::{Facts, Rank};
 use super::run::program_lane;
 use super::{ClientHistory, lead_up};
 use zabsim_types::cause::{Cause, Diagnosis};
-use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::committed_log::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::recording::{
     Connection, FaultSpan, Lane, Life, Liveness, ProgramLane, Recording, RoleChange, Znode,
 };
+use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{
     CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, ProcessId, Reply,

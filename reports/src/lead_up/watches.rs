@@ -10,7 +10,7 @@ use super::subjects::Subject;
 use super::tree::{exists, latest_node};
 use std::collections::BTreeMap;
 use zabsim_types::OpKind;
-use zabsim_types::internal::sequential_names::is_sequential;
+use zabsim_types::sequential_names::is_sequential;
 
 /// The maximum number of watches that are listed for a program.
 const WATCHES_MAX: usize = 2;

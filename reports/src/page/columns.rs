@@ -6,7 +6,7 @@ use crate::explain::describe_step;
 use crate::violation::format_message;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use zabsim_types::internal::facts::writes_at;
+use zabsim_types::facts::writes_at;
 use zabsim_types::recording::{
     DiskWork, Lane, Liveness, Message, Operation, OperationOutcome, Recording, RoleChange,
     ServerState, StateChange, Step, StepInput, Znode,

@@ -1,7 +1,7 @@
 //! Reduces a long run to the part that an HTML report shows in detail.
 
 use std::ops::RangeInclusive;
-use zabsim_types::internal::facts::writes_at;
+use zabsim_types::facts::writes_at;
 use zabsim_types::recording::{Place, Recording, StateChange};
 use zabsim_types::{Time, Zxid};
 

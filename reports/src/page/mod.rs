@@ -31,9 +31,9 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
-use zabsim_types::internal::behavior::Location;
-use zabsim_types::internal::run::{RunReport, Topic, Verdict};
+use zabsim_types::behavior::Location;
 use zabsim_types::recording::Recording;
+use zabsim_types::run::{RunReport, Topic, Verdict};
 
 const TEMPLATE: &str = include_str!("../../page/run.html");
 const STYLE: &[&str] = &[

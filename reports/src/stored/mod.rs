@@ -9,9 +9,9 @@ pub(crate) use summary::summary;
 
 use mentions::mentions;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::facts::{ClaimName, Facts, Subject, Untyped, lacks_facts};
-use zabsim_types::internal::run::{AboutParts, RunReport, Verdict};
+use zabsim_types::facts::{ClaimName, Facts, Subject, Untyped, lacks_facts};
 use zabsim_types::phrases;
+use zabsim_types::run::{AboutParts, RunReport, Verdict};
 use zabsim_types::text::quoted;
 use zabsim_types::timeline::{HoldKind, TimelineEvent};
 
@@ -126,7 +126,7 @@ fn cause(report: &RunReport) -> Cause {
 mod tests {
     use super::*;
     use crate::text::tests::report;
-    use zabsim_types::internal::run::{TimelineEntry, Topic};
+    use zabsim_types::run::{TimelineEntry, Topic};
     use zabsim_types::timeline::HoldEnd;
     use zabsim_types::{Time, Zxid};
 

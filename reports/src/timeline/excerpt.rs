@@ -3,7 +3,7 @@
 
 use super::{Builder, RANK_MAX, align_columns, rank_entries, topic_rank};
 use crate::visible;
-use zabsim_types::internal::run::{RunReport, TimelineEntry};
+use zabsim_types::run::{RunReport, TimelineEntry};
 use zabsim_types::text::short;
 
 /// The preferred maximum number of lines. A longer excerpt omits its least important topics.

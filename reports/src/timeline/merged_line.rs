@@ -3,7 +3,7 @@
 
 use super::RankedEntry;
 use std::fmt;
-use zabsim_types::internal::run::{RunReport, Topic};
+use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{SessionId, Time};
 

@@ -2,8 +2,8 @@
 //! cover the parser for that wording.
 
 use super::*;
-use zabsim_types::internal::run::{LONE_CHECK, STARTS_AGAIN, Violation};
 use zabsim_types::recording::Recording;
+use zabsim_types::run::{LONE_CHECK, STARTS_AGAIN, Violation};
 
 /// Renders `timeline` for a run with three servers and six clients.
 fn lines(

@@ -13,17 +13,15 @@ use super::record::FailureRecord;
 use super::results::{Results, SummaryAdditions, read_summary};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::Symptom;
-use zabsim_runner::internal::stored;
+use zabsim_driver::Symptom;
+use zabsim_runner::stored;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
+use zabsim_types::circumstances::circumstance_hash;
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::circumstances::circumstance_hash;
-use zabsim_types::internal::insights::{
-    FailureCause, Insights, Member, OtherFailure, PropertyCounts,
-};
-use zabsim_types::internal::redaction::is_same_text;
-use zabsim_types::internal::symptom::{has_other_failures, symptom};
+use zabsim_types::insights::{FailureCause, Insights, Member, OtherFailure, PropertyCounts};
+use zabsim_types::redaction::is_same_text;
+use zabsim_types::symptom::{has_other_failures, symptom};
 use zabsim_types::text::quoted;
 use zabsim_types::visible::shown;
 

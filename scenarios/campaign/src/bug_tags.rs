@@ -4,11 +4,11 @@
 
 use super::record::FailureRecord;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::acceptance::fields_of;
+use zabsim_types::behavior::Behavior;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::acceptance::fields_of;
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::circumstances::{Acceptance, circumstance_hash};
-use zabsim_types::internal::insights::{CauseEvidence, FailureCause, Member};
+use zabsim_types::circumstances::{Acceptance, circumstance_hash};
+use zabsim_types::insights::{CauseEvidence, FailureCause, Member};
 
 /// The number of triggers that an entry lists.
 const TRIGGERS_MAX: usize = 5;

@@ -51,7 +51,7 @@ impl Confirmations {
 mod tests {
     use super::*;
     use crate::record::FailureRecord;
-    use zabsim_types::internal::behavior::Behavior;
+    use zabsim_types::behavior::Behavior;
 
     /// Returns the numbers of the runs that are confirmed, among 100 with one behavior.
     fn confirmed_runs(is_weak: bool) -> Vec<u64> {

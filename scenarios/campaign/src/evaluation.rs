@@ -3,15 +3,15 @@
 use super::findings::program_key;
 use super::record::{FailureRecord, RunRecord, SKIPPED, SUSPECTED, shortened};
 use super::run_metrics::measure;
-use zabsim_driver::internal::{Failure, Outcome, RunResult};
-use zabsim_reports::internal::failed_check_command;
-use zabsim_runner::internal::run::Finished;
-use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_simulator::internal::account::{accepted_uses, covered_bugs, property_statuses};
-use zabsim_simulator::internal::has_failed_at_startup;
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::insights::PropertyStatus;
-use zabsim_types::internal::run::Verdict;
+use zabsim_driver::{Failure, Outcome, RunResult};
+use zabsim_reports::failed_check_command;
+use zabsim_runner::run::Finished;
+use zabsim_runner::run::checklist::Checklist;
+use zabsim_simulator::account::{accepted_uses, covered_bugs, property_statuses};
+use zabsim_simulator::has_failed_at_startup;
+use zabsim_types::behavior::Behavior;
+use zabsim_types::insights::PropertyStatus;
+use zabsim_types::run::Verdict;
 
 /// Returns the record of a run, and moves the run's fault coverage into it. `marks` are the names
 /// in the journal's header.

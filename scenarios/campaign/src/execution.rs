@@ -15,9 +15,9 @@ use std::io::Write;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use zabsim_driver::internal::Deadline;
-use zabsim_reports::internal::typed;
-use zabsim_simulator::internal::Stream;
+use zabsim_driver::Deadline;
+use zabsim_reports::typed;
+use zabsim_simulator::Stream;
 use zabsim_support::{clock, streams};
 
 /// The interval between fsyncs of the journal. Lines survive a killed process even without an

@@ -10,13 +10,13 @@ use super::record::{Derived, FailureRecord, RunRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
-use zabsim_driver::internal::{Example, Group, Groups, Symptoms};
-use zabsim_reports::internal::typed;
-use zabsim_runner::internal::location;
-use zabsim_runner::internal::shrink::is_minimal;
+use zabsim_driver::{Example, Group, Groups, Symptoms};
+use zabsim_reports::typed;
+use zabsim_runner::location;
+use zabsim_runner::shrink::is_minimal;
 use zabsim_types::campaign::{FailedRun, Failure};
 use zabsim_types::cause::digest;
-use zabsim_types::internal::insights::{FailureCause, FailureDetails, OtherFailure};
+use zabsim_types::insights::{FailureCause, FailureDetails, OtherFailure};
 
 /// The number of a group's runs whose scenarios are kept, apart from the examples.
 pub(super) const FIRST_FAILURES_KEPT: u64 = 50;

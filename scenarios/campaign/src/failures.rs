@@ -10,13 +10,13 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use zabsim_driver::internal::Deadline;
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::display_seed;
-use zabsim_runner::internal::shrink::{self, BUDGET, Goal, Kept, Request, sizes};
+use zabsim_driver::Deadline;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::display_seed;
+use zabsim_runner::shrink::{self, BUDGET, Goal, Kept, Request, sizes};
 use zabsim_support::clock;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 use zabsim_types::visible::shown;
 
 /// The time limit for saving failed runs after an urgent stop request.

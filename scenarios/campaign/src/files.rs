@@ -6,10 +6,10 @@
 use serde::de::DeserializeOwned;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::library::read_bounded;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::library::read_bounded;
 use zabsim_model::intake::json;
-use zabsim_support::internal::require_contained;
+use zabsim_support::require_contained;
 use zabsim_types::campaign::{CAMPAIGN_SCHEMA, Summary};
 
 /// The journal's name in a campaign's directory.

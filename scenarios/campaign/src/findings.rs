@@ -6,9 +6,9 @@
 use super::program_versions::ProgramVersions;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use zabsim_driver::internal::Remarks;
-use zabsim_simulator::internal::account::{ReportedWarnings, Warning};
-use zabsim_types::internal::fault_coverage::FaultCoverage;
+use zabsim_driver::Remarks;
+use zabsim_simulator::account::{ReportedWarnings, Warning};
+use zabsim_types::fault_coverage::FaultCoverage;
 
 /// The maximum number of warnings about single runs in a campaign's results.
 const WARNINGS_MAX: usize = 100;
@@ -114,7 +114,7 @@ pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_types::internal::fault_coverage::{SITES_MAX, SiteCoverage, Trial};
+    use zabsim_types::fault_coverage::{SITES_MAX, SiteCoverage, Trial};
 
     fn coverage(first_seed: u64) -> FaultCoverage {
         let trials = [

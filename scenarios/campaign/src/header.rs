@@ -8,9 +8,9 @@ use super::seeds::{Items, Seeds, Shard};
 use super::spec::{CampaignScenario, CorpusSnapshot, parse_pinned, parse_scenario};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_runner::internal::version::COMMIT;
-use zabsim_simulator::internal::ProgramSpec;
+use zabsim_runner::run::checklist::Checklist;
+use zabsim_runner::version::COMMIT;
+use zabsim_simulator::ProgramSpec;
 
 /// The format version of new journals.
 pub(super) const JOURNAL_SCHEMA: u32 = 7;
@@ -74,7 +74,7 @@ impl Header {
         shard: Shard,
         recheck: u32,
     ) -> Header {
-        let marks = zabsim_simulator::internal::marks().into_iter();
+        let marks = zabsim_simulator::marks().into_iter();
         let parsed = scenarios.iter().flat_map(parse_scenario);
         let subjects = parsed.map(|it| Checklist::of(&it).gaps().len()).max();
         Header {

@@ -7,11 +7,11 @@ use super::record::RunRecord;
 use super::unexercised::Subjects;
 use std::path::Path;
 use std::sync::Arc;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::{added_to, reproduce};
-use zabsim_simulator::internal::account::Warning;
-use zabsim_simulator::internal::seed_text;
-use zabsim_simulator::internal::spec::Plan;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::{added_to, reproduce};
+use zabsim_simulator::account::Warning;
+use zabsim_simulator::seed_text;
+use zabsim_simulator::spec::Plan;
 use zabsim_types::campaign::FailedRun;
 
 /// Resolves the scenario and mark indices in run lines against one journal header.

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use zabsim_support::clock;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 /// The number of seed ranges.
 pub const RANGES: u64 = 9;

@@ -2,8 +2,8 @@
 
 use super::record::RunRecord;
 use std::collections::BTreeMap;
-use zabsim_types::internal::downtime::{Downtime, SUBJECTS_MAX};
-use zabsim_types::internal::insights::Insights;
+use zabsim_types::downtime::{Downtime, SUBJECTS_MAX};
+use zabsim_types::insights::Insights;
 
 /// The totals, which do not depend on the order of the runs.
 #[derive(Clone, Debug, Default)]

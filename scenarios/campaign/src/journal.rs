@@ -20,13 +20,12 @@ use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufWriter, Write};
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::outputs;
-use zabsim_model::intake::json;
-use zabsim_model::intake::json_error_message;
+use zabsim_driver::outputs;
 use zabsim_model::intake::json_lines::{JsonLines, is_surrounding_text};
 use zabsim_model::intake::text::Utf8;
-use zabsim_reports::internal::write_error_message;
-use zabsim_types::internal::run::Verdict;
+use zabsim_model::intake::{json, json_error_message};
+use zabsim_reports::write_error_message;
+use zabsim_types::run::Verdict;
 
 /// The maximum line length. The longest line is a header with several large scenarios.
 const LINE_BYTES_MAX: usize = 64 << 20;

@@ -4,7 +4,7 @@
 //! run, and sending all their landmarks would take a large part of the run's time.
 
 use zabsim_collections::Lookup;
-use zabsim_simulator::internal::guide::Feedback;
+use zabsim_simulator::guide::Feedback;
 
 /// The maximum number of runs in which a worker reports the same state.
 const REPORTS_MAX: u8 = 24;

@@ -70,11 +70,6 @@ mod unexercised;
 mod worker;
 mod worker_process;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use baseline::Baseline;
 pub use failed_runs::saved_run_dir;
 pub use files::require_contained_campaign;
@@ -87,7 +82,7 @@ pub use record::{FailureRecord, RunRecord};
 pub use results::{CampaignEnd, Results, Warnings, read_after, read_insights, shown_summary};
 pub use resume::stored_scenarios;
 pub use run_metrics::{Metrics, measure};
-pub use search::engine::{remove_passed_search, search_campaign};
+pub use search::execution::{remove_passed_search, search_campaign};
 pub use spec::parse_scenario;
 pub use worker::serve_sharing;
 
@@ -111,12 +106,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use totals::Totals;
 use worker_process::WorkerConfig;
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::corpus::{self, Corpus};
-use zabsim_format::internal::format::{Scenario, duration_text};
-use zabsim_simulator::internal::recovery::Basis;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::corpus::{self, Corpus};
+use zabsim_format::format::{Scenario, duration_text};
+use zabsim_simulator::recovery::Basis;
 use zabsim_support::clock;
-use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
+use zabsim_types::seed_cycles::SEEDS_PER_FAULT_CYCLE;
 
 /// The options of a campaign. When resuming, an option that is `None` keeps its stored value.
 #[derive(Clone, Debug)]

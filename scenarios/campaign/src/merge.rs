@@ -25,11 +25,11 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use upgrade::SavedRuns;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
-use zabsim_driver::internal::outputs;
-use zabsim_format::internal::corpus::Corpus;
-use zabsim_runner::internal::host_files;
-use zabsim_simulator::internal::seed_text;
-use zabsim_types::internal::run::Verdict;
+use zabsim_driver::outputs;
+use zabsim_format::corpus::Corpus;
+use zabsim_runner::host_files;
+use zabsim_simulator::seed_text;
+use zabsim_types::run::Verdict;
 
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.

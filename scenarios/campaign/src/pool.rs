@@ -19,9 +19,9 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
-use zabsim_driver::internal::Deadline;
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::recovery::Basis;
+use zabsim_driver::Deadline;
+use zabsim_format::format::Scenario;
+use zabsim_simulator::recovery::Basis;
 use zabsim_support::clock;
 
 /// A message from a supervisor thread to [`Pool::run_all`].

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::path::{Path, PathBuf};
-use zabsim_runner::internal::run::commands;
-use zabsim_simulator::internal::spec::limits::HostActivity;
-use zabsim_simulator::internal::{bytecode_source, file_digest, files_below, machine};
+use zabsim_runner::run::commands;
+use zabsim_simulator::spec::limits::HostActivity;
+use zabsim_simulator::{bytecode_source, file_digest, files_below, machine};
 
 /// The directories that describe the machine, which a rescheduled job does not keep.
 const MACHINE: [&str; 6] = ["/dev", "/etc", "/proc", "/run", "/sys", "/var/run"];

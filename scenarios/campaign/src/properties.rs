@@ -3,8 +3,8 @@
 use super::findings::program_key;
 use super::record::RunRecord;
 use std::collections::BTreeMap;
-use zabsim_simulator::internal::account::{CoveredBugs, add_covered_bugs};
-use zabsim_types::internal::insights::{PropertyCounts, PropertyStatus};
+use zabsim_simulator::account::{CoveredBugs, add_covered_bugs};
+use zabsim_types::insights::{PropertyCounts, PropertyStatus};
 
 /// The totals, which do not depend on the order of the runs.
 #[derive(Debug, Default)]

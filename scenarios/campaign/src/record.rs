@@ -6,19 +6,18 @@ use super::seeds::hex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use zabsim_driver::internal::Symptoms;
-use zabsim_driver::internal::outputs;
-use zabsim_simulator::internal::account::CoveredBugs;
-use zabsim_simulator::internal::guide::Strategy;
-use zabsim_simulator::internal::seed_text;
+use zabsim_driver::{Symptoms, outputs};
+use zabsim_simulator::account::CoveredBugs;
+use zabsim_simulator::guide::Strategy;
+use zabsim_simulator::seed_text;
+use zabsim_types::behavior::Behavior;
 use zabsim_types::cause::Cause;
+use zabsim_types::circumstances::Circumstances;
+use zabsim_types::downtime::Downtime;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::circumstances::Circumstances;
-use zabsim_types::internal::downtime::Downtime;
-use zabsim_types::internal::insights::PropertyStatus;
-use zabsim_types::internal::run::{CheckId, RunReport, Verdict};
-use zabsim_types::internal::symptom::symptom;
+use zabsim_types::insights::PropertyStatus;
+use zabsim_types::run::{CheckId, RunReport, Verdict};
+use zabsim_types::symptom::symptom;
 
 /// The subdirectory with the scenarios of derived runs that failed or had a new warning.
 pub(super) const DERIVED: &str = "derived";
@@ -166,10 +165,7 @@ impl FailureRecord {
     pub fn of(report: &RunReport) -> FailureRecord {
         let violation = report.violation.as_ref();
         let message = violation.map_or_else(|| report.unmet.join("; "), |it| it.message.clone());
-        FailureRecord::new(
-            zabsim_driver::internal::fingerprint_of(report),
-            shortened(&message),
-        )
+        FailureRecord::new(zabsim_driver::fingerprint_of(report), shortened(&message))
     }
 
     pub(super) fn with_fingerprint(self, fingerprint: Fingerprint) -> FailureRecord {

@@ -9,13 +9,13 @@ use super::record::SUSPECTED;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::library::read_bounded;
-use zabsim_reports::internal::{junit, render_campaign_briefly, render_campaign_with, typed};
-use zabsim_runner::internal::run::shell_word;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::library::read_bounded;
+use zabsim_reports::{junit, render_campaign_briefly, render_campaign_with, typed};
+use zabsim_runner::run::shell_word;
 use zabsim_types::campaign::Summary;
-use zabsim_types::internal::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
+use zabsim_types::run::Verdict;
 use zabsim_types::visible::{shown, visible_json};
 
 /// Everything that a campaign or a merge has found.
@@ -258,7 +258,7 @@ pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
         .insert(SUSPECTED.into(), insights.suspected.values().sum());
     shown.verdicts.retain(|_, runs| *runs > 0);
     if insights.coverage.has_programs() || !insights.properties.is_empty() {
-        for (mark, _) in zabsim_simulator::internal::marks() {
+        for (mark, _) in zabsim_simulator::marks() {
             shown.probes.remove(mark);
             shown.never_reached.retain(|it| it != mark);
         }

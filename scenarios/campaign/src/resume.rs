@@ -9,7 +9,7 @@ use super::seeds::{Intervals, Item, Items};
 use super::totals::Totals;
 use super::{Campaign, CampaignOptions, CampaignScenario, corpus_snapshot};
 use std::path::Path;
-use zabsim_format::internal::corpus::Corpus;
+use zabsim_format::corpus::Corpus;
 use zabsim_support::clock;
 
 /// Returns the scenarios of the campaign in `dir`, or none if its journal cannot be read.

@@ -4,8 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_runner::internal::run::Finished;
-use zabsim_types::internal::run::{FaultRecord, TimelineEntry, Topic};
+use zabsim_runner::run::Finished;
+use zabsim_types::run::{FaultRecord, TimelineEntry, Topic};
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
 /// The metrics of one run.
@@ -109,8 +109,8 @@ fn first_acknowledged(history: &[HistoryEvent]) -> Vec<(u64, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_format::internal::library;
-    use zabsim_runner::internal::run::run_scenario;
+    use zabsim_format::library;
+    use zabsim_runner::run::run_scenario;
 
     fn line(ms: u64, who: &str, topic: Topic) -> TimelineEntry {
         TimelineEntry::from_stored_text(Time::from_ms(ms), who.to_string(), topic, String::new())

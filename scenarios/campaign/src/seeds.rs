@@ -181,8 +181,9 @@ impl Intervals {
 
 /// Serializes seeds as strings, because many JSON parsers round 64-bit integers.
 pub(super) mod hex {
-    use serde::{Deserialize, Deserializer, Serializer, de::Error};
-    use zabsim_simulator::internal::{parse_seed, seed_text};
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+    use zabsim_simulator::{parse_seed, seed_text};
 
     pub(crate) fn serialize<S: Serializer>(seed: &u64, to: S) -> Result<S::Ok, S::Error> {
         to.serialize_str(&seed_text(*seed))

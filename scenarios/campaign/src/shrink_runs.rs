@@ -8,11 +8,11 @@ use super::worker::{Request, Response};
 use super::worker_process::{Outcome, Worker, WorkerConfig, WorkerFailure, timeout_failure};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-use zabsim_driver::internal::Deadline;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::fingerprint::Fingerprint;
-use zabsim_runner::internal::shrink::{Attempt, FailingRun, Runner};
-use zabsim_types::internal::run::Violation;
+use zabsim_driver::Deadline;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::fingerprint::Fingerprint;
+use zabsim_runner::shrink::{Attempt, FailingRun, Runner};
+use zabsim_types::run::Violation;
 
 /// The longest wall-clock limit of a candidate that starts no process. Such a candidate typically
 /// takes tens of milliseconds.

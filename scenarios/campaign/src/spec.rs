@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
-use zabsim_format::internal::format::Scenario;
+use zabsim_format::format::Scenario;
 
 /// Identifies a campaign's corpus as it was when the campaign started.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]

@@ -3,9 +3,9 @@
 
 use std::str::FromStr;
 use std::time::Duration;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::{Finished, RunSettings, run_as};
-use zabsim_simulator::internal::{Program, ProgramContext};
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::{Finished, RunSettings, run_as};
+use zabsim_simulator::{Program, ProgramContext};
 
 /// A failure to inject for one seed, written as `KIND@SEED`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,7 +55,7 @@ impl FromStr for TestFailure {
         let (kind, seed) = text.split_once('@').ok_or("KIND@SEED")?;
         let known = KINDS.iter().find(|(name, _)| *name == kind);
         let (_, kind) = known.ok_or_else(|| format!("unknown worker failure `{kind}`"))?;
-        let seed = zabsim_simulator::internal::parse_seed(seed)?;
+        let seed = zabsim_simulator::parse_seed(seed)?;
         Ok(TestFailure { kind: *kind, seed })
     }
 }

@@ -11,7 +11,7 @@ use super::seeds::Item;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
-use zabsim_reports::internal::typed;
+use zabsim_reports::typed;
 
 /// The longest overtime, in milliseconds. The pool adds its own grace period of a few seconds.
 const OVERTIME_MS_MAX: u64 = 5 * 60_000;

@@ -18,14 +18,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use zabsim_format::internal::corpus::Corpus;
-use zabsim_simulator::internal::account::unmatched_entries;
-use zabsim_simulator::internal::account::wide_entries;
-use zabsim_simulator::internal::seed_text;
+use zabsim_format::corpus::Corpus;
+use zabsim_simulator::account::{unmatched_entries, wide_entries};
+use zabsim_simulator::seed_text;
 use zabsim_types::campaign::{
     CAMPAIGN_SCHEMA, SLOWEST_KEPT, ScenarioSummary, SlowRun, Spread, Summary,
 };
-use zabsim_types::internal::insights::Insights;
+use zabsim_types::insights::Insights;
 
 /// Two coverage marks that one run reached, sorted by name. A single mark is paired with itself.
 type MarkPair = (Arc<str>, Arc<str>);

@@ -9,15 +9,15 @@
 use super::record::RunRecord;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use zabsim_driver::internal::{Remarks, SetOutcome, Skip, Summary, Tally};
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_simulator::internal::NOT_EXERCISED;
-use zabsim_simulator::internal::account::{Account, Gap, Rule};
+use zabsim_driver::{Remarks, SetOutcome, Skip, Summary, Tally};
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::checklist::Checklist;
+use zabsim_simulator::NOT_EXERCISED;
+use zabsim_simulator::account::{Account, Gap, Rule};
 use zabsim_types::campaign::{FailedRun, Failure};
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_types::internal::run::{CheckId, CheckKind, Verdict};
+use zabsim_types::run::{CheckId, CheckKind, Verdict};
 
 /// Maximum number of failures, and of warnings, reported for one scenario.
 const REPORTED_MAX: usize = 20;

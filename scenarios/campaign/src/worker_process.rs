@@ -15,13 +15,13 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
-use zabsim_format::internal::format::duration_text;
-use zabsim_runner::internal::run::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_runner::internal::version::COMMIT;
+use zabsim_format::format::duration_text;
+use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_runner::version::COMMIT;
 use zabsim_support::clock;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 /// The interval at which a supervisor thread polls for a stop request. The caller of
 /// `Pool::run_all` receives a tick at the same interval.
@@ -396,7 +396,7 @@ impl Drop for Worker {
         self.requests = None;
         // A worker that was killed or has crashed could not remove its hosts' files.
         if !self.process.wait().is_ok_and(|status| status.success()) {
-            zabsim_simulator::internal::remove_abandoned_run_directories();
+            zabsim_simulator::remove_abandoned_run_directories();
         }
     }
 }

@@ -32,11 +32,6 @@ use std::path::{Path, PathBuf};
 
 pub use zabsim_images::HealthCheck;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use deferred::{Options, read_env_files, split_command, translate_with_references};
 pub use manifests::{list_fields as kubernetes_fields, read_secrets};
 pub use project::fields::{Class, Field};

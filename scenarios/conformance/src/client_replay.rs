@@ -11,7 +11,7 @@ use zabsim_client::{Call, Client, Notice, Notices, Outcome, SessionState};
 use zabsim_model::conformance::{
     Backend, Comparison, Connect, Mismatch, Request, Response, Resume, Step,
 };
-use zabsim_simulator::internal::Sim;
+use zabsim_simulator::Sim;
 use zabsim_types::{ServerId, SessionChange, WatchEvent, Zxid, text};
 
 /// A simulated ensemble, with the clients of one case.

@@ -19,24 +19,22 @@ mod replay_mode;
 mod tcp;
 mod transport;
 
-pub use real_servers::first_node;
-pub use real_servers::{OnServers, RealServers};
+pub use real_servers::{OnServers, RealServers, first_node};
 
 use client_replay::ClientBackend;
 use frame_replay::FrameBackend;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use zabsim_model::Settings;
 use zabsim_model::conformance::{
     Action, Case, Connect, Difference, Mismatch, Outcome, block_on, run_steps,
 };
-use zabsim_model::internal::recorded_configuration;
-use zabsim_serve::internal::served::serve_in_steps;
-use zabsim_simulator::internal::spec::{Environment, Plan};
-use zabsim_simulator::internal::{DirectedTest, Rules, RunOptions, run_test};
+use zabsim_model::{Settings, recorded_configuration};
+use zabsim_serve::served::serve_in_steps;
+use zabsim_simulator::spec::{Environment, Plan};
+use zabsim_simulator::{DirectedTest, Rules, RunOptions, run_test};
 use zabsim_types::ServerId;
-use zabsim_types::internal::access::AccessControl;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::access::AccessControl;
+use zabsim_types::run::{RunReport, Verdict};
 
 /// The servers' tick. A server grants no session timeout below two ticks, so the tick must not
 /// exceed half of the shortest timeout that a case requests (500 ms).

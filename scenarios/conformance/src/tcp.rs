@@ -13,7 +13,7 @@ use std::net::TcpStream;
 use std::time::Duration;
 use zabsim_model::conformance::Unreadable;
 use zabsim_serve::http::send_command;
-use zabsim_serve::internal::served::Served;
+use zabsim_serve::served::Served;
 use zabsim_support::nonblocking;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, Time, Xid};
 use zabsim_wire::ClientConnection;

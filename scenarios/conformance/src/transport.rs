@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 use zabsim_model::conformance::{Request, Unreadable};
-use zabsim_simulator::internal::{RawConnection, Sim};
+use zabsim_simulator::{RawConnection, Sim};
 use zabsim_types::{ClientFrame, ServerFrame, Time, Xid};
 
 /// An ensemble that a case opens its connections to.

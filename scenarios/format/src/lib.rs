@@ -1,10 +1,14 @@
 //! Scenarios: the TOML format, the built-in library, and generation from a seed.
 
-mod engine;
+pub mod corpus;
+pub mod derive;
+pub mod edit;
+pub mod format;
+mod generate;
+pub mod library;
+mod mutation;
+mod random;
+pub mod situations;
+mod text_file;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
-pub use engine::{Family, corpus, derive, edit, format, library, situations};
+pub use generate::Family;

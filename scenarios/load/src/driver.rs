@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Wake, Waker};
 use zabsim_client::{Command, Config, Effect, Input, Outcome, Port, Session};
-use zabsim_simulator::internal::BoxFuture;
+use zabsim_simulator::BoxFuture;
 use zabsim_types::{
     CallId, ClaimEnd, ClaimEvent, HistoryKind, Op, ProcessId, ServerId, SessionChange, SessionId,
     SyncMode, Time,
@@ -260,7 +260,7 @@ impl Driver {
                     .statistics
                     .latencies_us
                     .push(u32::try_from(latency_us).unwrap_or(u32::MAX));
-                zabsim_simulator::internal::put_in_order(&mut result);
+                zabsim_simulator::put_in_order(&mut result);
                 match result {
                     Ok(_) => shared.statistics.ok += 1,
                     Err(_) => shared.statistics.failed += 1,

@@ -24,7 +24,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
-use zabsim_simulator::internal::{Program, ProgramContext, Stopping, Stream};
+use zabsim_simulator::{Program, ProgramContext, Stopping, Stream};
 use zabsim_support::clock;
 use zabsim_support::servers::{self, History};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, ServerId, SessionId, Time};

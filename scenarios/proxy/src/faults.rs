@@ -2,7 +2,7 @@
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use zabsim_format::internal::format::time_span_us;
+use zabsim_format::format::time_span_us;
 use zabsim_support::clock;
 
 /// The command syntax, for error messages.

@@ -10,7 +10,7 @@ use std::io::{self, Write};
 use std::time::Instant;
 use zabsim_model::InitialTree;
 use zabsim_model::znode::Writer;
-use zabsim_simulator::internal::Tokens;
+use zabsim_simulator::Tokens;
 use zabsim_types::authentication::certificate_login;
 use zabsim_types::{
     CallId, ClientFrame, ConnectReply, ConnectRequest, ErrorCode, HistoryEvent, HistoryKind,
@@ -391,7 +391,7 @@ impl<W: Write> Recorder<W> {
             ) => {
                 self.counts.answers += 1;
                 let is_closed = closes_session && result == Ok(Reply::Closed);
-                zabsim_simulator::internal::put_in_order(&mut result);
+                zabsim_simulator::put_in_order(&mut result);
                 self.record(
                     session,
                     HistoryKind::answered(call, (xid, conn, zxid), result),

@@ -2,14 +2,17 @@
 //! minimal one that fails in the same way ([`shrink`]), and finds when a failure became likely
 //! ([`cause`]).
 
-mod engine;
-
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
-pub use engine::{
-    cause, checkpoints, divergence, host_files, location, run, run_directory, saved_recording,
-    saving, shrink, stored, verify, version,
-};
+pub mod cause;
+pub mod checkpoints;
+pub mod divergence;
+mod header;
+pub mod host_files;
+pub mod location;
+pub mod run;
+pub mod run_directory;
+pub mod saved_recording;
+pub mod saving;
+pub mod shrink;
+pub mod stored;
+pub mod verify;
+pub mod version;

@@ -2,7 +2,7 @@
 //! the super user. It connects like any external client, so its requests appear in the history.
 
 use std::collections::VecDeque;
-use zabsim_simulator::internal::{ConnectionId, ExternalInput, Live};
+use zabsim_simulator::{ConnectionId, ExternalInput, Live};
 use zabsim_types::{
     ClientFrame, ConnectRequest, ErrorCode, Op, Reply, ServerFrame, ServerId, SessionId, Time, Xid,
     Zxid,

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 use std::time::Duration;
-use zabsim_format::internal::format::{read_command, time_span_us};
-use zabsim_simulator::internal::ExternalInput;
-use zabsim_simulator::internal::spec::{Action, ProgramFault};
+use zabsim_format::format::{read_command, time_span_us};
+use zabsim_simulator::ExternalInput;
+use zabsim_simulator::spec::{Action, ProgramFault};
 use zabsim_types::{ClaimEnd, SessionId, Time, ZPath};
 
 /// The default timeout of a command that waits.
@@ -221,7 +221,7 @@ fn parse_session(text: &str) -> Result<SessionId, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_simulator::internal::spec::Target;
+    use zabsim_simulator::spec::Target;
 
     #[test]
     fn commands_are_parsed() {

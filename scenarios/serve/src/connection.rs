@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind};
 use std::net::Shutdown;
 use std::time::{Duration, Instant};
 use zabsim_security::Connection;
-use zabsim_simulator::internal::ConnectionId;
+use zabsim_simulator::ConnectionId;
 use zabsim_support::{clock, nonblocking};
 use zabsim_types::ServerId;
 use zabsim_wire::Ending;

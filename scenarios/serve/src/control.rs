@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use zabsim_model::checks::first_violation;
-use zabsim_simulator::internal::spec::{Action, ProgramFault};
-use zabsim_simulator::internal::{ExternalInput, Live};
+use zabsim_simulator::spec::{Action, ProgramFault};
+use zabsim_simulator::{ExternalInput, Live};
 use zabsim_support::USAGE;
-use zabsim_types::internal::redaction::Redactor;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::redaction::Redactor;
+use zabsim_types::run::Verdict;
 use zabsim_types::{ClaimEnd, SessionId, Time};
 
 /// The response to a command: whether it succeeded, and a JSON body that includes the exit code.

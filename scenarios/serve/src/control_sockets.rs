@@ -9,7 +9,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::{Shutdown, SocketAddr};
 use std::time::{Duration, Instant};
-use zabsim_simulator::internal::{ExternalOutput, Live};
+use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_support::{clock, nonblocking};
 use zabsim_types::Time;
 

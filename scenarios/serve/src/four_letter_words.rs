@@ -6,7 +6,7 @@
 use super::statistics::{ConnectionStatistics, Counters};
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use zabsim_simulator::internal::{ConnId, Live, ServerStatus, ServerView};
+use zabsim_simulator::{ConnId, Live, ServerStatus, ServerView};
 use zabsim_types::{ServerId, SessionId, ZPath};
 use zabsim_wire::Word;
 

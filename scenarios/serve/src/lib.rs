@@ -9,12 +9,14 @@ mod command_parser;
 mod connection;
 mod control;
 pub mod control_sockets;
-mod engine;
+mod drive;
 mod four_letter_words;
 pub mod http;
 pub mod limits;
 mod pace;
 mod restore;
+pub mod served;
+pub mod setup;
 pub mod sockets;
 mod statistics;
 mod stepped_clock;
@@ -22,12 +24,7 @@ mod stepped_clock;
 mod tests;
 pub mod tree;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
-pub use engine::{ServeEvent, drive, served, setup};
+pub use drive::{ServeEvent, drive};
 
 use std::time::Duration;
 use zabsim_types::ServerId;

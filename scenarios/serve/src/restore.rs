@@ -11,7 +11,7 @@ use super::tree::{Nodes, SYSTEM_NODES};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::reference::{frame_len, rewind_acl};
 use zabsim_model::{InitialTree, Life};
-use zabsim_simulator::internal::{ExternalOutput, Live};
+use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_types::{Acl, CONFIG_NODE, CreateMode, Op, Perms, ServerId, ZPath, parent_of};
 
 /// The path prefix of quota nodes. The servers themselves update the data of these nodes, so a

@@ -26,7 +26,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use zabsim_security::Security;
-use zabsim_simulator::internal::{ConnectionId, ExternalInput, ExternalOutput, Live};
+use zabsim_simulator::{ConnectionId, ExternalInput, ExternalOutput, Live};
 use zabsim_support::clock;
 use zabsim_types::ServerId;
 use zabsim_wire::{Event, Limits, Word};

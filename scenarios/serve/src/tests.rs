@@ -5,13 +5,13 @@ mod four_letter_words;
 mod reset;
 
 use super::http;
-use crate::engine::served::{Served, serve_in_steps};
+use crate::served::{Served, serve_in_steps};
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 use zab::{Bug, InjectedBugs};
-use zabsim_simulator::internal::spec::Plan;
+use zabsim_simulator::spec::Plan;
 use zabsim_support::nonblocking;
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, ErrorCode, Op, OpResult, ServerFrame, ServerId,

@@ -1,10 +1,10 @@
 //! The nodes that exist before the first client connects, from a TOML file that `--tree` names.
 
-pub(crate) use zabsim_format::internal::format::tree_file::SYSTEM_NODES;
+pub(crate) use zabsim_format::format::tree_file::SYSTEM_NODES;
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use zabsim_format::internal::format::tree_file;
+use zabsim_format::format::tree_file;
 use zabsim_types::{Data, ZPath};
 
 /// The data of each node by path. Every node's parent is included, unless it is a system node.

@@ -1,9 +1,9 @@
 //! Maps each injectable bug to its *home*: the scenario that `zabsim bugs hunt` runs with many
 //! seeds to detect the bug.
 
-use zabsim_bugs::internal::Bug;
-use zabsim_format::internal::format::{FormatError, Scenario};
-use zabsim_format::internal::library::{GENERATOR, find};
+use zabsim_bugs::Bug;
+use zabsim_format::format::{FormatError, Scenario};
+use zabsim_format::library::{GENERATOR, find};
 
 /// Returns the name of a bug's home scenario. The default is `swarm`, the scenario that is
 /// generated entirely from its seed.
@@ -23,7 +23,7 @@ mod tests {
     use crate::bug_catalog::scripts::{expected_check, with_bugs};
     use zab::InjectedBugs;
     use zabsim_bugs::Kind;
-    use zabsim_runner::internal::run::run_scenario;
+    use zabsim_runner::run::run_scenario;
     use zabsim_support::parallel::spread;
 
     /// The number of threads that the test uses.

@@ -9,13 +9,11 @@
 use super::remove_seed_dependence;
 use super::scripts::{self, MUST_FAIL, SEEDS, with_bugs};
 use zab::InjectedBugs;
-use zabsim_bugs::internal::Bug;
-use zabsim_format::internal::format::{Expect, Scenario};
-use zabsim_runner::internal::run::display_seed;
-use zabsim_runner::internal::run::fingerprint::Fingerprint;
-use zabsim_runner::internal::shrink::{
-    self, Attempt, FailingRun, NotShrunk, Request, Runner, State, sizes,
-};
+use zabsim_bugs::Bug;
+use zabsim_format::format::{Expect, Scenario};
+use zabsim_runner::run::display_seed;
+use zabsim_runner::run::fingerprint::Fingerprint;
+use zabsim_runner::shrink::{self, Attempt, FailingRun, NotShrunk, Request, Runner, State, sizes};
 
 /// A run that exposes a bug.
 #[derive(Clone, Debug)]

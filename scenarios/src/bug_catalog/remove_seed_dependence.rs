@@ -6,9 +6,9 @@
 //! scripted events, so each draft also shifts those times to try a different interleaving. If a
 //! draft fails with one seed, it fails with nearly all.
 
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::Stream;
-use zabsim_simulator::internal::spec::{Action, Fault, Plan, Target, Trigger, Unsynced};
+use zabsim_format::format::Scenario;
+use zabsim_simulator::Stream;
+use zabsim_simulator::spec::{Action, Fault, Plan, Target, Trigger, Unsynced};
 use zabsim_support::streams;
 use zabsim_types::{ServerId, Time};
 
@@ -23,7 +23,7 @@ const CLIENT_MOVE_TIMES_US: [u64; 2] = [1_000, 700_000];
 pub(super) fn drafts(scenario: &Scenario) -> Vec<Scenario> {
     let drafts = (0..DRAFTS).map(|number| draft(scenario, number));
     drafts
-        .filter(|draft| zabsim_simulator::internal::validate(&draft.plan).is_ok())
+        .filter(|draft| zabsim_simulator::validate(&draft.plan).is_ok())
         .collect()
 }
 

@@ -8,18 +8,17 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
-use zabsim_bugs::Kind;
-use zabsim_bugs::internal::Bug;
+use zabsim_bugs::{Bug, Kind};
 use zabsim_campaign::{Catch, MAJORITY, RANGES};
-use zabsim_format::internal::library::read_bounded;
-use zabsim_runner::internal::version::COMMIT;
+use zabsim_format::library::read_bounded;
+use zabsim_runner::version::COMMIT;
 use zabsim_support::atomic_file::replace;
 
 /// The path of the results, relative to the repository root.
 pub(crate) const FILE: &str = "tests/results/bugs.json";
 
 /// The results that are built into the binary.
-const EMBEDDED: &str = zabsim_reports::internal::BUGS;
+const EMBEDDED: &str = zabsim_reports::BUGS;
 
 /// The maximum size of a results file.
 const BYTES_MAX: u64 = 8 << 20;

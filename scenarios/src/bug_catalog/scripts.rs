@@ -7,13 +7,13 @@ use super::results::Results;
 use std::fmt;
 use std::ops::RangeInclusive;
 use zab::InjectedBugs;
-use zabsim_bugs::internal::Bug;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::run_scenario;
+use zabsim_bugs::Bug;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::run_scenario;
 use zabsim_support::parallel::spread;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::run::{RunReport, Verdict};
 
-pub(crate) use zabsim_format::internal::library::BUG_SCRIPTS as SCRIPTS;
+pub(crate) use zabsim_format::library::BUG_SCRIPTS as SCRIPTS;
 
 /// The directory of the scripts, relative to the repository root.
 pub(crate) const DIRECTORY: &str = "scenarios/bugs";
@@ -193,7 +193,7 @@ pub(crate) fn expected_check(bug: Bug, results: &Results) -> Result<String, Stri
 mod tests {
     use super::*;
     use crate::bug_catalog::results::Results;
-    use zabsim_format::internal::library;
+    use zabsim_format::library;
 
     #[test]
     fn scripts_are_named_after_their_bugs_and_inject_nothing() {

@@ -4,9 +4,8 @@
 use super::home_scenarios;
 use super::results::{Measurement, Results};
 use std::fmt::Write;
-use zabsim_bugs::internal::Bug;
-use zabsim_bugs::{Component, Kind};
-use zabsim_format::internal::library::GENERATOR;
+use zabsim_bugs::{Bug, Component, Kind};
+use zabsim_format::library::GENERATOR;
 
 /// The marker line before the table in a Markdown file.
 pub(crate) const BEGIN: &str =

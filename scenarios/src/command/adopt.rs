@@ -7,19 +7,19 @@ use super::saved_run::{Execution, SavedRun, reject_campaign};
 use super::scenario_setup::warn_of_credentials;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
-use zabsim_driver::internal::outputs;
-use zabsim_format::internal::format::{BYTES_MAX, Scenario};
-use zabsim_format::internal::library::{has_extension, read_bounded};
-use zabsim_reports::internal::in_words;
-use zabsim_runner::internal::run::shell_word;
-use zabsim_runner::internal::shrink::{
+use zabsim_driver::outputs;
+use zabsim_format::format::{BYTES_MAX, Scenario};
+use zabsim_format::library::{has_extension, read_bounded};
+use zabsim_reports::in_words;
+use zabsim_runner::run::shell_word;
+use zabsim_runner::shrink::{
     Attempt, CAUSE_REMARK, FailingRun, Runner, SITUATION_REMARK, Threads, comment,
     header_fingerprint, is_partly_shrunk, remark, remarks,
 };
-use zabsim_runner::internal::stored::legacy_header_describes;
-use zabsim_runner::internal::verify::situation_comment;
-use zabsim_simulator::internal::parse_seed;
-use zabsim_simulator::internal::spec::limits::address_space_mib;
+use zabsim_runner::stored::legacy_header_describes;
+use zabsim_runner::verify::situation_comment;
+use zabsim_simulator::parse_seed;
+use zabsim_simulator::spec::limits::address_space_mib;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -11,9 +11,9 @@ use super::Output;
 use crate::bug_catalog::results::{FILE, Results};
 use crate::bug_catalog::table;
 use std::path::{Component, Path, PathBuf};
-use zabsim_bugs::internal::Bug;
-use zabsim_format::internal::format::bug_named;
-use zabsim_format::internal::library::read_bounded;
+use zabsim_bugs::Bug;
+use zabsim_format::format::bug_named;
+use zabsim_format::library::read_bounded;
 use zabsim_support::atomic_file::replace;
 
 #[derive(clap::Args)]

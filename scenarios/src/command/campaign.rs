@@ -7,16 +7,18 @@ use super::worker_options::WorkerArguments;
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_campaign::internal::{Baseline, CampaignEnd, Warnings, run_campaign};
-use zabsim_campaign::{CampaignOptions, CampaignScenario, Seeds, Shard, TestFailure};
-use zabsim_driver::internal::parse_open_range;
-use zabsim_format::internal::library::GENERATOR;
-use zabsim_runner::internal::run::shell_word;
-use zabsim_simulator::internal::NOT_EXERCISED;
-use zabsim_simulator::internal::spec::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
+use zabsim_campaign::{
+    Baseline, CampaignEnd, CampaignOptions, CampaignScenario, Seeds, Shard, TestFailure, Warnings,
+    run_campaign,
+};
+use zabsim_driver::parse_open_range;
+use zabsim_format::library::GENERATOR;
+use zabsim_runner::run::shell_word;
+use zabsim_simulator::NOT_EXERCISED;
+use zabsim_simulator::spec::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -223,7 +225,7 @@ fn parse_options(
     if let (Some(_), Some(loaded)) = (&arguments.corpus, &scenarios)
         && !loaded
             .iter()
-            .any(|s| zabsim_campaign::internal::parse_scenario(s).is_ok_and(|s| s.generate_all))
+            .any(|s| zabsim_campaign::parse_scenario(s).is_ok_and(|s| s.generate_all))
     {
         return Err(format!(
             "--corpus requires a fully generated scenario\n\
@@ -232,8 +234,7 @@ fn parse_options(
     }
     let watchdog = arguments.workers.watchdog(&match &scenarios {
         Some(scenarios) => scenarios.clone(),
-        None => (arguments.out.as_deref())
-            .map_or(Vec::new(), zabsim_campaign::internal::stored_scenarios),
+        None => (arguments.out.as_deref()).map_or(Vec::new(), zabsim_campaign::stored_scenarios),
     })?;
     Ok(CampaignOptions {
         scenarios,

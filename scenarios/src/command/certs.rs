@@ -4,7 +4,7 @@ use super::Output;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_driver::internal::outputs::{self, Kind};
+use zabsim_driver::outputs::{self, Kind};
 use zabsim_security::certificates;
 
 #[derive(clap::Args)]

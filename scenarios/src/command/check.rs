@@ -14,11 +14,11 @@ use super::Output;
 use super::input::Input;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::outputs::{self, Kind};
+use zabsim_driver::outputs::{self, Kind};
 use zabsim_model::intake::InputError;
 use zabsim_model::intake::bind::Object;
 use zabsim_model::intake::locks::CountingLock;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
 #[command(after_help = after_help())]
@@ -172,7 +172,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
 
 /// If `file` is a directory with a history file, returns that file. Otherwise returns `file`.
 fn history_in(file: &Path) -> Result<PathBuf, String> {
-    zabsim_support::internal::require_contained(file, &HISTORY_FILE_NAMES)?;
+    zabsim_support::require_contained(file, &HISTORY_FILE_NAMES)?;
     let mut within = HISTORY_FILE_NAMES.iter().map(|name| file.join(name));
     let found = within.find(|history| history.is_file());
     Ok(found.unwrap_or_else(|| file.to_path_buf()))

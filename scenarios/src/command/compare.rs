@@ -9,11 +9,11 @@ use super::scenario_setup::{remarks, select_servers};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write;
-use zabsim_format::internal::format::Scenario;
-use zabsim_reports::internal::{reason, typed};
-use zabsim_runner::internal::run::{Finished, RunSettings, display_seed, run_as};
-use zabsim_simulator::internal::parse_seeds;
-use zabsim_types::internal::run::RunReport;
+use zabsim_format::format::Scenario;
+use zabsim_reports::{reason, typed};
+use zabsim_runner::run::{Finished, RunSettings, display_seed, run_as};
+use zabsim_simulator::parse_seeds;
+use zabsim_types::run::RunReport;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, Reply, SessionChange, Time};
 
@@ -56,7 +56,7 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     for remark in remarks(&real) {
         output.note(&remark);
     }
-    let extra_runs = zabsim_simulator::internal::ExtraRuns::default();
+    let extra_runs = zabsim_simulator::ExtraRuns::default();
     let run = |scenario: &Scenario, seed, seen: &mut Observations| {
         let mut settings = RunSettings::default();
         settings.context.extra_runs = extra_runs.clone();
@@ -70,7 +70,7 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     for seed in seeds.clone() {
         let on_simulated = run(&simulated, seed, &mut sides.simulated);
         let on_real = run(&real, seed, &mut sides.real);
-        if let Some(problem) = zabsim_simulator::internal::machine::take_problem() {
+        if let Some(problem) = zabsim_simulator::machine::take_problem() {
             return Err(format!(
                 "a problem of this machine stopped the run: {problem}"
             ));

@@ -4,7 +4,7 @@ use super::Output;
 use serde_json::Value;
 use std::net::SocketAddr;
 use zabsim_serve::http::send_command;
-use zabsim_types::internal::run::HOLDERS_NOT_JUDGED;
+use zabsim_types::run::HOLDERS_NOT_JUDGED;
 
 #[derive(clap::Args)]
 #[command(after_help = "\

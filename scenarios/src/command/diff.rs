@@ -4,12 +4,11 @@ use super::Output;
 use super::saved_run::{Execution, Reopened, SavedRun, first_difference};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use zabsim_reports::internal::in_words;
-use zabsim_runner::internal::run::RunSettings;
-use zabsim_runner::internal::run::counts;
-use zabsim_simulator::internal::spec::limits::{Capture, Captured, TRACE_CHECKPOINT_EVENTS};
-use zabsim_simulator::internal::{RunContext, TraceLine};
-use zabsim_types::internal::run::{RunReport, TimelineEntry};
+use zabsim_reports::in_words;
+use zabsim_runner::run::{RunSettings, counts};
+use zabsim_simulator::spec::limits::{Capture, Captured, TRACE_CHECKPOINT_EVENTS};
+use zabsim_simulator::{RunContext, TraceLine};
+use zabsim_types::run::{RunReport, TimelineEntry};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{CallId, HistoryEvent, HistoryKind, Op, ProcessId, Time, text};
 

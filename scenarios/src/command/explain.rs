@@ -5,16 +5,15 @@ mod saved_files;
 
 use super::Output;
 use super::run::report_line;
-use super::saved_run::excerpt;
 use super::saved_run::{
-    Execution, Reopened, SavedRun, describe_writes, recording_of, violated_guarantee,
+    Execution, Reopened, SavedRun, describe_writes, excerpt, recording_of, violated_guarantee,
 };
 use std::path::{Path, PathBuf};
-use zabsim_reports::internal::{ClientHistory, describe_bug, explain_with_history, seed, typed};
-use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_runner::internal::run::shell_word;
-use zabsim_runner::internal::{host_files, location};
-use zabsim_types::internal::circumstances::Acceptance;
+use zabsim_reports::{ClientHistory, describe_bug, explain_with_history, seed, typed};
+use zabsim_runner::run::checklist::Checklist;
+use zabsim_runner::run::shell_word;
+use zabsim_runner::{host_files, location};
+use zabsim_types::circumstances::Acceptance;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

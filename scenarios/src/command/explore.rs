@@ -3,11 +3,11 @@
 
 use super::Output;
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::outputs::{self, Kind};
+use zabsim_driver::outputs::{self, Kind};
 use zabsim_explore::{Bounds, Counterexample, Options, Verdict};
-use zabsim_format::internal::format::bug_named;
-use zabsim_format::internal::library::read_bounded;
-use zabsim_runner::internal::run::shell_word;
+use zabsim_format::format::bug_named;
+use zabsim_format::library::read_bounded;
+use zabsim_runner::run::shell_word;
 
 /// The maximum size of a counterexample file. Real files have a few kilobytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;

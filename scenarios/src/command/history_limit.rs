@@ -1,7 +1,7 @@
 //! Reads the limit on the size of a run's history from an environment variable. Campaign workers
 //! inherit the variable, so they use the same limit.
 
-use zabsim_simulator::internal::spec::limits::{HISTORY_LIMIT_VARIABLE, set_history_limit_mib};
+use zabsim_simulator::spec::limits::{HISTORY_LIMIT_VARIABLE, set_history_limit_mib};
 
 /// Applies the limit if the variable is set. Fails unless its value is a positive number of MiB.
 pub(super) fn set_from_environment() -> Result<(), String> {

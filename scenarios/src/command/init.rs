@@ -14,12 +14,12 @@ use configuration::Configuration;
 use observations::Observations;
 use starter::{COPIES, DURATION};
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::recovery::Basis;
-use zabsim_types::internal::run::Verdict;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::{Finished, RunSettings, run_as, shell_word};
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::recovery::Basis;
+use zabsim_types::run::Verdict;
 use zabsim_types::text::quoted;
 
 #[derive(clap::Args)]

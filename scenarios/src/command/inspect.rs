@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use zabsim_datadir::inspect::{self, LogSummary, Report, ServerSummary, Subject, Transaction};
 use zabsim_datadir::{Directory, is_server_data};
-use zabsim_runner::internal::run::shell_word;
+use zabsim_runner::run::shell_word;
 use zabsim_types::{SessionId, validate};
 
 #[derive(clap::Args)]

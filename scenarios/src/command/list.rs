@@ -1,10 +1,10 @@
 //! `zabsim list`: prints the available scenarios, workloads, faults, checks and bugs.
 
 use super::Output;
-use zabsim_bugs::internal::Bug;
-use zabsim_format::internal::format::{OUTCOMES, TARGETS, json_schema, spelling};
-use zabsim_format::internal::library::LIBRARY;
-use zabsim_simulator::internal::{DISK_OPS, FAULT_KINDS, MESSAGES, NOTES, PROFILES};
+use zabsim_bugs::Bug;
+use zabsim_format::format::{OUTCOMES, TARGETS, json_schema, spelling};
+use zabsim_format::library::LIBRARY;
+use zabsim_simulator::{DISK_OPS, FAULT_KINDS, MESSAGES, NOTES, PROFILES};
 use zabsim_workloads::WorkloadKind;
 
 #[derive(clap::Args)]
@@ -66,8 +66,7 @@ pub(super) fn list(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
 pub(super) fn lists() -> Result<Vec<(&'static str, Vec<Entry>)>, String> {
     let mut scenarios = Vec::new();
     for one in LIBRARY {
-        let scenario =
-            zabsim_format::internal::library::parse(one).map_err(|error| error.to_string())?;
+        let scenario = zabsim_format::library::parse(one).map_err(|error| error.to_string())?;
         scenarios.push(entry(one.name, scenario.plan.about));
     }
     let workloads = WorkloadKind::ALL
@@ -104,8 +103,8 @@ pub(super) fn lists() -> Result<Vec<(&'static str, Vec<Entry>)>, String> {
         ("triggers", triggers),
         ("operations", operations),
         ("profiles", entries(PROFILES)),
-        ("checks", entries(&zabsim_simulator::internal::checks())),
-        ("marks", entries(&zabsim_simulator::internal::marks())),
+        ("checks", entries(&zabsim_simulator::checks())),
+        ("marks", entries(&zabsim_simulator::marks())),
         ("bugs", Bug::ALL.iter().map(|bug| bug_entry(*bug)).collect()),
     ])
 }

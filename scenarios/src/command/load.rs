@@ -3,10 +3,10 @@
 use super::{Output, options};
 use std::ffi::OsString;
 use std::path::PathBuf;
-use zabsim_format::internal::library;
+use zabsim_format::library;
 use zabsim_load::{self as load, Setup, Statistics};
-use zabsim_runner::internal::run::{programs_of, shell_word};
-use zabsim_simulator::internal::parse_seed;
+use zabsim_runner::run::{programs_of, shell_word};
+use zabsim_simulator::parse_seed;
 use zabsim_support::servers;
 use zabsim_workloads as workload;
 
@@ -54,7 +54,7 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     // Generating the plan may have enabled the client option `varied`, with which some requests
     // assume the built-in servers. Restore the scenario's own client options.
     generated.plan.client_options = scenario.plan.client_options;
-    generated.plan = workload::internal::allowed(&generated.workloads, generated.plan);
+    generated.plan = workload::allowed(&generated.workloads, generated.plan);
     let (programs, held) = programs_of(&generated, &generated.plan);
     if generated.workloads.is_empty() {
         return Err(format!(

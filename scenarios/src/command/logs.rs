@@ -4,13 +4,11 @@ use super::Output;
 use super::saved_run::{Execution, SavedRun};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use zabsim_format::internal::library::read_bounded;
-use zabsim_simulator::internal::spec::{HostTarget, Target};
-use zabsim_simulator::internal::{
-    ExternalInput, HostEvent, ProgramEvent, ProgramSpec, readable_line,
-};
-use zabsim_support::internal::require_contained;
-use zabsim_types::internal::run::Topic;
+use zabsim_format::library::read_bounded;
+use zabsim_simulator::spec::{HostTarget, Target};
+use zabsim_simulator::{ExternalInput, HostEvent, ProgramEvent, ProgramSpec, readable_line};
+use zabsim_support::require_contained;
+use zabsim_types::run::Topic;
 use zabsim_types::text::quoted;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ProgramId, Time};

@@ -4,8 +4,7 @@ use super::Output;
 use super::campaign::exit_code;
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_campaign::internal::{Baseline, Results, merge_campaigns};
-use zabsim_campaign::journal_in;
+use zabsim_campaign::{Baseline, Results, journal_in, merge_campaigns};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use zabsim_format::internal::format::{Scenario, time_span_us};
-use zabsim_simulator::internal::parse_seed;
+use zabsim_format::format::{Scenario, time_span_us};
+use zabsim_simulator::parse_seed;
 
 /// Parses a duration of at most a year. `option` names the flag in the error.
 pub(super) fn duration(option: &str, text: &str) -> Result<Duration, String> {

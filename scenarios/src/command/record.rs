@@ -13,11 +13,10 @@ use zabsim_model::InitialTree;
 use zabsim_proxy::faults::Command;
 use zabsim_proxy::history::Recorder;
 use zabsim_proxy::proxy::Proxy;
-use zabsim_runner::internal::run::shell_word;
+use zabsim_runner::run::shell_word;
 use zabsim_security::{Relay, Stream};
 use zabsim_serve::http::{self, Rejection};
-use zabsim_support::clock;
-use zabsim_support::servers;
+use zabsim_support::{clock, servers};
 
 /// How often the main thread polls for a stop request and for the recorder's remarks.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -10,9 +10,9 @@ use crate::bug_catalog::table;
 use clap::{Arg, Command, CommandFactory};
 use std::fs;
 use std::path::Path;
-use zabsim_format::internal::format::spelling::EVERY_KEY;
-use zabsim_simulator::internal::spec::action_table::{Presence, Row};
-use zabsim_simulator::internal::spec::{Action, ProgramFault};
+use zabsim_format::format::spelling::EVERY_KEY;
+use zabsim_simulator::spec::action_table::{Presence, Row};
+use zabsim_simulator::spec::{Action, ProgramFault};
 
 /// The root of the repository.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");

@@ -6,10 +6,10 @@ use super::saved_run::{Evidence, Execution, Rerun, SavedRun, excerpt, first_diff
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
-use zabsim_runner::internal::divergence;
-use zabsim_runner::internal::run::{RunSettings, commands};
-use zabsim_simulator::internal::RunContext;
-use zabsim_types::internal::run::Verdict;
+use zabsim_runner::divergence;
+use zabsim_runner::run::{RunSettings, commands};
+use zabsim_simulator::RunContext;
+use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -55,7 +55,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         }
         Rerun::Diverged { finished, reason } => (finished, reason),
     };
-    if let Some(problem) = zabsim_simulator::internal::machine::take_problem() {
+    if let Some(problem) = zabsim_simulator::machine::take_problem() {
         return Err(format!(
             "a problem of this machine stopped the run: {problem}"
         ));

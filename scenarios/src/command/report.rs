@@ -10,12 +10,11 @@ use super::Output;
 use super::saved_run::{Execution, SavedRun, lacks_report};
 use std::num::NonZeroUsize;
 use std::path::{Component, Path, PathBuf};
-use zabsim_campaign::internal::require_contained_campaign;
-use zabsim_campaign::{SUMMARY, journal_in};
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::format::time_span_us;
-use zabsim_format::internal::library::has_extension;
-use zabsim_reports::internal::Scene;
+use zabsim_campaign::{SUMMARY, journal_in, require_contained_campaign};
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::format::time_span_us;
+use zabsim_format::library::has_extension;
+use zabsim_reports::Scene;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -11,17 +11,17 @@ use super::{Output, options};
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::{Outcome, Purpose, Reason, Selection};
-use zabsim_format::internal::corpus::Corpus;
-use zabsim_format::internal::format::Scenario;
-use zabsim_reports::internal::{Detail, overwrite_error, render};
-use zabsim_runner::internal::run::leak_confirmation::confirmed_leaks;
-use zabsim_runner::internal::run::shell_word;
-use zabsim_runner::internal::run_directory;
-use zabsim_runner::internal::saving::{Kept, save};
-use zabsim_simulator::internal::account::Conclusion;
-use zabsim_simulator::internal::{declares_claims, parse_seeds, seed_text, unchecked_lock};
-use zabsim_types::internal::run::Verdict;
+use zabsim_driver::{Outcome, Purpose, Reason, Selection};
+use zabsim_format::corpus::Corpus;
+use zabsim_format::format::Scenario;
+use zabsim_reports::{Detail, overwrite_error, render};
+use zabsim_runner::run::leak_confirmation::confirmed_leaks;
+use zabsim_runner::run::shell_word;
+use zabsim_runner::run_directory;
+use zabsim_runner::saving::{Kept, save};
+use zabsim_simulator::account::Conclusion;
+use zabsim_simulator::{declares_claims, parse_seeds, seed_text, unchecked_lock};
+use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

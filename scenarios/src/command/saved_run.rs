@@ -14,29 +14,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{JOURNAL, MINIMAL, WHY};
-use zabsim_format::internal::format::Scenario;
-use zabsim_format::internal::library::read_bounded;
+use zabsim_format::format::Scenario;
+use zabsim_format::library::read_bounded;
 use zabsim_model::intake::json;
 use zabsim_model::{Options, znode};
-use zabsim_reports::internal::RUN_BYTES_MAX;
-use zabsim_runner::internal::run::znodes::znodes;
-use zabsim_runner::internal::run::{
+use zabsim_reports::RUN_BYTES_MAX;
+use zabsim_runner::run::znodes::znodes;
+use zabsim_runner::run::{
     Finished, InputSource, RunSettings, commands, counts, inputs, run_as, shell_word,
 };
-use zabsim_runner::internal::version::build;
-use zabsim_runner::internal::{divergence, saved_recording};
-use zabsim_simulator::internal::recovery::Basis;
-use zabsim_simulator::internal::spec::limits::{
-    Capture, Captured, HISTORY_LIMIT_VARIABLE, StepWindow,
-};
-use zabsim_simulator::internal::spec::{prepare_new_runs, prepare_replay};
-use zabsim_simulator::internal::{
+use zabsim_runner::version::build;
+use zabsim_runner::{divergence, saved_recording};
+use zabsim_simulator::recovery::Basis;
+use zabsim_simulator::spec::limits::{Capture, Captured, HISTORY_LIMIT_VARIABLE, StepWindow};
+use zabsim_simulator::spec::{prepare_new_runs, prepare_replay};
+use zabsim_simulator::{
     PICTURE, RecordedInputs, RunContext, parse_seed, recording_of_saved_run, short_seed,
 };
-use zabsim_support::internal::require_contained;
-use zabsim_types::internal::behavior::Location;
-use zabsim_types::internal::run::{CheckKind, RUN_SCHEMA, RunReport};
+use zabsim_support::require_contained;
+use zabsim_types::behavior::Location;
 use zabsim_types::recording::Recording;
+use zabsim_types::run::{CheckKind, RUN_SCHEMA, RunReport};
 use zabsim_types::{ProcessId, SessionId, Time, Zxid};
 
 /// The `scenario_toml` of a run that a test saved through `zabsim::check`.
@@ -535,7 +533,7 @@ fn read_report(file: &Path) -> Result<RunReport, String> {
     }
     let mut report = serde_json::from_value(value)
         .map_err(|error| format!("{name}: not a saved run: {error}"))?;
-    zabsim_reports::internal::upgrade(&mut report);
+    zabsim_reports::upgrade(&mut report);
     Ok(report)
 }
 
@@ -548,7 +546,7 @@ pub(super) fn recording_of(finished: &Finished) -> Result<&Recording, String> {
 /// Returns the one-sentence description of the violated check, if any.
 pub(super) fn violated_guarantee(report: &RunReport) -> Option<&'static str> {
     let violation = report.violation.as_ref()?;
-    let mut checks = zabsim_simulator::internal::checks().into_iter();
+    let mut checks = zabsim_simulator::checks().into_iter();
     checks.find_map(|(name, about)| (name == violation.check.family()).then_some(about))
 }
 
@@ -562,7 +560,7 @@ pub(super) fn describe_writes(finished: &Finished) -> Vec<String> {
     let Some(recording) = &finished.recording else {
         return Vec::new();
     };
-    let zxids = zabsim_reports::internal::facts(&finished.report).zxids;
+    let zxids = zabsim_reports::facts(&finished.report).zxids;
     let writes = recording.operations.iter().filter(|op| op.kind.is_update());
     let known: BTreeSet<Option<Zxid>> = writes.map(|write| write.zxid).collect();
     let clients: BTreeMap<SessionId, ProcessId> = (recording.connections.iter())

@@ -2,13 +2,11 @@
 
 use super::{Output, survey};
 use std::ffi::OsStr;
-use zabsim_bugs::Component;
-use zabsim_bugs::internal::Bug;
+use zabsim_bugs::{Bug, Component};
 use zabsim_campaign::CampaignScenario;
-use zabsim_format::internal::format::Scenario;
-use zabsim_format::internal::format::bug_named;
-use zabsim_simulator::internal::find_servers;
-use zabsim_simulator::internal::spec::{Action, Fault, Plan, RealServerSettings, ServerProgram};
+use zabsim_format::format::{Scenario, bug_named};
+use zabsim_simulator::find_servers;
+use zabsim_simulator::spec::{Action, Fault, Plan, RealServerSettings, ServerProgram};
 
 /// The options with which a campaign or search prepares a scenario for its workers.
 pub(super) struct WorkerSetup<'a> {
@@ -69,7 +67,7 @@ pub(super) fn select_servers(
             other => *other = Some(RealServerSettings::new(program)),
         }
         // Validate again, because real servers support fewer features than simulated ones.
-        zabsim_simulator::internal::validate(&scenario.plan)?;
+        zabsim_simulator::validate(&scenario.plan)?;
     }
     if let Some(loaded) = scenario.load_tree()?.filter(|_| !scenario.generate_all)
         && let Some(conflict) = scenario.tree_conflicts(loaded.start.tree()).pop()
@@ -77,7 +75,7 @@ pub(super) fn select_servers(
         return Err(conflict);
     }
     scenario.check_resolved(|resolved| {
-        zabsim_simulator::internal::ProgramSpec::check_all(&resolved.programs)
+        zabsim_simulator::ProgramSpec::check_all(&resolved.programs)
             .map_err(|error| error.to_string())?;
         let real_server = resolved.plan.ensemble.real_servers.as_ref();
         real_server.map_or(Ok(()), find_servers)

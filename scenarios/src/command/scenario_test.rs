@@ -1,15 +1,15 @@
 //! A scenario as a test of the driver: executes its seeds.
 
 use super::saved_run::excerpt;
-use zabsim_driver::internal::{Job, Options, Purpose, RunResult, Test};
-use zabsim_format::internal::corpus::Corpus;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::checkpoints::execute_on;
-use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_runner::internal::run::leak_confirmation::confirmed_leaks;
-use zabsim_runner::internal::run::{Finished, RunSettings, run_as};
-use zabsim_runner::internal::saving;
-use zabsim_simulator::internal::{ExtraRuns, RunContext, on_one_cpu};
+use zabsim_driver::{Job, Options, Purpose, RunResult, Test};
+use zabsim_format::corpus::Corpus;
+use zabsim_format::format::Scenario;
+use zabsim_runner::checkpoints::execute_on;
+use zabsim_runner::run::checklist::Checklist;
+use zabsim_runner::run::leak_confirmation::confirmed_leaks;
+use zabsim_runner::run::{Finished, RunSettings, run_as};
+use zabsim_runner::saving;
+use zabsim_simulator::{ExtraRuns, RunContext, on_one_cpu};
 use zabsim_types::Time;
 
 /// A scenario and the settings of its runs.

@@ -10,12 +10,11 @@ use std::fs;
 use std::io::ErrorKind;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
-use zabsim_campaign::internal::{remove_passed_search, search_campaign};
 use zabsim_campaign::search::SearchOptions;
-use zabsim_campaign::{CampaignScenario, DEFAULT_DURATION};
-use zabsim_format::internal::library::GENERATOR;
-use zabsim_simulator::internal::parse_seed;
-use zabsim_types::internal::run::Verdict;
+use zabsim_campaign::{CampaignScenario, DEFAULT_DURATION, remove_passed_search, search_campaign};
+use zabsim_format::library::GENERATOR;
+use zabsim_simulator::parse_seed;
+use zabsim_types::run::Verdict;
 
 /// The parent of the numbered directories that searches use without `--out`.
 const DEFAULT_PARENT: &str = "searches";

@@ -16,19 +16,18 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::time::Duration;
 use zabsim_campaign::stop::Stop;
-use zabsim_format::internal::format::Scenario;
-use zabsim_reports::internal::{Detail, in_words, render};
-use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, shell_word};
-use zabsim_runner::internal::run_directory;
+use zabsim_format::format::Scenario;
+use zabsim_reports::{Detail, in_words, render};
+use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as, shell_word};
+use zabsim_runner::run_directory;
 use zabsim_security::{Requirement, Security, Settings};
-use zabsim_serve::internal::setup::{self, Overrides, Setup};
-use zabsim_serve::internal::{ServeEvent, drive};
 use zabsim_serve::limits::ConnectionLimits;
+use zabsim_serve::setup::{self, Overrides, Setup};
 use zabsim_serve::sockets::Sockets;
-use zabsim_serve::{RECORD_BYTES_MAX, Ready, tree};
-use zabsim_simulator::internal::{ExternalSettings, Live, RecordedInputs};
+use zabsim_serve::{RECORD_BYTES_MAX, Ready, ServeEvent, drive, tree};
+use zabsim_simulator::{ExternalSettings, Live, RecordedInputs};
 use zabsim_support::clock;
-use zabsim_types::internal::run::{CheckKind, Class, Finding, RunReport, Verdict};
+use zabsim_types::run::{CheckKind, Class, Finding, RunReport, Verdict};
 use zabsim_types::{Time, diagnosis};
 
 /// The default for `--out`.
@@ -368,7 +367,7 @@ fn read_tree(
     output: &mut Output<'_>,
 ) -> Result<tree::Nodes, String> {
     if let Some(path) = &arguments.tree {
-        if zabsim_format::internal::format::is_tree_file(path) {
+        if zabsim_format::format::is_tree_file(path) {
             scenario.tree = None;
             return tree::read(path, scenario.plan.ensemble.rules.frame_bytes_max);
         }
@@ -446,7 +445,7 @@ fn print_report(
 /// because Curator connects to them.
 fn initial_configuration(
     arguments: &Arguments,
-    plan: &zabsim_simulator::internal::spec::Plan,
+    plan: &zabsim_simulator::spec::Plan,
     addresses: &[SocketAddr],
 ) -> Result<String, String> {
     if let Some(bad) = arguments.advertise.iter().find(|text| !is_address(text)) {

@@ -8,18 +8,18 @@ use super::{Output, cores, options};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
-use zabsim_driver::internal::cargo::{self, Task};
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::format::{BYTES_MAX, Scenario};
-use zabsim_format::internal::library;
-use zabsim_reports::internal::in_words;
-use zabsim_runner::internal::run::{display_seed, shell_word};
-use zabsim_runner::internal::shrink::{
+use zabsim_driver::cargo::{self, Task};
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::format::{BYTES_MAX, Scenario};
+use zabsim_format::library;
+use zabsim_reports::in_words;
+use zabsim_runner::run::{display_seed, shell_word};
+use zabsim_runner::shrink::{
     self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, is_partly_shrunk, sizes,
 };
-use zabsim_runner::internal::stored;
-use zabsim_simulator::internal::seed_text;
-use zabsim_simulator::internal::spec::limits::address_space_mib;
+use zabsim_runner::stored;
+use zabsim_simulator::seed_text;
+use zabsim_simulator::spec::limits::address_space_mib;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -14,10 +14,10 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 use std::{io, thread};
 use zabsim_campaign::stop::Stop;
-use zabsim_driver::internal::{Deadline, STACK_BYTES, Seeds, Variables};
-use zabsim_simulator::internal::remove_own_run_directories;
+use zabsim_driver::{Deadline, STACK_BYTES, Seeds, Variables};
+use zabsim_simulator::remove_own_run_directories;
 use zabsim_support::USAGE;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 /// The longest time for which an interruption goes unnoticed.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

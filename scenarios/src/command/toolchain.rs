@@ -8,11 +8,11 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
-use zabsim_driver::internal::outputs;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::commands;
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::Expectation;
+use zabsim_driver::outputs;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::commands;
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::spec::Expectation;
 
 /// The variables for the executable, its directory, and the search path of the libraries.
 type Names = [&'static str; 3];

@@ -1,9 +1,9 @@
 //! The short tour that `zabsim` runs without arguments.
 
 use super::Output;
-use zabsim_format::internal::library;
-use zabsim_reports::internal::render_without_hints;
-use zabsim_runner::internal::run::run_scenario;
+use zabsim_format::library;
+use zabsim_reports::render_without_hints;
+use zabsim_runner::run::run_scenario;
 
 /// The tour's scenario. It contains a common locking bug, so that a new user first sees zabsim
 /// detect one.

@@ -8,24 +8,24 @@ use std::collections::BTreeSet;
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use zabsim_campaign::internal::{read_insights, saved_run_dir};
-use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
-use zabsim_driver::internal::Verified;
-use zabsim_driver::internal::cargo::{Request, Task};
-use zabsim_driver::internal::outputs;
-use zabsim_format::internal::format::{BYTES_MAX, Scenario};
-use zabsim_format::internal::library::{has_extension, read_bounded};
-use zabsim_runner::internal::divergence;
-use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
-use zabsim_runner::internal::shrink::{SITUATION_REMARK, remark};
-use zabsim_runner::internal::verify::{self, KnownFailure};
-use zabsim_simulator::internal::NOT_EXERCISED;
-use zabsim_simulator::internal::spec::prepare_new_runs;
-use zabsim_simulator::internal::verification::DEFAULT_RUNS;
+use zabsim_campaign::{
+    MINIMAL, SUMMARY, WHY, journal_in, read_insights, read_summary, saved_run_dir,
+};
+use zabsim_driver::cargo::{Request, Task};
+use zabsim_driver::{Verified, outputs};
+use zabsim_format::format::{BYTES_MAX, Scenario};
+use zabsim_format::library::{has_extension, read_bounded};
+use zabsim_runner::divergence;
+use zabsim_runner::run::{RunSettings, commands, shell_word};
+use zabsim_runner::shrink::{SITUATION_REMARK, remark};
+use zabsim_runner::verify::{self, KnownFailure};
+use zabsim_simulator::NOT_EXERCISED;
+use zabsim_simulator::spec::prepare_new_runs;
+use zabsim_simulator::verification::DEFAULT_RUNS;
 use zabsim_support::clock;
-use zabsim_types::internal::circumstances::Acceptance;
-use zabsim_types::internal::redaction::is_same_text;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::circumstances::Acceptance;
+use zabsim_types::redaction::is_same_text;
+use zabsim_types::run::{RunReport, Verdict};
 
 const EXIT_CODES: &str = "\
 Exit codes:

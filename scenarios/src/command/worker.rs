@@ -3,8 +3,7 @@
 use super::Output;
 use std::io::BufReader;
 use std::path::PathBuf;
-use zabsim_campaign::TestFailure;
-use zabsim_campaign::internal::serve_sharing;
+use zabsim_campaign::{TestFailure, serve_sharing};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -4,9 +4,8 @@ use super::cores;
 use super::options::positive_duration;
 use std::num::NonZeroUsize;
 use std::time::Duration;
-use zabsim_campaign::CampaignScenario;
-use zabsim_campaign::internal::parse_scenario;
-use zabsim_simulator::internal::spec::limits::address_space_mib;
+use zabsim_campaign::{CampaignScenario, parse_scenario};
+use zabsim_simulator::spec::limits::address_space_mib;
 
 /// Upper limit for `--jobs`. A larger value is probably a typo.
 const JOBS_MAX: usize = 1_024;

@@ -3,8 +3,8 @@
 
 use std::fs;
 use std::path::Path;
-use zabsim_driver::internal::outputs;
-use zabsim_types::internal::write_error;
+use zabsim_driver::outputs;
+use zabsim_types::write_error;
 
 /// Atomically replaces `file` with `text`. The error names the file.
 pub fn replace(file: &Path, text: &str) -> Result<(), String> {

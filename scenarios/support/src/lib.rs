@@ -9,11 +9,6 @@ pub mod servers;
 pub mod streams;
 pub mod suggest;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use containment::require_contained;
 
 /// Exit code for invalid usage or input.

@@ -7,7 +7,7 @@ use std::io::BufWriter;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
-use zabsim_driver::internal::outputs::{self, Kind};
+use zabsim_driver::outputs::{self, Kind};
 use zabsim_model::znode::{Recorded, Writer};
 use zabsim_model::{Options, Settings};
 

@@ -1,3 +1,3 @@
 //! "Did you mean" suggestions for unknown names.
 
-pub use zabsim_driver::internal::syntax::did_you_mean;
+pub use zabsim_driver::syntax::did_you_mean;

@@ -16,8 +16,8 @@ use std::time::Duration;
 use zabsim_client::{
     Claim, Client, ClientError, Either, Outcome, SessionState, Watched, join_all, select,
 };
-use zabsim_simulator::internal::ScriptedOpWatch;
-use zabsim_simulator::internal::spec::Plan;
+use zabsim_simulator::ScriptedOpWatch;
+use zabsim_simulator::spec::Plan;
 use zabsim_types::{ErrorCode, Op, RecipeEvent, RecipeStep, Reply, Time, ZPath, Zxid, parent_of};
 
 /// The scenario keys that attach claims to one explicit operation.

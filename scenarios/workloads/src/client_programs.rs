@@ -9,8 +9,8 @@ use holds::{HoldSlots, ScriptedHold};
 use std::collections::BTreeMap;
 use zabsim_client::join;
 use zabsim_client::recipes::fenced::FencedResource;
-use zabsim_simulator::internal::Program;
-use zabsim_simulator::internal::spec::Plan;
+use zabsim_simulator::Program;
+use zabsim_simulator::spec::Plan;
 
 /// Enables reconfiguration in the plan if one of the workloads needs it.
 pub fn allowed(workloads: &[Workload], plan: Plan) -> Plan {

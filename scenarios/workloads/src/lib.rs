@@ -35,18 +35,11 @@ mod reconfiguration;
 mod reconnects;
 mod varied;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use client_programs::{allowed, scripted_programs, with_operator};
 
-pub use claims::{ClaimKeys, Claimed, Until};
-pub use claims::{ScriptedClaims, Waiting, creates_sequential_node};
+pub use claims::{ClaimKeys, Claimed, ScriptedClaims, Until, Waiting, creates_sequential_node};
 pub use flawed_locks::Article;
-pub use holds::{Hold, Recipe};
-pub use holds::{HoldRecord, Spans};
+pub use holds::{Hold, HoldRecord, Recipe, Spans};
 pub use mixed::MIXED;
 
 use caches::Caches;
@@ -58,7 +51,7 @@ use std::time::Duration;
 use zab::InjectedBugs;
 use zabsim_client::recipes::fenced::FencedResource;
 use zabsim_client::{Client, ClientError, join_all, select};
-use zabsim_simulator::internal::{ProgramContext, Release, Stopping, Stream};
+use zabsim_simulator::{ProgramContext, Release, Stopping, Stream};
 use zabsim_support::streams;
 use zabsim_types::{OpKind, SyncMode, Time, ZPath};
 

@@ -102,7 +102,7 @@ fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
     // Whether a voter can be removed or demoted.
     let has_spare_voter =
         current.voters.len() > 3 || current.voters.len() == 3 && stream.per_mille(200);
-    let pick_one = |stream: &mut zabsim_simulator::internal::Stream, ids: &[u32]| {
+    let pick_one = |stream: &mut zabsim_simulator::Stream, ids: &[u32]| {
         (!ids.is_empty()).then(|| *stream.pick(ids))
     };
     let (voter, observer) = (

@@ -2,7 +2,7 @@
 //! its workloads, like a connection state listener in Curator.
 
 use zabsim_client::{Client, ClientError, Notice};
-use zabsim_simulator::internal::{Stopping, Stream};
+use zabsim_simulator::{Stopping, Stream};
 use zabsim_types::{ServerId, SessionChange, SyncMode};
 
 /// Reacts to each disconnection until the stop signal. `servers` is the number of servers. The

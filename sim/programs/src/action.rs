@@ -3,8 +3,7 @@
 
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_shim::protocol::internal::Report;
-use zabsim_shim::protocol::{Event, FileEvent, Output};
+use zabsim_shim::protocol::{Event, FileEvent, Output, Report};
 
 /// The maximum number of printed bytes in a description. Longer text is shown as a prefix and a
 /// digest.

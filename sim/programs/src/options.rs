@@ -5,8 +5,7 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
-use zabsim_shim::protocol::internal::{Container, Kubelet, Standby};
-use zabsim_shim::protocol::{IpFamily, Probe, Relocation, Root};
+use zabsim_shim::protocol::{Container, IpFamily, Kubelet, Probe, Relocation, Root, Standby};
 
 /// The output stream number of the first file in [`Options::tapped_files`]. Streams 1 and 2 are
 /// stdout and stderr.

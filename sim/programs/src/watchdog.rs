@@ -11,11 +11,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
-use zabsim_shim::protocol::HEAP_BYTES;
-use zabsim_shim::protocol::internal::{DISK_FULL, NO_PROCESSES, NOEXEC};
 use zabsim_shim::protocol::watch::{
     CALLS, FILE, HEAP_FULL, HEAP_UNMAPPED, HUNG, LOST, PROCESS, STALLED_AT, STALLED_MS, THREAD,
 };
+use zabsim_shim::protocol::{DISK_FULL, HEAP_BYTES, NO_PROCESSES, NOEXEC};
 
 /// The time between checks while the program sends nothing.
 pub const INTERVAL: Duration = Duration::from_millis(20);

@@ -17,19 +17,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use zabsim_core::harness::call::env_var;
 use zabsim_core::harness::{Session, SetupInternals, or_fail};
-use zabsim_driver::internal::Variables;
-use zabsim_driver::internal::cargo::{Case, Execution, TestPrograms};
-use zabsim_simulator::internal::recovery::{Basis, Clients, run_for_comparison};
-use zabsim_simulator::internal::spec::PatternBudget;
-use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, RESTART_US_MIN};
-use zabsim_simulator::internal::spec::secrets::Secrets;
-use zabsim_simulator::internal::verification::Variation;
-use zabsim_simulator::internal::{
+use zabsim_driver::Variables;
+use zabsim_driver::cargo::{Case, Execution, TestPrograms};
+use zabsim_simulator::recovery::{Basis, Clients, run_for_comparison};
+use zabsim_simulator::spec::PatternBudget;
+use zabsim_simulator::spec::limits::{PROCESSES_MAX, RESTART_US_MIN};
+use zabsim_simulator::spec::secrets::Secrets;
+use zabsim_simulator::verification::Variation;
+use zabsim_simulator::{
     COPIES_MAX, ClaimSpec, ExtraRuns, Lapse, ProgramRun, ProgramSpec, Requirements, RunContext,
     RunOptions, RunOutcome, conclude, validate_host_targets, validate_programs,
 };
 use zabsim_types::Time;
-use zabsim_types::internal::circumstances::Acceptance;
+use zabsim_types::circumstances::Acceptance;
 
 /// Starts configuring a test of unmodified programs.
 ///

@@ -6,7 +6,7 @@
 mod clients;
 
 use std::path::Path;
-use zabsim_driver::internal::cargo::{Record, Script};
+use zabsim_driver::cargo::{Record, Script};
 use zabsim_types::run::RunReport;
 
 fn sample(name: &str) -> String {

@@ -6,12 +6,12 @@
 use std::fs;
 use std::path::Path;
 use zab::InjectedBugs;
-use zabsim_bugs::internal::Bug;
-use zabsim_format::internal::library;
-use zabsim_runner::internal::run::run_scenario;
+use zabsim_bugs::Bug;
+use zabsim_format::library;
+use zabsim_runner::run::run_scenario;
 use zabsim_tests::{spread, zabsim};
-use zabsim_types::internal::facts::assert_facts_match;
-use zabsim_types::internal::run::RunReport;
+use zabsim_types::facts::assert_facts_match;
+use zabsim_types::run::RunReport;
 
 /// A line such as `rule unless SomeBug;` declares a predicate that is false if the bug is enabled.
 /// For each bug, some code must call one of its predicates.

@@ -1,7 +1,7 @@
 //! Tests runs with the settings of production `zoo.cfg` files.
 
 use std::fs;
-use zabsim_format::internal::format::{Scenario, parse_zoo_cfg};
+use zabsim_format::format::{Scenario, parse_zoo_cfg};
 use zabsim_tests::{Ran, zabsim};
 
 const SERVERS: &str =

@@ -7,8 +7,7 @@
 //! TOPLAS 1990).
 
 use zabsim_types::Zxid;
-pub use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
-pub use zabsim_types::internal::committed_log::{life_of, sequence_of};
+pub use zabsim_types::committed_log::{CommittedLog, CommittedTxn, TxnKind, life_of, sequence_of};
 
 /// Like [`CommittedLog::position`], but faster if the result is at or just after `hint`.
 pub(crate) fn position_near(log: &CommittedLog, hint: usize, zxid: Zxid) -> Option<usize> {

@@ -40,11 +40,6 @@ pub mod history_file;
 pub mod holders;
 pub mod reference;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use checks::reconstruction::{
     accepts, allows_release_3_4, diagnose, name_changes, without_cause,
 };

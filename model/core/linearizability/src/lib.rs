@@ -39,11 +39,6 @@ pub use history::{Call, History, NEVER, Position};
 pub use shrink::{Core, Others, Prefix, core, replace_core};
 pub use spec::{InferredOutcome, NONE, Spec, Value};
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use alternatives::check_alternatives;
 pub use shrink::{Start, find_core};
 

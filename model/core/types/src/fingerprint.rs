@@ -7,8 +7,8 @@
 
 use crate::cause::{Cause, PHASE};
 use crate::redaction::is_same_text;
-use crate::report::timeline::TimelineEvent;
-use crate::report::{CheckId, CheckKind, RunReport, TimelineEntry, Topic, Verdict};
+use crate::run::timeline::TimelineEvent;
+use crate::run::{CheckId, CheckKind, RunReport, TimelineEntry, Topic, Verdict};
 use crate::text_shape;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -6,20 +6,27 @@
 //!
 //! Source: Apache ZooKeeper 3.9 (`zookeeper.jute`, `ZooDefs`, `KeeperException`, `Watcher.Event`).
 
+pub mod acceptance;
+pub mod access;
 mod acl;
+pub mod api_log;
 pub mod authentication;
 pub mod campaign;
 pub mod cause;
 mod claim;
+pub mod committed_log;
 pub mod discovery;
-mod engine;
 mod error;
+pub mod facts;
+pub mod fault_coverage;
 mod fault_labels;
 pub mod fingerprint;
 mod frame;
 mod history;
 mod ids;
+pub mod insights;
 pub mod machine;
+mod numbers;
 mod op;
 mod path;
 pub mod phrases;
@@ -28,35 +35,27 @@ pub mod presentation;
 mod recipe_step;
 pub mod recording;
 pub mod redaction;
-mod report;
 mod report_cause;
+mod report_redaction;
 pub mod routing;
+pub mod run;
+pub mod seed_cycles;
+pub mod sequential_names;
 pub mod stack_traces;
 mod stat;
+pub mod symptom;
 pub mod text;
 mod text_shape;
 pub mod visible;
 mod watch;
 pub mod workflow;
-
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
+pub mod write_error;
 
 pub use cause::normalization::{normalized, without_list_items};
-pub use engine::numbers::{counted, grouped};
-pub use engine::{
-    acceptance, access, api_log, committed_log, facts, fault_coverage, insights, seed_cycles,
-    sequential_names, symptom, write_error,
-};
-pub use fault_labels::{RANDOM_PREFIX, aim_label, first_part, implies_generated, kind_in_label};
-pub use report::{behavior, circumstances, downtime, stack};
+pub use numbers::{counted, grouped};
 
-/// The engine's report of a run.
-pub mod run {
-    pub use crate::report::*;
-}
+pub use fault_labels::{RANDOM_PREFIX, aim_label, first_part, implies_generated, kind_in_label};
+pub use run::{behavior, circumstances, downtime, stack};
 
 pub use acl::{Acl, AclEntry, Id, Perms};
 pub use claim::{ClaimEnd, ClaimEvent, GRACE_US, UNLIMITED_GRACE_US, Unaware};
@@ -72,7 +71,7 @@ pub use ids::{ServerId, SessionId, Time, Xid, Zxid};
 pub use op::{CreateMode, Data, Op, OpKind, OpResult, Reply, SyncMode};
 pub use path::{CONFIG_NODE, PathError, ZPath, parent_of, validate};
 pub use recipe_step::RecipeStep;
-pub use report::timeline;
+pub use run::timeline;
 pub use stat::Stat;
 pub use watch::{AddWatchMode, WatcherType};
 

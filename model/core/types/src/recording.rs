@@ -5,7 +5,7 @@
 //! sent the message, issued the disk operation or set the timer. Following the causes from a
 //! failure leads to its origin.
 
-use crate::report::Violation;
+use crate::run::Violation;
 use crate::{CallId, Data, OpKind, ProcessId, ProgramId, ServerId, SessionId, Time, ZPath, Zxid};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;

@@ -3,7 +3,7 @@
 use crate::cause::{Cause, PHASE};
 use crate::fingerprint::phase_at;
 use crate::presentation::Presentation;
-use crate::report::{CheckId, CheckReport, RunReport, Verdict};
+use crate::run::{CheckId, CheckReport, RunReport, Verdict};
 
 /// Separates a check's detail from the displayed cause that follows it.
 pub(crate) const SEPARATOR: &str = "; cause: ";

@@ -13,7 +13,7 @@ use crate::spec::ClaimOptions;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::calm;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::facts::ClaimName;
+use zabsim_types::facts::ClaimName;
 use zabsim_types::{Time, Unaware, diagnosis};
 
 /// The periods in which program copies held claims. The caller must add a run's acquisitions and

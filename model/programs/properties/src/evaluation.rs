@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 use zabsim_types::text::{quoted, short};
 
 /// Maximum number of characters of a program's text in a message.
@@ -107,7 +107,7 @@ fn violation((at, diagnosis): (Time, Diagnosis)) -> Failure {
 
 /// Returns the field by which a violation names a forbidden line.
 pub fn line_field(text: &str) -> String {
-    zabsim_types::internal::normalized(&excerpt(text))
+    zabsim_types::normalized(&excerpt(text))
 }
 
 /// Shortens and quotes a program's text for a message.

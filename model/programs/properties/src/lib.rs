@@ -16,11 +16,6 @@ mod spec;
 mod tests;
 mod znodes;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use evaluation::{DISTINCT_MAX, line_field};
 pub use spec::VIEW;
 

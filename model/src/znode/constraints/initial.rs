@@ -10,7 +10,7 @@ use super::{Constraints, SessionLifetime};
 use crate::reference::Life;
 use std::collections::BTreeSet;
 use zabsim_collections::LookupSet;
-use zabsim_guarantees::internal::history::History;
+use zabsim_guarantees::history::History;
 use zabsim_types::{Op, SessionId, ZPath, parent_of};
 
 /// The set of nodes whose removal could affect a response or a watch event in the history.

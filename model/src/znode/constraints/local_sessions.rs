@@ -7,8 +7,8 @@
 
 use std::collections::BTreeMap;
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_guarantees::internal::history::{Call, History};
-use zabsim_guarantees::internal::makes_ephemeral;
+use zabsim_guarantees::history::{Call, History};
+use zabsim_guarantees::makes_ephemeral;
 use zabsim_types::{Op, SessionId, Zxid};
 
 /// The bounds on a session's lifetime that follow from the history.
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
     use crate::znode::{CheckedHistory, SearchResult, Settings, check, write};
     use zabsim_guarantees::TxnKind;
-    use zabsim_types::internal::run::Verdict;
+    use zabsim_types::run::Verdict;
 
     /// One session is upgraded by an ephemeral create, and the other stays local.
     const EVENTS: &str = r#"

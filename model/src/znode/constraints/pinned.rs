@@ -7,7 +7,7 @@
 
 use super::{Constraints, ObservedChange, UnansweredUpdate};
 use zabsim_collections::Lookup;
-use zabsim_guarantees::internal::history::{History, Outcome};
+use zabsim_guarantees::history::{History, Outcome};
 use zabsim_types::{Data, Op, Reply, WatchKind, ZPath, Zxid};
 
 /// The data that reads returned, by path and `mzxid`.

@@ -7,8 +7,8 @@ use crate::reference::Settings;
 use serde::Deserialize;
 use std::net::Ipv4Addr;
 use zabsim_guarantees::CommittedLog;
-use zabsim_guarantees::internal::history_file::{EndLine, Recorded, SettingsLine, TxnLine};
-use zabsim_types::internal::access::AccessControl;
+use zabsim_guarantees::history_file::{EndLine, Recorded, SettingsLine, TxnLine};
+use zabsim_types::access::AccessControl;
 use zabsim_types::{ProcessId, Unaware};
 
 /// The check options from the settings line, other than the servers' configuration.

@@ -5,7 +5,7 @@ use crate::intake::json_error_message;
 use crate::reference::{InitialNode, InitialTree};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use zabsim_guarantees::internal::history_file::tree_lines::{NodeLine, TreeLine};
+use zabsim_guarantees::history_file::tree_lines::{NodeLine, TreeLine};
 use zabsim_types::Stat;
 
 /// A tree whose node lines are being read.

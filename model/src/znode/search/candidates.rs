@@ -7,8 +7,7 @@ use crate::znode::constraints::ObservedChange;
 use crate::znode::constraints::local_sessions::SessionLifetime;
 use std::borrow::Cow;
 use zabsim_collections::CompactSort;
-use zabsim_guarantees::TxnKind;
-use zabsim_guarantees::internal::{backtracking, life_of};
+use zabsim_guarantees::{TxnKind, backtracking, life_of};
 use zabsim_types::{CONFIG_NODE, ErrorCode, Op, OpResult, Reply, SessionId, Xid, ZPath, Zxid};
 
 /// A possible transaction in a gap.

@@ -16,8 +16,8 @@ use crate::reference::{Life, Model, Trigger, WatchList};
 use crate::znode::constraints::UnansweredUpdate;
 use std::sync::Arc;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
-use zabsim_guarantees::internal::history::{Call, History, Outcome};
-use zabsim_guarantees::internal::{backtracking, stat_of};
+use zabsim_guarantees::history::{Call, History, Outcome};
+use zabsim_guarantees::{backtracking, stat_of};
 use zabsim_types::{ErrorCode, Op, Reply, SessionId, Stat, WatchKind, ZPath, Zxid, parent_of};
 
 /// The observations of one path.
@@ -147,7 +147,7 @@ impl Lookahead {
                 Reply::Created { path, .. },
             ) => {
                 if let Some(parent) = parent_of(path) {
-                    let number = zabsim_guarantees::internal::sequence_of(path, requested);
+                    let number = zabsim_guarantees::sequence_of(path, requested);
                     let earlier_creates =
                         number.map(|number| number.wrapping_sub(self.first_sequence));
                     let observations = self.observations(&parent.into());

@@ -12,8 +12,8 @@
 use crate::reference::{Trigger, WatchList};
 use std::collections::BTreeMap;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
-use zabsim_guarantees::internal::history::{Call, History, Step};
-use zabsim_guarantees::internal::watch_of;
+use zabsim_guarantees::history::{Call, History, Step};
+use zabsim_guarantees::watch_of;
 use zabsim_types::{
     AddWatchMode, ErrorCode, HistoryKind, Op, ProcessId, Reply, SessionChange, WatchEvent,
     WatchKind, WatcherType, ZPath, Zxid, parent_of,

@@ -11,8 +11,8 @@ mod tests;
 use crate::hosts::focus::Focus;
 use crate::hosts::lanes::{self, Host};
 use serde::Serialize;
-use zabsim_types::internal::run::RunReport;
 use zabsim_types::recording::Recording;
+use zabsim_types::run::RunReport;
 
 /// The input of `reports/page/hosts.js`. Times are serialized as microseconds.
 #[derive(Debug, Serialize)]

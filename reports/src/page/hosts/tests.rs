@@ -8,8 +8,8 @@ use crate::hosts::lanes::{Period, ServerCut};
 use serde_json::json;
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::recording::{Connection, Cut, FaultSpan, Lane, ProgramLane, Recording};
+use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
 

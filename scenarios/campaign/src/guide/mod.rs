@@ -1,4 +1,4 @@
-//! Connects a campaign to the planner of `zabsim_simulator::internal::guide`.
+//! Connects a campaign to the planner of `zabsim_simulator::guide`.
 //!
 //! A derived run takes the place of one seed, so the journal, shards and merges treat it like any
 //! other run. Its scenario contains all of the guide's choices, so a failure reproduces from that
@@ -17,12 +17,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use subject::{Run, Subject};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
-use zabsim_format::internal::corpus::Corpus;
-use zabsim_format::internal::derive::earliest_branch_us;
-use zabsim_format::internal::format::{Scenario, duration_text};
-use zabsim_simulator::internal::guide::{Choice, Planner, Strategy};
-use zabsim_simulator::internal::spec::WarmUp;
-use zabsim_types::internal::fault_coverage::{DISK_STEPS, FaultCoverage};
+use zabsim_format::corpus::Corpus;
+use zabsim_format::derive::earliest_branch_us;
+use zabsim_format::format::{Scenario, duration_text};
+use zabsim_simulator::guide::{Choice, Planner, Strategy};
+use zabsim_simulator::spec::WarmUp;
+use zabsim_types::fault_coverage::{DISK_STEPS, FaultCoverage};
 
 /// The maximum duration of a guided scenario, in multiples of ZooKeeper's `tickTime`. A derived
 /// scenario lists all its faults, and must fit in a scenario file.

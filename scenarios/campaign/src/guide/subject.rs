@@ -1,11 +1,11 @@
 //! Turns the planner's moves into scenarios. The *subject* is the scenario that the user supplied.
 
 use std::sync::{Arc, OnceLock};
-use zabsim_format::internal::Family;
-use zabsim_format::internal::corpus::Corpus;
-use zabsim_format::internal::derive::Deriver;
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::guide::{Move, Planner, Strategy};
+use zabsim_format::Family;
+use zabsim_format::corpus::Corpus;
+use zabsim_format::derive::Deriver;
+use zabsim_format::format::Scenario;
+use zabsim_simulator::guide::{Move, Planner, Strategy};
 
 /// A run that later runs can repeat.
 pub(super) enum Run {

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
-use zabsim_simulator::internal::NOT_EXERCISED;
+use zabsim_simulator::NOT_EXERCISED;
 
 /// The schemas whose campaigns may have results outside the journal.
 const SCHEMAS_WITH_FILES: Range<u32> = 3..6;

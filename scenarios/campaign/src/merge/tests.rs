@@ -250,7 +250,7 @@ fn runs_of_different_commits_are_not_deduplicated() {
     let own_journal = campaign(temp_dir.path(), "ours", Shard::WHOLE, &[1, 2]);
     let other_journal = temp_dir.path().join("theirs.jsonl");
     let text = fs::read_to_string(own_journal.join(JOURNAL)).expect("the read succeeds");
-    let other = text.replace(zabsim_runner::internal::version::COMMIT, "f00");
+    let other = text.replace(zabsim_runner::version::COMMIT, "f00");
     assert_ne!(text, other);
     fs::write(&other_journal, other).expect("the write succeeds");
     let summary = merge(&[own_journal, other_journal], None).expect("the merge succeeds");

@@ -16,14 +16,14 @@ use crate::results::read_summary;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use zabsim_format::internal::library::read_bounded;
+use zabsim_format::library::read_bounded;
 use zabsim_model::intake::json;
-use zabsim_reports::internal::RUN_BYTES_MAX;
-use zabsim_runner::internal::stored;
+use zabsim_reports::RUN_BYTES_MAX;
+use zabsim_runner::stored;
 use zabsim_types::fingerprint::EnsemblePhase;
-use zabsim_types::internal::insights::FailureCause;
-use zabsim_types::internal::run::RunReport;
-use zabsim_types::internal::symptom::symptom;
+use zabsim_types::insights::FailureCause;
+use zabsim_types::run::RunReport;
+use zabsim_types::symptom::symptom;
 
 /// The runs that one or more campaigns saved.
 #[derive(Debug, Default)]

@@ -1,10 +1,10 @@
 //! A search: a guided campaign of one scenario, with its own form of the results.
 
-pub(crate) mod engine;
+pub(crate) mod execution;
 mod summary;
 
 pub use summary::{SearchFailure, SearchSummary, StrategyTotals};
-pub use zabsim_simulator::internal::guide::Strategy;
+pub use zabsim_simulator::guide::Strategy;
 
 use super::CampaignScenario;
 use std::path::PathBuf;

@@ -6,9 +6,9 @@ use crate::seeds::hex;
 use serde::Serialize;
 use std::fmt;
 use std::path::PathBuf;
-use zabsim_reports::internal::shown;
-use zabsim_runner::internal::run::shell_word;
-use zabsim_types::internal::counted;
+use zabsim_reports::shown;
+use zabsim_runner::run::shell_word;
+use zabsim_types::counted;
 use zabsim_types::text::rounded_duration;
 
 /// The results of a search.

@@ -2,7 +2,7 @@
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_compose::internal::{Class, Field, compose_fields, kubernetes_fields};
+use zabsim_compose::{Class, Field, compose_fields, kubernetes_fields};
 
 /// The modeled fields and mappings that removal from a resolved form cannot test. The platform has
 /// applied them or has added a synonym, or they matter only together with other objects, other

@@ -7,8 +7,7 @@ mod warnings;
 
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use zabsim_compose::internal::{Options, translate_with_references};
-use zabsim_compose::{Context, ImageFacts};
+use zabsim_compose::{Context, ImageFacts, Options, translate_with_references};
 
 /// The objects that precede each Kubernetes case, which can refer to them.
 const OTHERS: &str = "

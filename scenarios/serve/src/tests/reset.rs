@@ -2,7 +2,7 @@
 //! Users' test fixtures rely on `reset` to isolate their tests.
 
 use super::*;
-use crate::engine::served::serve_tree_in_steps;
+use crate::served::serve_tree_in_steps;
 use crate::tree::{self, Nodes};
 use zabsim_types::{FRAME_BYTES_MAX, Perms, Reply};
 

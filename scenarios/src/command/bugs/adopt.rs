@@ -9,14 +9,14 @@ use crate::bug_catalog::results::{FILE, Measurement, Results};
 use crate::bug_catalog::scripts::{self, with_bugs};
 use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 use zab::InjectedBugs;
-use zabsim_bugs::internal::Bug;
+use zabsim_bugs::Bug;
 use zabsim_campaign::ShrinkRuns;
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::format::Scenario;
-use zabsim_format::internal::library::{self, LIBRARY};
-use zabsim_runner::internal::shrink::{Attempt, Runner};
-use zabsim_simulator::internal::spec::limits::address_space_mib;
-use zabsim_types::internal::run::Verdict;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::format::Scenario;
+use zabsim_format::library::{self, LIBRARY};
+use zabsim_runner::shrink::{Attempt, Runner};
+use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

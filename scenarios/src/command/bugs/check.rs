@@ -5,8 +5,8 @@ use super::super::{Output, cores};
 use super::{read_results, resolve_names};
 use crate::bug_catalog::scripts::{self, MUST_FAIL, SEEDS, expected_check, is_reached, verify};
 use std::path::PathBuf;
-use zabsim_bugs::internal::Bug;
-use zabsim_simulator::internal::parse_seeds;
+use zabsim_bugs::Bug;
+use zabsim_simulator::parse_seeds;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

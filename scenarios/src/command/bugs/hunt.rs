@@ -9,11 +9,11 @@ use crate::bug_catalog::scripts::with_bugs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use zab::InjectedBugs;
-use zabsim_bugs::internal::Bug;
+use zabsim_bugs::Bug;
 use zabsim_campaign::{CampaignScenario, Catch, Hunt, MAJORITY, RANGES, Stop};
-use zabsim_runner::internal::run::display_seed;
-use zabsim_runner::internal::version::COMMIT;
-use zabsim_simulator::internal::spec::limits::address_space_mib;
+use zabsim_runner::run::display_seed;
+use zabsim_runner::version::COMMIT;
+use zabsim_simulator::spec::limits::address_space_mib;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

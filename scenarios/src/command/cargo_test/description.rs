@@ -1,10 +1,10 @@
 //! Converts a test's description of a run to a scenario.
 
 use serde_json::from_value;
-use zabsim_driver::internal::cargo::Description;
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::spec::FaultGoal;
-use zabsim_simulator::internal::{ClaimSpec, ProgramSpec, RequiredHolder};
+use zabsim_driver::cargo::Description;
+use zabsim_format::format::Scenario;
+use zabsim_simulator::spec::FaultGoal;
+use zabsim_simulator::{ClaimSpec, ProgramSpec, RequiredHolder};
 
 pub(super) fn scenario(mut description: Description) -> Result<Scenario, String> {
     let invalid = |error| {

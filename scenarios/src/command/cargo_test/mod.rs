@@ -1,5 +1,5 @@
 //! The failures of Cargo tests. Only the test can execute one, so each command runs that test with
-//! a request (`zabsim_driver::internal::cargo`).
+//! a request (`zabsim_driver::cargo`).
 
 mod description;
 mod package;
@@ -8,13 +8,13 @@ use super::Output;
 use package::{Inputs, Package, Refusal};
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::Verified;
-use zabsim_driver::internal::cargo::{
+use zabsim_driver::Verified;
+use zabsim_driver::cargo::{
     Description, MINIMAL_FILE, REGRESSIONS, Record, Request, RunResponse, SCRIPT_FILE, Task,
 };
-use zabsim_format::internal::format::{BYTES_MAX, Scenario};
-use zabsim_format::internal::library::{has_extension, read_bounded};
-use zabsim_simulator::internal::divergence;
+use zabsim_format::format::{BYTES_MAX, Scenario};
+use zabsim_format::library::{has_extension, read_bounded};
+use zabsim_simulator::divergence;
 
 const INPUT_HINT: &str =
     "hint: restore the test's input; under proptest, keep the regressions file that it wrote";

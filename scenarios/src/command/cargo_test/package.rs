@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::{env, fs};
-use zabsim_driver::internal::cargo::{
+use zabsim_driver::cargo::{
     REQUEST_FILE, REQUEST_VARIABLE, RESPONSE_FILE, Record, Request, Task, TestCall,
 };
 

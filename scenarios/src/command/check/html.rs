@@ -6,7 +6,7 @@ use zabsim_model::intake::calls::{CallOutcome, Calls, RawCall};
 use zabsim_model::intake::verdict::Verdict;
 use zabsim_model::linear::NEVER;
 use zabsim_model::znode::{CheckedHistory, Conflict, Operation};
-use zabsim_reports::internal::{Bar, HistoryPage, Tone, history_page};
+use zabsim_reports::{Bar, HistoryPage, Tone, history_page};
 
 /// The number of nearby operations to add to a counterexample that has only a generic explanation.
 const CONTEXT_OPERATIONS: usize = 5;

@@ -18,7 +18,7 @@ use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::Verdict;
 use zabsim_model::intake::{InputError, Pairs, part_keys};
 use zabsim_model::linear::Effort;
-use zabsim_types::internal::run;
+use zabsim_types::run;
 use zabsim_types::text::short;
 
 /// A parsed history.

@@ -8,8 +8,8 @@ use super::cargo_test::{CargoFailure, absolute};
 use super::saved_run::{Execution, SavedRun};
 use std::ffi::OsString;
 use std::path::PathBuf;
-use zabsim_format::internal::format::time_span_us;
-use zabsim_runner::internal::run::shell_word;
+use zabsim_format::format::time_span_us;
+use zabsim_runner::run::shell_word;
 use zabsim_types::Time;
 
 const AFTER_HELP: &str = "\

@@ -11,14 +11,12 @@ use crate::command::saved_run::{Rerun, SavedRun};
 use crate::command::{Output, cores};
 use std::path::Path;
 use zabsim_campaign::ShrinkRuns;
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_runner::internal::cause::{
-    Analysis, BUDGET_MAX, BUDGET_MIN, Request, analyze, default_budget,
-};
-use zabsim_runner::internal::run::{Finished, RunSettings, run_scenario, shell_word};
-use zabsim_runner::internal::shrink::{Runner, Threads};
-use zabsim_simulator::internal::spec::limits::address_space_mib;
-use zabsim_simulator::internal::spec::prepare_new_runs;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_runner::cause::{Analysis, BUDGET_MAX, BUDGET_MIN, Request, analyze, default_budget};
+use zabsim_runner::run::{Finished, RunSettings, run_scenario, shell_word};
+use zabsim_runner::shrink::{Runner, Threads};
+use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_simulator::spec::prepare_new_runs;
 
 /// The name of the saved branch in the run's directory.
 const BRANCH_FILE: &str = "branch.toml";

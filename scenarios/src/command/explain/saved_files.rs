@@ -3,12 +3,12 @@
 
 use std::path::Path;
 use zabsim_campaign::MINIMAL;
-use zabsim_driver::internal::syntax;
-use zabsim_format::internal::format::{BYTES_MAX, Scenario};
-use zabsim_format::internal::library::read_bounded;
-use zabsim_runner::internal::host_files;
-use zabsim_types::internal::redaction::Redactor;
-use zabsim_types::internal::stack_traces::names_error;
+use zabsim_driver::syntax;
+use zabsim_format::format::{BYTES_MAX, Scenario};
+use zabsim_format::library::read_bounded;
+use zabsim_runner::host_files;
+use zabsim_types::redaction::Redactor;
+use zabsim_types::stack_traces::names_error;
 use zabsim_types::text::{duration, short};
 
 /// The maximum numbers of log files, and of the lines that are quoted from each.

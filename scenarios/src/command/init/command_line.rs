@@ -6,8 +6,8 @@ use regex::Regex;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::LazyLock;
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::secrets::Secrets;
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::spec::secrets::Secrets;
 use zabsim_types::text::quoted;
 
 /// Extensions of files that name a program better than their interpreter does.

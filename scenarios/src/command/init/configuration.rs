@@ -9,8 +9,8 @@ use regex::Regex;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::sync::LazyLock;
-use zabsim_driver::internal::outputs;
-use zabsim_format::internal::library::read_bounded;
+use zabsim_driver::outputs;
+use zabsim_format::library::read_bounded;
 use zabsim_types::text::quoted;
 
 const EXTENSIONS: [&str; 11] = [

@@ -5,9 +5,9 @@ use super::{Arguments, write};
 use crate::command::scenario_setup::warn_of_credentials;
 use crate::command::{Output, survey};
 use std::path::{Path, PathBuf};
-use zabsim_format::internal::format::is_deployment;
-use zabsim_format::internal::library;
-use zabsim_runner::internal::run::shell_word;
+use zabsim_format::format::is_deployment;
+use zabsim_format::library;
+use zabsim_runner::run::shell_word;
 use zabsim_types::text::quoted;
 
 pub(super) fn init(

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::{fs, io};
-use zabsim_driver::internal::outputs;
+use zabsim_driver::outputs;
 
 /// Whether Git ignores `path`, or the file that it links to. If Git cannot decide, as for a file
 /// outside the repository, the result is whether the project uses Git.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 use zabsim_model::TxnKind;
-use zabsim_reports::internal::{reason, visible};
-use zabsim_runner::internal::run::Finished;
-use zabsim_simulator::internal::recovery::evidence;
-use zabsim_simulator::internal::spec::{HintLevel, InferredProperty};
-use zabsim_simulator::internal::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent};
+use zabsim_reports::{reason, visible};
+use zabsim_runner::run::Finished;
+use zabsim_simulator::recovery::evidence;
+use zabsim_simulator::spec::{HintLevel, InferredProperty};
+use zabsim_simulator::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent};
 use zabsim_types::text::{quoted, short};
 use zabsim_types::{Time, parent_of};
 

@@ -4,7 +4,7 @@
 use super::claims::suggest_claim;
 use super::observations::Observations;
 use std::sync::LazyLock;
-use zabsim_simulator::internal::spec::Date;
+use zabsim_simulator::spec::Date;
 use zabsim_support::clock;
 use zabsim_types::parent_of;
 use zabsim_types::text::quoted;

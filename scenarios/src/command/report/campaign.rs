@@ -1,21 +1,20 @@
 //! Reports on a campaign. The HTML report shows the summary, the minimal scenarios and the trend
 //! over the campaigns of `--after`, and links to a report of each saved run.
 
-use super::page::without_credentials;
-use super::{Format, page::page as page_of_run, parent_dir, resolve_within, sqlite_export};
-use crate::command::saved_run::excerpt;
-use crate::command::saved_run::{Execution, Reopened, SavedRun, lacks_report};
+use super::page::{page as page_of_run, without_credentials};
+use super::{Format, parent_dir, resolve_within, sqlite_export};
+use crate::command::saved_run::{Execution, Reopened, SavedRun, excerpt, lacks_report};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
-use zabsim_campaign::internal::{
-    Warnings, merge_campaigns, read_after, read_insights, shown_summary,
+use zabsim_campaign::{
+    MINIMAL, SUMMARY, Warnings, merge_campaigns, read_after, read_insights, read_summary,
+    shown_summary,
 };
-use zabsim_campaign::{MINIMAL, SUMMARY, read_summary};
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_format::internal::library::read_bounded;
-use zabsim_reports::internal::{CampaignPage, campaign_page_with};
-use zabsim_support::internal::require_contained;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::library::read_bounded;
+use zabsim_reports::{CampaignPage, campaign_page_with};
+use zabsim_support::require_contained;
 use zabsim_types::campaign::Summary;
 
 /// The maximum number of earlier campaigns in the trend.

@@ -3,15 +3,15 @@
 use crate::command::saved_run::excerpt::window_note;
 use crate::command::saved_run::{SavedRun, describe_writes, recording_of, violated_guarantee};
 use zabsim_campaign::MINIMAL;
-use zabsim_format::internal::format::Scenario;
-use zabsim_format::internal::library::read_bounded;
-use zabsim_reports::internal::{RunPage, facts, run_page_with_warnings, trim_to_window};
-use zabsim_runner::internal::location;
-use zabsim_runner::internal::run::Finished;
-use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_simulator::internal::spec::limits::StepWindow;
+use zabsim_format::format::Scenario;
+use zabsim_format::library::read_bounded;
+use zabsim_reports::{RunPage, facts, run_page_with_warnings, trim_to_window};
+use zabsim_runner::location;
+use zabsim_runner::run::Finished;
+use zabsim_runner::run::checklist::Checklist;
+use zabsim_simulator::spec::limits::StepWindow;
 use zabsim_types::Time;
-use zabsim_types::internal::redaction::Redactor;
+use zabsim_types::redaction::Redactor;
 
 /// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
 /// the period that was recorded in detail, or `None` for the whole run.

@@ -3,11 +3,10 @@
 
 use super::page::{page, trim};
 use super::{Arguments, Format, sqlite_export};
-use crate::command::saved_run::excerpt;
-use crate::command::saved_run::{Reopened, SavedRun, recording_of};
+use crate::command::saved_run::{Reopened, SavedRun, excerpt, recording_of};
 use std::fs;
 use std::path::Path;
-use zabsim_reports::internal::{chrome_trace, render_failover, shiviz};
+use zabsim_reports::{chrome_trace, render_failover, shiviz};
 use zabsim_types::Time;
 
 /// Writes the report to `file`. Returns a remark if the run could not be reproduced or the report

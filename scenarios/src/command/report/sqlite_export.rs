@@ -5,15 +5,15 @@ use super::resolve_within;
 use crate::command::saved_run::{Execution, Reopened, SavedRun, excerpt};
 use std::collections::BTreeMap;
 use std::path::Path;
-use zabsim_campaign::internal::{
-    Entry, FailureRecord, HeaderIndex, Metrics, RunRecord, measure, read_journal,
+use zabsim_campaign::{
+    Entry, FailureRecord, HeaderIndex, Metrics, RunRecord, SUMMARY, measure, read_journal,
+    read_summary, without_runs,
 };
-use zabsim_campaign::{SUMMARY, read_summary, without_runs};
-use zabsim_reports::internal::{RunId, RunRow, Tables, ViolationRow, sqlite};
-use zabsim_runner::internal::run::Finished;
-use zabsim_runner::internal::version::{COMMIT, build};
-use zabsim_simulator::internal::seed_text;
-use zabsim_simulator::internal::spec::limits::StepWindow;
+use zabsim_reports::{RunId, RunRow, Tables, ViolationRow, sqlite};
+use zabsim_runner::run::Finished;
+use zabsim_runner::version::{COMMIT, build};
+use zabsim_simulator::seed_text;
+use zabsim_simulator::spec::limits::StepWindow;
 
 /// Exports one run with its recorded events. `window` is `None` if the whole run was recorded.
 pub(super) fn export_run(

@@ -5,14 +5,14 @@ use crate::command::Output;
 use crate::command::scenario_test::ScenarioTest;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow::{Break, Continue};
-use zabsim_driver::internal::{Event, Outcome, Reason, RunResult, Selection, SetOutcome, run_set};
-use zabsim_reports::internal::{reason, typed};
-use zabsim_runner::internal::run::Finished;
-use zabsim_runner::internal::run::checklist::Checklist;
-use zabsim_simulator::internal::account::{Account, Warning};
-use zabsim_simulator::internal::short_seed;
+use zabsim_driver::{Event, Outcome, Reason, RunResult, Selection, SetOutcome, run_set};
+use zabsim_reports::{reason, typed};
+use zabsim_runner::run::Finished;
+use zabsim_runner::run::checklist::Checklist;
+use zabsim_simulator::account::{Account, Warning};
+use zabsim_simulator::short_seed;
 use zabsim_support::clock;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 /// Prints the unexpected results of a range of seeds, a command for each distinct failure, and a
 /// summary. Returns the exit code of the first unexpected result, or else that of the set.

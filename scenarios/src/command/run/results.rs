@@ -1,11 +1,11 @@
 //! The text and exit codes that the modes of `zabsim run` share.
 
 use crate::command::Output;
-use zabsim_driver::internal::{RunResult, Skip};
-use zabsim_runner::internal::run::Finished;
-use zabsim_simulator::internal::account::Conclusion;
-use zabsim_simulator::internal::short_seed;
-use zabsim_types::internal::run::Verdict;
+use zabsim_driver::{RunResult, Skip};
+use zabsim_runner::run::Finished;
+use zabsim_simulator::account::Conclusion;
+use zabsim_simulator::short_seed;
+use zabsim_types::run::Verdict;
 
 /// Returns 0 if the run met the scenario's expectations, even an expected failure. Otherwise
 /// returns the verdict's exit code, and at least 1.

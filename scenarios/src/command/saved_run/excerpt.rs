@@ -1,9 +1,9 @@
 //! Chooses which part of a long run to record in detail, because all of its events may not fit in
 //! memory. Also formats the notes that tell the user what was omitted.
 
-use zabsim_simulator::internal::spec::limits::{Capture, Captured, StepWindow};
+use zabsim_simulator::spec::limits::{Capture, Captured, StepWindow};
 use zabsim_types::Time;
-use zabsim_types::internal::run::{RunReport, Topic};
+use zabsim_types::run::{RunReport, Topic};
 
 /// The default number of events in a report that a browser has to load.
 pub(crate) const VIEWER_EVENTS: usize = 250_000;

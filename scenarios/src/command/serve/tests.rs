@@ -17,9 +17,9 @@ use zabsim_campaign::stop::Stop;
 use zabsim_serve::control_sockets::CLIENTS_MAX;
 use zabsim_serve::limits::ConnectionLimits;
 use zabsim_serve::sockets::Sockets;
-use zabsim_simulator::internal::spec::Plan;
-use zabsim_simulator::internal::{ExternalSettings, RunOptions, run_live};
-use zabsim_types::internal::run::Verdict;
+use zabsim_simulator::spec::Plan;
+use zabsim_simulator::{ExternalSettings, RunOptions, run_live};
+use zabsim_types::run::Verdict;
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, ErrorCode, Op, OpResult, Reply, ServerFrame,
     ServerId, SessionId, Xid, Zxid,

@@ -4,10 +4,10 @@ use super::declarations::may_delay_faults;
 use super::system::{Scope, System};
 use super::trial::{Trial, host_names};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{ProgramKind, aliases};
-use zabsim_types::internal::machine::FileSystem;
+use zabsim_format::format::Scenario;
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::spec::{ProgramKind, aliases};
+use zabsim_types::machine::FileSystem;
 use zabsim_types::text::quoted;
 
 /// One address of a service.

@@ -1,9 +1,9 @@
 //! Reads what a deployment's scenario already declares, and extends its text.
 
 use std::collections::BTreeSet;
-use zabsim_format::internal::format::{Expect, Scenario};
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{Action, ProgramKind, Readiness};
+use zabsim_format::format::{Expect, Scenario};
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::spec::{Action, ProgramKind, Readiness};
 
 /// Whether the program's output or history is checked.
 pub(super) fn has_property(program: &ProgramSpec) -> bool {

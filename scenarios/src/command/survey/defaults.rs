@@ -3,9 +3,9 @@
 use super::declarations::{has_property, may_delay_faults};
 use super::recognize::may_be_service;
 use super::trial::Trial;
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{ProgramKind, Readiness, RestartPolicy};
+use zabsim_format::format::Scenario;
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::spec::{ProgramKind, Readiness, RestartPolicy};
 
 /// The first delay before a service without a restart policy is started again, in microseconds.
 const RESTART_US: u64 = 1_000_000;

@@ -6,9 +6,9 @@
 
 use super::candidate::Candidate;
 use std::collections::BTreeMap;
-use zabsim_simulator::internal::unsynced_us_max;
-use zabsim_types::internal::circumstances::Acceptance;
-use zabsim_types::internal::machine::FileSystem;
+use zabsim_simulator::unsynced_us_max;
+use zabsim_types::circumstances::Acceptance;
+use zabsim_types::machine::FileSystem;
 
 /// The event after which a system documents a loss.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -21,8 +21,8 @@ use super::Output;
 use candidate::Candidate;
 use std::ffi::OsStr;
 use trial::Trial;
-use zabsim_format::internal::format::{RunningServers, Scenario};
-use zabsim_format::internal::library;
+use zabsim_format::format::{RunningServers, Scenario};
+use zabsim_format::library;
 
 /// A completed scenario.
 pub(super) struct Survey {

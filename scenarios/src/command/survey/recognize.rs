@@ -4,9 +4,9 @@
 use super::system::System;
 use super::trial::Trial;
 use regex::Regex;
-use zabsim_simulator::internal::spec::limits::listener::Listener;
-use zabsim_simulator::internal::spec::{FileSource, ProgramKind};
-use zabsim_simulator::internal::{ProgramSpec, image_configuration};
+use zabsim_simulator::spec::limits::listener::Listener;
+use zabsim_simulator::spec::{FileSource, ProgramKind};
+use zabsim_simulator::{ProgramSpec, image_configuration};
 
 /// The words in a name that suggest a helper, which may share a server's image or variables.
 const HELPER: &str = "(^|[^a-z])(admin|backup|cli|client|connect|console|consumer|exporter|haproxy|\
@@ -170,7 +170,7 @@ fn capture(pattern: &str, text: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_format::internal::format::Scenario;
+    use zabsim_format::format::Scenario;
 
     fn program(name: &str, image: &str, command: &str, variable: &str) -> ProgramSpec {
         let mut text = format!("name = 'test'\n[[program]]\nname = '{name}'\nimage = '{image}'\n");

@@ -1,12 +1,12 @@
 //! The observations of one run of a deployment without faults.
 
 use std::collections::BTreeMap;
-use zabsim_format::internal::format::{RunningServer, RunningServers, Scenario};
-use zabsim_runner::internal::run::{RunSettings, run_as};
-use zabsim_simulator::internal::recovery::Basis;
-use zabsim_simulator::internal::spec::ProcessSettings;
-use zabsim_simulator::internal::spec::limits::listener::Listener;
-use zabsim_simulator::internal::{HostEvent, ProgramEnd, ProgramEvent, ProgramSpec};
+use zabsim_format::format::{RunningServer, RunningServers, Scenario};
+use zabsim_runner::run::{RunSettings, run_as};
+use zabsim_simulator::recovery::Basis;
+use zabsim_simulator::spec::ProcessSettings;
+use zabsim_simulator::spec::limits::listener::Listener;
+use zabsim_simulator::{HostEvent, ProgramEnd, ProgramEvent, ProgramSpec};
 
 /// The seed of the trial. It is fixed, so that every command completes a scenario in the same way.
 const SEED: u64 = 1;

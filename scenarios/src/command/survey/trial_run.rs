@@ -3,10 +3,10 @@
 use super::candidate::Candidate;
 use super::declarations::append;
 use super::trial::Trial;
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::ProgramKind;
-use zabsim_types::internal::run::Verdict;
+use zabsim_format::format::Scenario;
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::spec::ProgramKind;
+use zabsim_types::run::Verdict;
 
 /// The shortest duration of a trial with workloads, in microseconds. The recovery period follows
 /// it.

@@ -2,9 +2,9 @@
 
 use super::trial::{Trial, host_names, hosts};
 use std::collections::BTreeSet;
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::spec::{ProcessSettings, fixed_hosts};
-use zabsim_simulator::internal::{ProgramSpec, find_servers, image_configuration};
+use zabsim_format::format::Scenario;
+use zabsim_simulator::spec::{ProcessSettings, fixed_hosts};
+use zabsim_simulator::{ProgramSpec, find_servers, image_configuration};
 
 /// Fails if a program cannot start here. The error also names the other missing images, and has the
 /// warnings of the translation.

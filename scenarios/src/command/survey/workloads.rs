@@ -5,8 +5,8 @@ use super::candidate::{Candidate, Server};
 use super::losses;
 use super::trial::Trial;
 use regex::Regex;
-use zabsim_format::internal::format::{Scenario, zookeeper_workload};
-use zabsim_simulator::internal::spec::Plan;
+use zabsim_format::format::{Scenario, zookeeper_workload};
+use zabsim_simulator::spec::Plan;
 use zabsim_types::text::{quoted, short};
 
 /// The maximum length of a quoted error, in characters.

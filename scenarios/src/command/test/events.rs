@@ -3,10 +3,10 @@
 
 use serde::Serialize;
 use std::path::PathBuf;
-use zabsim_driver::internal::{Error, Failure};
-use zabsim_reports::internal::{Detail, render};
-use zabsim_runner::internal::run::shell_word;
-use zabsim_types::internal::run::{RunReport, Topic};
+use zabsim_driver::{Error, Failure};
+use zabsim_reports::{Detail, render};
+use zabsim_runner::run::shell_word;
+use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::visible::{expand_tabs, shown};
 

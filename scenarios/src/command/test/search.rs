@@ -10,12 +10,10 @@ use crate::command::worker_options::PROCESSES_WATCHDOG;
 use std::io::sink;
 use std::path::Path;
 use std::time::Duration;
-use zabsim_campaign::internal::run_for_test;
-use zabsim_campaign::{CampaignOptions, Seeds, Stop};
-use zabsim_driver::internal::outputs;
-use zabsim_driver::internal::{Reason, RunResult};
-use zabsim_simulator::internal::NOT_EXERCISED;
-use zabsim_simulator::internal::spec::limits::address_space_mib;
+use zabsim_campaign::{CampaignOptions, Seeds, Stop, run_for_test};
+use zabsim_driver::{Reason, RunResult, outputs};
+use zabsim_simulator::NOT_EXERCISED;
+use zabsim_simulator::spec::limits::address_space_mib;
 use zabsim_types::campaign::Failure;
 
 /// Searches from the seed `first` for `duration`, or until a run fails. Replaces the campaign

@@ -4,15 +4,14 @@ use super::events::{FailedRun, Message, Problem, Status, TestResult, Text};
 use crate::command::scenario_test::ScenarioTest;
 use std::ops::ControlFlow::Continue;
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::outputs;
-use zabsim_driver::internal::{
+use zabsim_driver::{
     Event, Job, Options, Outcome, Purpose, RunResult, Selection, SetOutcome, Summary, in_order,
-    run_set,
+    outputs, run_set,
 };
-use zabsim_reports::internal::typed;
-use zabsim_runner::internal::run::{Finished, shell_word};
-use zabsim_runner::internal::saving::save;
-use zabsim_simulator::internal::short_seed;
+use zabsim_reports::typed;
+use zabsim_runner::run::{Finished, shell_word};
+use zabsim_runner::saving::save;
+use zabsim_simulator::short_seed;
 
 /// Runs the seeds up to the first failure, which is saved below `out`. Then repeats them with
 /// `coverage`, if there is one.

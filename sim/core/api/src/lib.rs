@@ -53,11 +53,11 @@ pub mod strategy;
 pub mod testing;
 
 pub use testing::{Setup, Sim, check, ensemble, simulate};
-pub use zabsim_engine::internal::directed::error::{Error, Result};
-pub use zabsim_engine::internal::directed::process::ProcessHandle;
-pub use zabsim_engine::internal::directed::rng::SimRng;
-pub use zabsim_engine::internal::faults::PROFILES;
-pub use zabsim_engine::internal::run::RunOutcome;
+pub use zabsim_engine::directed::error::{Error, Result};
+pub use zabsim_engine::directed::process::ProcessHandle;
+pub use zabsim_engine::directed::rng::SimRng;
+pub use zabsim_engine::faults::PROFILES;
+pub use zabsim_engine::run::RunOutcome;
 pub use zabsim_server::Rules;
 
 pub use zabsim_client::recipes;
@@ -72,7 +72,7 @@ pub mod client {
         Reconfig, SessionState, Sleep, UntilState, Watch, WatchStream, Watched, join, join_all,
         select, select_all,
     };
-    pub use zabsim_engine::internal::directed::raw_connection::RawConnection;
+    pub use zabsim_engine::directed::raw_connection::RawConnection;
 }
 
 /// The values in ZooKeeper's API, and the result of a run.
@@ -99,5 +99,5 @@ pub mod types {
 
 /// The faults that [`Sim::fault`] can inject.
 pub mod plan {
-    pub use zabsim_engine::internal::spec::{Action, HostTarget, ProgramFault, Target, Unsynced};
+    pub use zabsim_engine::spec::{Action, HostTarget, ProgramFault, Target, Unsynced};
 }

@@ -32,8 +32,8 @@ use crate::testing::{Setup, Sim, ensemble, property};
 use proptest::prelude::{Just, Strategy, prop_oneof};
 use proptest::sample::select;
 use std::time::Duration;
-use zabsim_engine::internal::directed::extension::{inject_action, inject_numbered};
-use zabsim_engine::internal::spec::{Action, ProgramFault, Target, Unsynced};
+use zabsim_engine::directed::extension::{inject_action, inject_numbered};
+use zabsim_engine::spec::{Action, ProgramFault, Target, Unsynced};
 
 /// The longest generated fault in milliseconds. It outlasts every generated session timeout.
 const FAULT_MS_MAX: u64 = 12_000;

@@ -128,19 +128,19 @@ mod shrinking;
 mod store;
 mod verify;
 
-pub use zabsim_engine::internal::directed::sim::Sim;
-pub use zabsim_engine::internal::directed::task::Task;
+pub use zabsim_engine::directed::sim::Sim;
+pub use zabsim_engine::directed::task::Task;
 
 use closure::Closure;
 use session::{Session, or_fail, scripted};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
-use zabsim_driver::internal::Variables;
-use zabsim_driver::internal::cargo::{Case, Code, Script, TestPrograms};
-use zabsim_engine::internal::directed::LocalBody;
-use zabsim_engine::internal::spec::{Plan, RequiredHolder};
-use zabsim_engine::internal::verification::Variation;
+use zabsim_driver::Variables;
+use zabsim_driver::cargo::{Case, Code, Script, TestPrograms};
+use zabsim_engine::directed::LocalBody;
+use zabsim_engine::spec::{Plan, RequiredHolder};
+use zabsim_engine::verification::Variation;
 use zabsim_server::Rules;
 use zabsim_types::Time;
 
@@ -451,8 +451,8 @@ mod tests {
     use crate::plan::Action;
     use crate::recipes::lock::Lock;
     use std::panic::AssertUnwindSafe;
-    use zabsim_engine::internal::environment::panics;
-    use zabsim_types::internal::run::Verdict;
+    use zabsim_engine::environment::panics;
+    use zabsim_types::run::Verdict;
     use zabsim_types::{Acl, CreateMode, Op, Perms};
 
     fn panic_message(act: impl FnOnce()) -> String {

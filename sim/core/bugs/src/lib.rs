@@ -13,11 +13,6 @@
 
 mod table;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use table::{Bug, Component, Entry, Kind};
 
 #[cfg(feature = "injected-bugs")]
@@ -47,7 +42,7 @@ macro_rules! breakable_rules {
         impl BreakableRules for $crate::InjectedBugs {
             $(#[inline]
             fn $rule(self) -> bool {
-                !self.reach($crate::internal::Bug::$bug)
+                !self.reach($crate::Bug::$bug)
             })+
         }
     };
@@ -179,8 +174,7 @@ impl fmt::Debug for InjectedBugs {
 
 #[cfg(test)]
 mod tests {
-    use super::Bug;
-    use super::{InjectedBugs, reached_bugs};
+    use super::{Bug, InjectedBugs, reached_bugs};
     use std::collections::BTreeSet;
 
     #[test]

@@ -1,10 +1,10 @@
-//! Writes the [API log](zabsim_types::internal::api_log). A client writes it only if its driver has
+//! Writes the [API log](zabsim_types::api_log). A client writes it only if its driver has
 //! attached a [`SharedLog`].
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Wake, Waker};
-use zabsim_types::internal::api_log::{ApiEvent, ApiRecord, Method, RecipeCallId};
+use zabsim_types::api_log::{ApiEvent, ApiRecord, Method, RecipeCallId};
 use zabsim_types::{CallId, ProcessId, Time, ZPath};
 
 /// The log to which all clients of a run append.

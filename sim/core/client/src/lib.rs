@@ -39,11 +39,6 @@ pub mod recipes;
 mod session;
 mod watches;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use api_log::SharedLog;
 pub use frame_len::reply_len;
 pub use log_attachment::attach_log;

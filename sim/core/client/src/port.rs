@@ -68,7 +68,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use zabsim_bugs::InjectedBugs;
 use zabsim_collections::SortedMap;
-use zabsim_types::internal::api_log::ApiEvent;
+use zabsim_types::api_log::ApiEvent;
 use zabsim_types::{
     AddWatchMode, CallId, Op, RecipeEvent, ServerId, SessionChange, SessionId, Time, WatchEvent,
     WatcherType, ZPath, Zxid,

@@ -1,7 +1,7 @@
 //! Limits on the wall-clock time of a set of runs.
 
 use std::time::{Duration, Instant};
-use zabsim_engine::internal::environment::real_time as wall;
+use zabsim_engine::environment::real_time as wall;
 
 /// The time after which no run starts. Runs in flight still finish. The default has no limit.
 #[derive(Clone, Copy, Default, Debug)]

@@ -3,9 +3,9 @@
 use crate::subject::Subject;
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
-use zabsim_engine::internal::faults::{generate_faults, generate_host_faults};
-use zabsim_engine::internal::spec::fields::Field;
-use zabsim_engine::internal::spec::{Action, Aim, EventPattern, Fault, Target, Trigger};
+use zabsim_engine::faults::{generate_faults, generate_host_faults};
+use zabsim_engine::spec::fields::Field;
+use zabsim_engine::spec::{Action, Aim, EventPattern, Fault, Target, Trigger};
 use zabsim_types::Time;
 
 /// Visits every target of a fault. A list of targets is visited before its members.

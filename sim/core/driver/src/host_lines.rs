@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use zabsim_engine::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
 use zabsim_types::Time;
 
 const PREFIX: &str = "zabsim: ";

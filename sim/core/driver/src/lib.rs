@@ -28,11 +28,6 @@ pub mod syntax;
 mod tally;
 mod verify;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use deadline::Deadline;
 pub use derive::{Derivable, Moves, logarithmic_us};
 pub use error::Error;

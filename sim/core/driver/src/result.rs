@@ -3,12 +3,12 @@
 use crate::host_lines::{self, HostOutput, Process, Remarks, SKIP_STATUS, Skip};
 use crate::symptoms::{Symptoms, fingerprint_of, other_failures, unmet};
 use std::collections::BTreeMap;
-use zabsim_engine::internal::account::{Account, Warning};
-use zabsim_engine::internal::environment::external::{ProgramEnd, RecordedInputs};
+use zabsim_engine::account::{Account, Warning};
+use zabsim_engine::environment::external::{ProgramEnd, RecordedInputs};
+use zabsim_types::behavior::Behavior;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::Fingerprint;
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::run::{RunReport, Verdict};
 
 /// Everything that one run contributes to its set.
 #[derive(Clone, Default, Debug)]

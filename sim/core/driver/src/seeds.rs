@@ -4,7 +4,7 @@ use crate::deadline::Deadline;
 use crate::error::Error;
 use std::ops::RangeInclusive;
 use std::time::Duration;
-use zabsim_engine::internal::spec::seed::{parse_seed, parse_seeds};
+use zabsim_engine::spec::seed::{parse_seed, parse_seeds};
 use zabsim_types::text::parse_duration;
 
 /// The variable that selects a single seed.

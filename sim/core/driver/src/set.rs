@@ -6,7 +6,7 @@ use crate::result::{Outcome, Reason, RunResult};
 use crate::seeds::Selection;
 use crate::tally::{SetOutcome, Summary, Tally};
 use std::ops::ControlFlow::{self, Break, Continue};
-use zabsim_engine::internal::account::Rule;
+use zabsim_engine::account::Rule;
 
 /// Something that runs with a seed: a scenario, or the code of a Cargo test.
 pub trait Test {

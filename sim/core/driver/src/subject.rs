@@ -1,7 +1,6 @@
 //! The interface through which shrinking and guidance edit a run's description.
 
-use zabsim_engine::internal::spec::ProgramOutline;
-use zabsim_engine::internal::spec::{Plan, ScriptedOp};
+use zabsim_engine::spec::{Plan, ProgramOutline, ScriptedOp};
 
 /// A *scenario* in the general sense: a scenario file, or the faults of a Cargo test's run. The
 /// provided methods suit one that has nothing to edit besides its faults.

@@ -3,12 +3,12 @@
 //! one bug. Files store both as text.
 
 use std::collections::BTreeMap;
+use zabsim_types::behavior::Behavior;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::redaction::is_same_text;
-use zabsim_types::internal::run::RunReport;
-use zabsim_types::internal::symptom::{has_other_failures, symptom, symptom_of};
+use zabsim_types::redaction::is_same_text;
+use zabsim_types::run::RunReport;
+use zabsim_types::symptom::{has_other_failures, symptom, symptom_of};
 
 /// The maximum length of the message of another failure.
 const OTHER_CHARS_MAX: usize = 300;

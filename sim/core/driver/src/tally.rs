@@ -5,7 +5,7 @@ use crate::groups::Groups;
 use crate::host_lines::{Remarks, Skip};
 use crate::result::{Outcome, RunResult};
 use std::collections::BTreeMap;
-use zabsim_engine::internal::account::{Account, Conclusion, Gap, ReportedWarnings, Rule};
+use zabsim_engine::account::{Account, Conclusion, Gap, ReportedWarnings, Rule};
 use zabsim_types::cause::Cause;
 
 /// The results of a set's runs so far.

@@ -4,8 +4,8 @@ use crate::pool::{Job, Reuse, Worker, in_order};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow::{Break, Continue};
 use std::sync::{Mutex, PoisonError};
-use zabsim_engine::internal::verification::{Outcome, Variation, Verification, Verifier};
-use zabsim_types::internal::run::Verdict;
+use zabsim_engine::verification::{Outcome, Variation, Verification, Verifier};
+use zabsim_types::run::Verdict;
 
 /// Runs variations until `wanted` have reached the situation or the failure recurs, and calls
 /// `on_progress` between batches. `prepare` returns the job that runs and evaluates one.

@@ -36,8 +36,3 @@ pub mod run;
 pub mod simulator;
 pub mod spec;
 pub mod verification;
-
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}

@@ -31,9 +31,8 @@ pub mod service;
 pub mod settings;
 pub mod streams;
 
-pub(crate) use actions::DNS_MODES;
-pub(crate) use actions::is_deletable;
 pub use actions::{Action, ProgramFault, STAGES};
+pub(crate) use actions::{DNS_MODES, is_deletable};
 pub(crate) use aim::SiteOccurrence;
 pub use aim::{
     AIMED_PROFILE, ALL_SERVERS, Aim, FaultGoal, FaultSelection, NameFilter, aims_faults,
@@ -42,11 +41,9 @@ pub use branching::{BranchPoint, Branching, SEEDS_PER_WARM_UP, WarmUp};
 pub use claims::{Lapse, RequiredHolder};
 pub use client_options::ClientOptions;
 pub use date::Date;
-pub use deployment::CLIENT_PORT;
-pub use deployment::{Deployment, IpVersions, Platform};
+pub use deployment::{CLIENT_PORT, Deployment, IpVersions, Platform};
 pub(crate) use hints::is_hint;
-pub use hints::reference;
-pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak};
+pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, reference};
 pub use host_target::HostTarget;
 pub use inference::{
     AcceptedLoss, Continuation, CopyShare, Departure, DepartureKind, ExceptionalRole, Inference,
@@ -60,8 +57,8 @@ pub use process::{
 pub use relocation::Relocation;
 pub use service::{KubernetesService, ServicePort};
 pub use settings::{Ensemble, Environment};
-pub use zabsim_types::internal::machine::{FileSystem, Unsynced};
-pub use zabsim_types::internal::seed_cycles::SEEDS_PER_COLD_RUN;
+pub use zabsim_types::machine::{FileSystem, Unsynced};
+pub use zabsim_types::seed_cycles::SEEDS_PER_COLD_RUN;
 
 use std::collections::{BTreeMap, BTreeSet};
 use zab::{QuorumConfig, QuorumRule};

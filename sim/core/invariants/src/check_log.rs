@@ -6,7 +6,7 @@
 
 use super::{CHECKS, CheckId, STEP_CHECKS};
 use zabsim_types::cause::{Cause, Diagnosis};
-use zabsim_types::internal::run::{CheckReport, Violation};
+use zabsim_types::run::{CheckReport, Violation};
 use zabsim_types::{ServerId, Time, Zxid};
 
 /// Returns `set` or `none` for an epoch in a violation's cause. The cause omits the epoch's number,
@@ -116,7 +116,7 @@ impl CheckLog {
     fn record_first_violation(&mut self, check: CheckId, diagnosis: Diagnosis) {
         let Diagnosis { cause, message, .. } = diagnosis;
         #[cfg(test)]
-        zabsim_types::internal::facts::assert_facts_match(&cause, &message);
+        zabsim_types::facts::assert_facts_match(&cause, &message);
         self.results[check as usize].first.clone_from(&message);
         if self.first.is_none() {
             let violation = Violation {

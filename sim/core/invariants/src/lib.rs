@@ -135,11 +135,6 @@ mod test_ensemble;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use health::Conditions;
 pub use progress_events::ProgressEvent;
 pub use timely_reconnect::Search;
@@ -158,8 +153,8 @@ use std::sync::Arc;
 use zab::{DiskOp, Message, Phase, Zxid};
 use zabsim_server::Monitor;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::{CheckReport, Violation};
 use zabsim_types::recording::ServerState;
+use zabsim_types::run::{CheckReport, Violation};
 use zabsim_types::{ServerId, Time};
 
 /// Defines `CheckId` and `STEP_CHECKS` from the list of check modules.

@@ -13,7 +13,7 @@ use super::client_connections::ClientConnections;
 use super::ephemeral_owners::EphemeralOwners;
 use std::collections::BTreeSet;
 use zabsim_server::{Monitor, TxnBody};
-use zabsim_types::internal::facts::Subject;
+use zabsim_types::facts::Subject;
 use zabsim_types::{ServerId, ZPath, diagnosis};
 
 pub(super) const NAME: &str = "listings";

@@ -22,7 +22,7 @@ use super::CheckId::NoIllegalEvent as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::{ObservedEnsemble, Server};
 use zab::{DiskOp, IllegalMessage, LinkId, Message, PeerState, Phase, Role};
-use zabsim_types::internal::facts::Untyped;
+use zabsim_types::facts::Untyped;
 use zabsim_types::{ServerId, diagnosis};
 
 pub(super) const NAME: &str = "no-illegal-event";

@@ -4,9 +4,4 @@
 
 mod stream;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use stream::{Stream, duplicate_stream, reseed_streams};

@@ -45,7 +45,7 @@ use reconfig::Change;
 use sessions::Tracker;
 use zab::{InjectedBugs, QuorumConfig, Time};
 use zabsim_collections::SortedMap;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{
     Acl, CreateMode, Data, ErrorCode, Op, Perms, SessionId, ZPath, Zxid, parent_of, validate,
 };

@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use zab::{Message, Peer, Role, Time};
 use zabsim_types::Zxid;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 
 /// One server of an ensemble. The crate documentation lists the duties of its driver.
 pub struct Server {

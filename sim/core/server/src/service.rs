@@ -37,7 +37,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use zab::{Delivery, Payload, PeerId, PeerState, Phase, Role, SnapshotId, SyncId, Time};
 use zabsim_collections::SortedMap;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{SessionId, Zxid};
 
 /// The outputs of the service during one step.

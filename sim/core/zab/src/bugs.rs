@@ -10,7 +10,7 @@
 
 use crate::{InjectedBugs, PeerId, Zxid};
 use std::hash::{Hash, Hasher};
-use zabsim_bugs::internal::Bug;
+use zabsim_bugs::Bug;
 use zabsim_collections::SortedMap;
 
 zabsim_bugs::breakable_rules! {

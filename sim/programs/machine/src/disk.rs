@@ -28,9 +28,9 @@ use std::collections::VecDeque;
 use std::io;
 use zabsim_collections::Lookup;
 use zabsim_programs::files::{ALL_FILES, FileEvent, WHOLE_FILE};
-use zabsim_random::internal::{Stream, duplicate_stream};
+use zabsim_random::{Stream, duplicate_stream};
 use zabsim_types::Time;
-use zabsim_types::internal::machine::FileSystem;
+use zabsim_types::machine::FileSystem;
 
 /// The time after which the disk has received the pages whose writeback has started, in
 /// microseconds.

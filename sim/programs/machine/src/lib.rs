@@ -18,11 +18,6 @@ mod network;
 pub mod supervisor;
 mod writeback;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use crate::{
     disk::{Disk, Files, Loss, create_for_host, renumber},
@@ -31,7 +26,5 @@ pub use crate::{
     },
 };
 pub use writeback::unsynced_us_max;
-pub use zabsim_random::internal::{Stream, reseed_streams};
-pub use zabsim_types::internal::machine::FileSystem;
-pub use zabsim_types::internal::machine::ProgramEnd;
-pub use zabsim_types::internal::machine::{Impairment, Unsynced};
+pub use zabsim_random::{Stream, reseed_streams};
+pub use zabsim_types::machine::{FileSystem, Impairment, ProgramEnd, Unsynced};

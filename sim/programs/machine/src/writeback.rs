@@ -1,6 +1,6 @@
 //! The times in which Linux makes changes durable without a sync.
 
-use zabsim_types::internal::machine::FileSystem;
+use zabsim_types::machine::FileSystem;
 
 /// The time after which background writeback has written a dirty page, in microseconds. It is the
 /// sum of Linux's defaults for `vm.dirty_expire_centisecs` and `vm.dirty_writeback_centisecs`.

@@ -5,8 +5,8 @@
 //! A stop happens between two events and adds no event, so it does not change the run. Only the
 //! methods of [`StoppedRun`] that take `&mut self` can change it.
 
-use zabsim_engine::internal::environment::external::ExternalInput;
-use zabsim_engine::internal::simulator::Stops;
+use zabsim_engine::environment::external::ExternalInput;
+use zabsim_engine::simulator::Stops;
 use zabsim_types::Time;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]

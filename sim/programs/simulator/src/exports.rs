@@ -10,41 +10,41 @@ pub use crate::run::conclusion::conclude;
 pub use crate::run::extra_runs::ExtraRuns;
 pub use crate::spec::programs::declares_claims;
 pub use crate::stack_text::{Printed, read_stacks};
-pub use zabsim_engine::internal::directed::error::{Error as TestError, Result as TestResult};
-pub use zabsim_engine::internal::directed::process::ProcessHandle;
-pub use zabsim_engine::internal::directed::raw_connection::RawConnection;
-pub use zabsim_engine::internal::directed::rng::SimRng;
-pub use zabsim_engine::internal::directed::sim::Sim;
-pub use zabsim_engine::internal::directed::task::Task;
-pub use zabsim_engine::internal::environment::executor::{BoxFuture, is_inside_runtime};
-pub use zabsim_engine::internal::environment::external::{
+pub use zabsim_engine::directed::error::{Error as TestError, Result as TestResult};
+pub use zabsim_engine::directed::process::ProcessHandle;
+pub use zabsim_engine::directed::raw_connection::RawConnection;
+pub use zabsim_engine::directed::rng::SimRng;
+pub use zabsim_engine::directed::sim::Sim;
+pub use zabsim_engine::directed::task::Task;
+pub use zabsim_engine::environment::executor::{BoxFuture, is_inside_runtime};
+pub use zabsim_engine::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEnd, ProgramEvent,
     ProgramOrder, RecordedInputs, ServerView,
 };
-pub use zabsim_engine::internal::environment::host_event::{ClaimChange, HostEvent};
-pub use zabsim_engine::internal::environment::program::{Program, ProgramContext, Stopping};
-pub use zabsim_engine::internal::environment::release::Release;
-pub use zabsim_engine::internal::environment::scripted_ops::ScriptedOpWatch;
-pub use zabsim_engine::internal::environment::server_status::ServerStatus;
-pub use zabsim_engine::internal::environment::setup_error::SetupError;
-pub use zabsim_engine::internal::environment::starting_tree::StartingTree;
-pub use zabsim_engine::internal::environment::{panics, real_time as wall};
-pub use zabsim_engine::internal::faults::aimed::{AIMED_KINDS, check_site};
-pub use zabsim_engine::internal::faults::{
+pub use zabsim_engine::environment::host_event::{ClaimChange, HostEvent};
+pub use zabsim_engine::environment::program::{Program, ProgramContext, Stopping};
+pub use zabsim_engine::environment::release::Release;
+pub use zabsim_engine::environment::scripted_ops::ScriptedOpWatch;
+pub use zabsim_engine::environment::server_status::ServerStatus;
+pub use zabsim_engine::environment::setup_error::SetupError;
+pub use zabsim_engine::environment::starting_tree::StartingTree;
+pub use zabsim_engine::environment::{panics, real_time as wall};
+pub use zabsim_engine::faults::aimed::{AIMED_KINDS, check_site};
+pub use zabsim_engine::faults::{
     DISK_OPS, FAULT_KINDS, Invalid, MESSAGES, NOTES, PROFILES, Part, PlanEntry, SERVERS_MAX,
     fault_free_start_us, generate_faults, generate_host_faults, generate_program_faults, validate,
     validate_entries,
 };
-pub use zabsim_engine::internal::record::recording::{PICTURE, recording_of_saved_run};
-pub use zabsim_engine::internal::record::redaction::{Redaction, Tokens};
-pub use zabsim_engine::internal::record::test_record::TestRecord;
-pub use zabsim_engine::internal::record::trace::TraceLine;
-pub use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
-pub use zabsim_engine::internal::record::vacancy::first_vacancy;
+pub use zabsim_engine::record::recording::{PICTURE, recording_of_saved_run};
+pub use zabsim_engine::record::redaction::{Redaction, Tokens};
+pub use zabsim_engine::record::test_record::TestRecord;
+pub use zabsim_engine::record::trace::TraceLine;
+pub use zabsim_engine::record::unchecked_locks::unchecked_lock;
+pub use zabsim_engine::record::vacancy::first_vacancy;
 /// What a set of runs exercised.
 pub mod account {
     pub use crate::run::account::*;
-    pub use zabsim_engine::internal::account::*;
+    pub use zabsim_engine::account::*;
 }
 pub use crate::checkpoints::Checkpoints;
 pub use crate::evaluation::checks::properties::{PropertyCheck, property_checks};
@@ -59,25 +59,22 @@ pub use crate::run::fault_origin::faults_begin;
 pub use crate::run::host_sources::{HostFile, HostView};
 pub use crate::run::live::{Live, run_live, run_recorded};
 pub use crate::run::programs::ProgramRun;
-pub use crate::run::recovery;
-pub use crate::run::run_test;
-pub use crate::run::{RunOptions, run};
+pub use crate::run::{RunOptions, recovery, run, run_test};
 pub use crate::spec::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, ProgramSpec, WHAT, validate_fault_hosts,
     validate_host_targets, validate_programs,
 };
-pub use zabsim_engine::internal::directed::DirectedTest;
-pub use zabsim_engine::internal::run::catalog::marks;
-pub use zabsim_engine::internal::run::{NOT_EXERCISED, RunOutcome, Runtime, Trace};
-pub use zabsim_engine::internal::simulator::{LAST_READS, put_in_order};
-pub use zabsim_engine::internal::spec::ProgramOutline;
-pub use zabsim_engine::internal::spec::limits::opportunity::Opportunity;
-pub use zabsim_engine::internal::spec::lines::readable_line;
-pub use zabsim_engine::internal::spec::seed::{parse_seed, parse_seeds, seed_text, short_seed};
-pub use zabsim_engine::internal::spec::{Lapse, RequiredHolder};
-pub use zabsim_engine::internal::{guide, verification};
-pub use zabsim_machine::internal::Stream;
-pub use zabsim_types::internal::RANDOM_PREFIX;
+pub use zabsim_engine::directed::DirectedTest;
+pub use zabsim_engine::run::catalog::marks;
+pub use zabsim_engine::run::{NOT_EXERCISED, RunOutcome, Runtime, Trace};
+pub use zabsim_engine::simulator::{LAST_READS, put_in_order};
+pub use zabsim_engine::spec::limits::opportunity::Opportunity;
+pub use zabsim_engine::spec::lines::readable_line;
+pub use zabsim_engine::spec::seed::{parse_seed, parse_seeds, seed_text, short_seed};
+pub use zabsim_engine::spec::{Lapse, ProgramOutline, RequiredHolder};
+pub use zabsim_engine::{guide, verification};
+pub use zabsim_machine::Stream;
+pub use zabsim_types::RANDOM_PREFIX;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use zabsim_programs::on_one_cpu;

@@ -48,15 +48,10 @@ mod stack_text;
 
 mod wire;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::*;
-}
-
 pub use divergence::files::{file_digest, files_below};
 pub use exports::*;
 pub use origin::bytecode::source as bytecode_source;
 pub use run::account::startup::has_failed_at_startup;
 pub use run::commands::image_configuration;
 pub use run::machine;
-pub use zabsim_machine::internal::unsynced_us_max;
+pub use zabsim_machine::unsynced_us_max;

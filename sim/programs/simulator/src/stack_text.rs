@@ -1,8 +1,8 @@
 //! Reads the stacks that Python, the JVM, Node.js, Go and native code print, for exceptions and in
 //! dumps of their threads.
 
-use zabsim_types::internal::stack::{Frame, Origin, Stack};
-use zabsim_types::internal::stack_traces::{
+use zabsim_types::stack::{Frame, Origin, Stack};
+use zabsim_types::stack_traces::{
     caused_by, exception_name, failed_thread, frame_text, is_jvm_exception, is_rust_panic,
     is_traceback, without_margin,
 };

@@ -5,7 +5,7 @@
 //! codec bug shows as a violation. The codec takes no virtual time and no random numbers.
 
 use zabsim_collections::Lookup;
-use zabsim_engine::internal::environment::protocol::{FrameCodec, SaslRelay};
+use zabsim_engine::environment::protocol::{FrameCodec, SaslRelay};
 use zabsim_types::{ClientFrame, Op, OpResult, ServerFrame, ServerId, SyncMode};
 use zabsim_wire::{
     ClientConnection, Closed, EncodeError, Event, Limits, Refusal, ServerConnection, sasl,

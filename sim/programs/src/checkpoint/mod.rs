@@ -30,8 +30,7 @@ use rustix::process::Pid;
 use std::fs::File;
 use std::io;
 use std::os::unix::net::{UnixDatagram, UnixStream};
-use zabsim_shim::protocol::internal::Request;
-use zabsim_shim::protocol::{Freezing, Restore, watch};
+use zabsim_shim::protocol::{Freezing, Request, Restore, watch};
 
 /// A frozen program. Its processes are killed when it is dropped or the caller exits.
 #[derive(Debug)]

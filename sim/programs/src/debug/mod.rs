@@ -10,14 +10,14 @@ mod stacks;
 
 pub use process::{Language, Process, SHIM_FILE_NAME};
 pub use stacks::stacks;
+pub use zabsim_shim::protocol::ThreadState;
 pub use zabsim_shim::protocol::inspection::JAVA_OPTION_VARIABLE;
-pub use zabsim_shim::protocol::internal::ThreadState;
 
 use crate::program::Program;
 use std::io;
 use std::net::Ipv4Addr;
+use zabsim_shim::protocol;
 use zabsim_shim::protocol::inspection::{Reply, Request};
-use zabsim_shim::protocol::internal;
 
 /// Returns the contents of the shim's shared library, or an empty slice on an unsupported platform.
 pub fn shim() -> &'static [u8] {
@@ -64,7 +64,7 @@ fn unexpected() -> io::Error {
 impl Inspector<'_> {
     /// Sends a request to the shim, and returns its reply. A failure reply becomes an error.
     fn request(&mut self, request: Request) -> io::Result<Reply> {
-        let reply = self.0.inspect(&internal::Request::Inspect { request });
+        let reply = self.0.inspect(&protocol::Request::Inspect { request });
         match reply.map_err(io::Error::other)? {
             Reply::Failed { errno } => Err(io::Error::from_raw_os_error(errno)),
             reply => Ok(reply),
@@ -98,7 +98,7 @@ impl Inspector<'_> {
 
     /// Lists the threads of all processes.
     pub fn threads(&mut self) -> io::Result<Vec<ThreadState>> {
-        let threads = self.0.inspect(&internal::Request::Threads {});
+        let threads = self.0.inspect(&protocol::Request::Threads {});
         threads.map_err(io::Error::other)
     }
 

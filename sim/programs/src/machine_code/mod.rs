@@ -14,8 +14,7 @@ use object::{Object, ObjectSegment};
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use zabsim_shim::protocol::internal::Analysis;
-use zabsim_shim::protocol::{CodeSite, CodeSites, PAGE_BYTES, SiteName};
+use zabsim_shim::protocol::{Analysis, CodeSite, CodeSites, PAGE_BYTES, SiteName};
 
 /// The starts of the names of the files that get no sites. The C and C++ runtimes implement the
 /// locks themselves. Cryptographic libraries keep data in their code, and may verify its checksum.

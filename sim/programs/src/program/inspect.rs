@@ -3,8 +3,7 @@
 use super::Program;
 use crate::error::Error;
 use std::io::Write;
-use zabsim_shim::protocol::internal::Request;
-use zabsim_shim::protocol::{Field, frame};
+use zabsim_shim::protocol::{Field, Request, frame};
 
 impl Program {
     /// Sends `request` and waits for its reply. No step may be in progress.

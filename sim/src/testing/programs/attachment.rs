@@ -1,13 +1,11 @@
 //! Attaches a test's programs to the driver, which knows only their outlines.
 
 use serde_json::{Value, json};
-use zabsim_driver::internal::RunResult;
-use zabsim_driver::internal::cargo::{ProgramsRun, TestPrograms};
-use zabsim_simulator::internal::account::{
-    Account, Activity, TestSetup, missed_goals, warnings_of_programs,
-};
-use zabsim_simulator::internal::spec::Fault;
-use zabsim_simulator::internal::{
+use zabsim_driver::RunResult;
+use zabsim_driver::cargo::{ProgramsRun, TestPrograms};
+use zabsim_simulator::account::{Account, Activity, TestSetup, missed_goals, warnings_of_programs};
+use zabsim_simulator::spec::Fault;
+use zabsim_simulator::{
     ProgramOutline, ProgramSpec, RunOutcome, divergence, pin_commands, resolve_commands,
     validate_fault_hosts,
 };

@@ -5,8 +5,8 @@
 use super::Programs;
 use std::time::Duration;
 use zabsim_core::harness::SetupInternals;
-use zabsim_driver::internal::cargo::parse_accepted;
-use zabsim_simulator::internal::spec::{
+use zabsim_driver::cargo::parse_accepted;
+use zabsim_simulator::spec::{
     Action, DeliberateExit, Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind,
     Readiness, RestartPolicy, Signal, Trigger,
 };

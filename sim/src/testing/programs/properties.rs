@@ -3,7 +3,7 @@
 //! declaration.
 
 use super::Programs;
-use zabsim_simulator::internal::spec::{
+use zabsim_simulator::spec::{
     ClaimOptions, Expectation, HistorySpec, Poll, ProgramKind, Readiness,
 };
 

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::time::Duration;
 use zabsim_core::harness::call::{self, env_var};
 use zabsim_core::harness::{SetupInternals, branch};
-use zabsim_driver::internal::cargo::{Case, Code, Record, Runs, SCRIPT_FILE, Script};
-use zabsim_driver::internal::{Event, Options, SEED_VARIABLE, Selection, Variables};
+use zabsim_driver::cargo::{Case, Code, Record, Runs, SCRIPT_FILE, Script};
+use zabsim_driver::{Event, Options, SEED_VARIABLE, Selection, Variables};
 use zabsim_simulator::panics;
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -11,8 +11,8 @@ use crate::step::{STEPS, Step};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use zab::InjectedBugs;
-use zabsim_bugs::internal::Bug;
-use zabsim_types::internal::run::Verdict;
+use zabsim_bugs::Bug;
+use zabsim_types::run::Verdict;
 
 /// The version of the file format.
 const SCHEMA: u64 = 1;

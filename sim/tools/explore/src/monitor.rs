@@ -12,7 +12,7 @@ use zab::{
     DiskOp, Epoch, InjectedBugs, LinkId, Message, Note, PeerId, QuorumConfig, Role, Ticket, Zxid,
 };
 use zabsim_invariants::{Checks, Facts, Files, Observed};
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 use zabsim_types::{ServerId, Time};
 
 /// A violated invariant, or a panic in `zab`.

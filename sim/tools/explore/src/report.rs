@@ -4,7 +4,7 @@ use crate::bounds::Bounds;
 use crate::counterexample::{Counterexample, write_setup};
 use std::fmt;
 use zab::InjectedBugs;
-use zabsim_types::internal::run;
+use zabsim_types::run;
 
 /// How a search ended.
 #[derive(Clone, PartialEq, Eq, Debug)]

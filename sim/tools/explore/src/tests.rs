@@ -6,7 +6,7 @@ use crate::step::Step;
 use crate::{Bounds, Counterexample, Options, Report, Verdict, Violation, explore};
 use serde_json::{Value, json};
 use zab::InjectedBugs;
-use zabsim_bugs::internal::Bug;
+use zabsim_bugs::Bug;
 
 const CACHE_CAPACITY: usize = 1 << 12;
 

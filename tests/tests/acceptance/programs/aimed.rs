@@ -4,10 +4,10 @@ use super::cluster::{Outcome, fault, python, shell};
 use super::{path_str, run};
 use std::collections::BTreeSet;
 use std::fs;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, run_scenario};
-use zabsim_simulator::internal::AIMED_KINDS;
-use zabsim_simulator::internal::spec::{Action, Fault, Trigger, Unsynced};
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as, run_scenario};
+use zabsim_simulator::AIMED_KINDS;
+use zabsim_simulator::spec::{Action, Fault, Trigger, Unsynced};
 use zabsim_tests::zabsim;
 
 const STANDARD: &str = "[random]\nprofile = 'standard'\n";

@@ -2,8 +2,8 @@
 
 use super::cluster::{Outcome, shell};
 use super::commands::zabsim_with;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::run_scenario;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::run_scenario;
 
 const CLAIMS: &str = "copies = 2\nclaims = { what = 'lock', from = '^own', until = '^free' }";
 

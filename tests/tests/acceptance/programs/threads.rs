@@ -6,8 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
-use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::run_scenario;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::run_scenario;
 use zabsim_tests::{Ran, zabsim};
 
 /// A program of `tests/data/threads`, compiled into a temporary directory.

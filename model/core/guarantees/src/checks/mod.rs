@@ -52,9 +52,9 @@ use replay::call::stat_of;
 use replay::history::{At, History};
 use serde::{Deserialize, Serialize};
 use zabsim_collections::LookupSet;
+use zabsim_types::api_log::ApiLog;
 use zabsim_types::cause::{Cause, Diagnosis};
-use zabsim_types::internal::api_log::ApiLog;
-use zabsim_types::internal::run::{CheckReport, Violation};
+use zabsim_types::run::{CheckReport, Violation};
 use zabsim_types::{HistoryEvent, Id, SessionId, Time, Unaware, Zxid, diagnosis};
 
 /// Facts about a run that the checks cannot infer from its history.
@@ -316,7 +316,7 @@ impl Check {
         let (violation, about) = match finding.first {
             Some(Violated { at, about, found }) => {
                 #[cfg(test)]
-                zabsim_types::internal::facts::assert_facts_match(&found.cause, &found.message);
+                zabsim_types::facts::assert_facts_match(&found.cause, &found.message);
                 let violation = Violation {
                     check: self.name.into(),
                     at_ms: at.as_ms(),

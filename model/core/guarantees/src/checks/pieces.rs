@@ -19,7 +19,7 @@ use crate::reference::start::Start;
 use crate::reference::{InitialTree, Model};
 use std::sync::Arc;
 use zabsim_collections::Lookup;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{HistoryEvent, Time};
 
 /// An incremental checker. Remembers where the last finished piece ended, and the tree there.

@@ -5,7 +5,7 @@ use super::testing::*;
 use crate::checks::Pieces;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
-use zabsim_model::internal::Rng;
+use zabsim_model::Rng;
 use zabsim_model::mutate::{Corruption, Mutator};
 use zabsim_types::*;
 

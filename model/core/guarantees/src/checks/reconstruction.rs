@@ -4,8 +4,8 @@ use super::replay::Replay;
 use super::{ALL, Diagnosed, Evidence, Options, Report, diagnose_run};
 use crate::committed_log::CommittedLog;
 use crate::reference::start::Start;
-use zabsim_types::internal::access::AccessControl;
-use zabsim_types::internal::api_log::ApiLog;
+use zabsim_types::access::AccessControl;
+use zabsim_types::api_log::ApiLog;
 use zabsim_types::{HistoryEvent, HistoryKind, SessionId, Time};
 
 /// Like [`diagnose_all`](super::diagnose_all), for servers that started as `start` describes.

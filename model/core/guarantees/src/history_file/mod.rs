@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::io::{self, Write};
 use std::net::Ipv4Addr;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{HistoryEvent, ProcessId, Time, Unaware};
 
 /// The `type` of the settings line.

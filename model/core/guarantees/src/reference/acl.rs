@@ -9,10 +9,10 @@ use base64::engine::general_purpose::STANDARD;
 use sha1::{Digest, Sha1};
 use std::net::IpAddr;
 use zabsim_collections::CompactSort;
+use zabsim_types::access::AccessControl;
 use zabsim_types::authentication::{
     SASL, VERIFIED_DIGEST, X509, is_distinguished_name, is_principal, verified_identity,
 };
-use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms, Zxid};
 
 /// The context in which a request's permissions are checked.

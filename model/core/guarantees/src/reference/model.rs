@@ -9,7 +9,7 @@ use super::tree::{Life, Node, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{
     Acl, CONFIG_NODE, Data, ErrorCode, Op, OpResult, Perms, Reply, SessionId, WatchKind, ZPath,
     Zxid,

@@ -7,7 +7,7 @@ use super::settings::Settings;
 use super::size::frame_len;
 use super::watches::WatchTable;
 use zabsim_collections::Lookup;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{
     AddWatchMode, ErrorCode, Id, Op, OpResult, Perms, Reply, SessionId, WatchEvent, WatchKind,
     ZPath, Zxid,

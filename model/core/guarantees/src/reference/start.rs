@@ -3,7 +3,7 @@
 use super::initial_tree::InitialTree;
 use super::model::Model;
 use super::settings::Settings;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 
 /// The servers' initial tree and access control settings.
 #[derive(Clone, Copy, Debug, Default)]

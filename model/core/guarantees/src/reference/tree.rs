@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::Hasher;
 use std::sync::Arc;
 use zabsim_collections::Lookup;
-pub use zabsim_types::internal::committed_log::Life;
+pub use zabsim_types::committed_log::Life;
 use zabsim_types::{Acl, Data, SessionId, Stat, ZPath, Zxid};
 
 /// A znode. Fields that share a name with a field of `Stat` have the same meaning.

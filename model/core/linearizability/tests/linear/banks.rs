@@ -3,7 +3,7 @@
 use super::*;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use zabsim_linearizability::internal::check_alternatives;
+use zabsim_linearizability::check_alternatives;
 
 /// The parameters of a generated history. Every account starts at 0.
 #[derive(Clone, Copy, Debug)]

@@ -8,10 +8,10 @@ use super::calls::Calls;
 use super::locks::{BoundLock, LockParts};
 use super::object::Object;
 use super::parts::{Bound, Part};
-use crate::linear::internal::{Start, check_alternatives, find_core};
 use crate::linear::models::Bank;
 use crate::linear::{
-    self, Budget, Call, Core, Effort, History, Limit, Outcome, Refutation, Spec, check_parts,
+    self, Budget, Call, Core, Effort, History, Limit, Outcome, Refutation, Spec, Start,
+    check_alternatives, check_parts, find_core,
 };
 
 /// The result of the search.

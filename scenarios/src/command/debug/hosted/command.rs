@@ -9,8 +9,8 @@ use super::tool::{Next, Tool, failed};
 use std::ffi::OsString;
 use std::io;
 use std::sync::mpsc::{Receiver, TryRecvError};
-use zabsim_simulator::internal::debugger::StoppedRun;
-use zabsim_simulator::internal::debugger::programs::{Channel, Demand, Inspector};
+use zabsim_simulator::debugger::StoppedRun;
+use zabsim_simulator::debugger::programs::{Channel, Demand, Inspector};
 
 /// Passes zabsim's stdin to a [`Channel`] into the host. It passes one line at a time, and only
 /// when the program waits for input.

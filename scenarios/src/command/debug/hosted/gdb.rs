@@ -9,9 +9,9 @@ use std::fs;
 use std::path::Path;
 use std::process::{Child, Command};
 use std::time::Duration;
-use zabsim_runner::internal::run::shell_word;
-use zabsim_simulator::internal::debugger::StoppedRun;
-use zabsim_simulator::internal::debugger::programs::{Process, SHIM_FILE_NAME, shim};
+use zabsim_runner::run::shell_word;
+use zabsim_simulator::debugger::StoppedRun;
+use zabsim_simulator::debugger::programs::{Process, SHIM_FILE_NAME, shim};
 
 /// The interval at which zabsim checks whether gdb has exited, in microseconds of virtual time.
 const CHECK_INTERVAL_US: u64 = 10_000;

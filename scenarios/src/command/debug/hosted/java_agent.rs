@@ -8,10 +8,8 @@
 use super::target::Target;
 use super::tool::failed;
 use std::fs;
-use zabsim_simulator::internal::debugger::programs::{
-    Channel, JAVA_OPTION_VARIABLE, Language, Process,
-};
-use zabsim_simulator::internal::debugger::{HostVariable, StoppedRun};
+use zabsim_simulator::debugger::programs::{Channel, JAVA_OPTION_VARIABLE, Language, Process};
+use zabsim_simulator::debugger::{HostVariable, StoppedRun};
 
 /// The port on which the agent listens inside the host. It is below the ephemeral range.
 const PORT: u16 = 31_517;

@@ -15,8 +15,8 @@ use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::Duration;
-use zabsim_simulator::internal::debugger::StoppedRun;
-use zabsim_simulator::internal::debugger::programs::Channel;
+use zabsim_simulator::debugger::StoppedRun;
+use zabsim_simulator::debugger::programs::Channel;
 
 /// The text that each side sends first.
 const HANDSHAKE: &[u8; 14] = b"JDWP-Handshake";

@@ -23,12 +23,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use survey::{Stop, Survey};
 use target::Target;
 use tool::{Next, Tool};
-use zabsim_runner::internal::host_files::dump_stacks;
-use zabsim_runner::internal::run::{commands, shell_word};
-use zabsim_simulator::internal::RunContext;
-use zabsim_simulator::internal::debugger::{Debugger, HostState, HostVariable, StoppedRun};
+use zabsim_runner::host_files::dump_stacks;
+use zabsim_runner::run::{commands, shell_word};
+use zabsim_simulator::RunContext;
+use zabsim_simulator::debugger::{Debugger, HostState, HostVariable, StoppedRun};
 use zabsim_types::Time;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 /// Examines `saved` with the tool that `arguments` select, and returns the exit code.
 pub(super) fn debug(

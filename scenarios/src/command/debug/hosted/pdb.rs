@@ -6,8 +6,8 @@ use super::console::{Console, Message};
 use super::target::Target;
 use super::tool::{Next, Tool, failed};
 use std::io;
-use zabsim_simulator::internal::debugger::StoppedRun;
-use zabsim_simulator::internal::debugger::programs::{Channel, Inspector, Language};
+use zabsim_simulator::debugger::StoppedRun;
+use zabsim_simulator::debugger::programs::{Channel, Inspector, Language};
 
 /// The byte with which `attach_pdb.py` reports that the user has quit.
 const QUIT: u8 = 0;

@@ -4,10 +4,10 @@
 
 use crate::command::saved_run::{Rerun, SavedRun};
 use std::sync::mpsc;
-use zabsim_runner::internal::host_files::default_stop;
-use zabsim_simulator::internal::RunContext;
-use zabsim_simulator::internal::debugger::programs::{Inspector, Process};
-use zabsim_simulator::internal::debugger::{Debugger, HostState, StoppedRun};
+use zabsim_runner::host_files::default_stop;
+use zabsim_simulator::RunContext;
+use zabsim_simulator::debugger::programs::{Inspector, Process};
+use zabsim_simulator::debugger::{Debugger, HostState, StoppedRun};
 use zabsim_types::Time;
 
 /// The maximum time by which [`survey`] moves the default stop back, in microseconds. It exceeds

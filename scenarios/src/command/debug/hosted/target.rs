@@ -1,10 +1,10 @@
 //! Selects the host and the process that a tool examines, and gives the tool access to them.
 
 use super::tool::failed;
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::debugger::programs::{Inspector, Process};
-use zabsim_simulator::internal::debugger::{HostState, StoppedRun};
+use zabsim_format::format::Scenario;
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::debugger::programs::{Inspector, Process};
+use zabsim_simulator::debugger::{HostState, StoppedRun};
 use zabsim_types::Time;
 
 /// The timeout of [`Target::wait_for`], in microseconds of virtual time.

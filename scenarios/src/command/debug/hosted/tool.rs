@@ -4,7 +4,7 @@
 
 use std::io;
 use std::process::{Child, Command, Stdio};
-use zabsim_simulator::internal::debugger::StoppedRun;
+use zabsim_simulator::debugger::StoppedRun;
 use zabsim_types::Time;
 
 /// The action that follows a stop, as the tool decides.

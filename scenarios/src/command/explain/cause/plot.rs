@@ -2,7 +2,7 @@
 //! gets a new seed at some *moment* of the original run. The plot is plain ASCII, so that it reads
 //! the same in a terminal and in a CI log.
 
-use zabsim_runner::internal::cause::Counts;
+use zabsim_runner::cause::Counts;
 use zabsim_types::Time;
 
 /// The width of a bar, in characters.

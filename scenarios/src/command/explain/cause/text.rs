@@ -6,10 +6,10 @@
 //! noise explains.
 
 use super::plot;
-use zabsim_reports::internal::{in_words, seed, timeline_excerpt};
-use zabsim_runner::internal::cause::{Analysis, Counts, Rise, Trend};
+use zabsim_reports::{in_words, seed, timeline_excerpt};
+use zabsim_runner::cause::{Analysis, Counts, Rise, Trend};
 use zabsim_types::Time;
-use zabsim_types::internal::run::{RunReport, TimelineEntry};
+use zabsim_types::run::{RunReport, TimelineEntry};
 
 /// The number of earlier events that are listed for an interval without events.
 const EARLIER_EVENTS: usize = 3;

@@ -40,7 +40,7 @@ use crate::{Actor, SessionOver, boxed_part, unless_session_over};
 use std::time::Duration;
 use zab::InjectedBugs;
 use zabsim_client::{Client, Either, join_all, select};
-use zabsim_simulator::internal::{Stopping, Stream};
+use zabsim_simulator::{Stopping, Stream};
 use zabsim_support::streams;
 use zabsim_types::workflow::{Schedule, Task, Workflow};
 use zabsim_types::{CreateMode, Stat, ZPath};

@@ -42,7 +42,7 @@ use zab::InjectedBugs;
 use zabsim_client::recipes::group::GroupMembership;
 use zabsim_client::recipes::node_cache;
 use zabsim_client::{Client, ClientError, Either, join_all, select};
-use zabsim_simulator::internal::{Stopping, Stream};
+use zabsim_simulator::{Stopping, Stream};
 use zabsim_support::streams;
 use zabsim_types::discovery::READY;
 use zabsim_types::{RecipeEvent, RecipeStep, Time, Zxid};

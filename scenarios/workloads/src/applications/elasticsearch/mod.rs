@@ -43,7 +43,7 @@ use zabsim_client::recipes::group::{GroupMember, GroupMembership, Members};
 use zabsim_client::recipes::locking_queue::LockingQueue;
 use zabsim_client::recipes::node_cache::NodeCache;
 use zabsim_client::{Client, Either, MultiRead, join_all, select};
-use zabsim_simulator::internal::{Stopping, Stream};
+use zabsim_simulator::{Stopping, Stream};
 use zabsim_support::streams;
 use zabsim_types::routing::Routing;
 use zabsim_types::{OpResult, Reply};

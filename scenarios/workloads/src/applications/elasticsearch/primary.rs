@@ -12,7 +12,7 @@ use std::time::Duration;
 use zabsim_client::recipes::lock::{Guard, Lock};
 use zabsim_client::recipes::locking_queue::{Claimed, LockingQueue};
 use zabsim_client::{Either, join, select};
-use zabsim_simulator::internal::Stream;
+use zabsim_simulator::Stream;
 use zabsim_support::streams;
 
 /// How long a primary waits for a change before it checks that it still owns the shard.

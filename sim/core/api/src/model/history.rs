@@ -6,12 +6,12 @@ use crate::testing::Sim;
 use send_wrapper::SendWrapper;
 use std::cell::RefCell;
 use std::rc::Rc;
-use zabsim_engine::internal::directed::extension::{check_at_end, current_process_name};
-use zabsim_engine::internal::record::test_record::TestCheck;
+use zabsim_engine::directed::extension::{check_at_end, current_process_name};
+use zabsim_engine::record::test_record::TestCheck;
 use zabsim_linearizability::{Core, Position, Prefix};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::run::{CheckReport, Class, Finding};
 use zabsim_types::presentation::ShownOperation;
+use zabsim_types::run::{CheckReport, Class, Finding};
 use zabsim_types::text::short;
 use zabsim_types::{Time, diagnosis};
 

@@ -281,7 +281,7 @@ impl Model for Lock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_random::internal::Stream;
+    use zabsim_random::Stream;
 
     /// Generates overlapping calls. Some stay open, and some have the result of another call.
     fn calls<M: Model<Op: Clone>>(

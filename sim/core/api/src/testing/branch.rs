@@ -2,10 +2,10 @@
 
 use super::store;
 use std::path::Path;
-use zabsim_driver::internal::Derivable;
-use zabsim_driver::internal::cargo::{Case, SCRIPT_FILE, TestCall};
-use zabsim_engine::internal::faults::aimed::AIMED_KINDS;
-use zabsim_engine::internal::spec::{BranchPoint, FaultGoal};
+use zabsim_driver::Derivable;
+use zabsim_driver::cargo::{Case, SCRIPT_FILE, TestCall};
+use zabsim_engine::faults::aimed::AIMED_KINDS;
+use zabsim_engine::spec::{BranchPoint, FaultGoal};
 use zabsim_types::visible::visible_json;
 
 pub(super) const VARIABLE: &str = "ZABSIM_BRANCH";

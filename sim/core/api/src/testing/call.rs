@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::Deadline;
-use zabsim_driver::internal::cargo::TestCall;
+use zabsim_driver::Deadline;
+use zabsim_driver::cargo::TestCall;
 
 /// The calls that a test has made.
 #[derive(Default)]

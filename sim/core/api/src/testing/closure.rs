@@ -1,16 +1,17 @@
 //! Executes the closure of `simulate` or `check`, and checks the deadlines of its claims.
 
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use zabsim_driver::internal::cargo::Execution;
-use zabsim_engine::internal::directed::sim::Sim;
-use zabsim_engine::internal::directed::{LocalBody, ProcessFaults, TestCode, run_test};
-use zabsim_engine::internal::environment::executor::{BoxFuture, is_inside_runtime};
-use zabsim_engine::internal::record::vacancy::first_vacancy;
-use zabsim_engine::internal::run::{RunOptions, RunOutcome};
-use zabsim_engine::internal::spec::{AIMED_PROFILE, RequiredHolder};
-use zabsim_engine::internal::verification::Variation;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use zabsim_driver::cargo::Execution;
+use zabsim_engine::directed::sim::Sim;
+use zabsim_engine::directed::{LocalBody, ProcessFaults, TestCode, run_test};
+use zabsim_engine::environment::executor::{BoxFuture, is_inside_runtime};
+use zabsim_engine::record::vacancy::first_vacancy;
+use zabsim_engine::run::{RunOptions, RunOutcome};
+use zabsim_engine::spec::{AIMED_PROFILE, RequiredHolder};
+use zabsim_engine::verification::Variation;
 use zabsim_guarantees::holders::calm;
-use zabsim_types::internal::run::{CheckKind, Class, Finding, Verdict};
+use zabsim_types::run::{CheckKind, Class, Finding, Verdict};
 
 /// The state that the runs of a closure share.
 pub(super) struct Closure<'a> {

@@ -2,8 +2,8 @@
 //! concerns and the faults, up to the violation.
 
 use zabsim_types::Time;
-use zabsim_types::internal::facts::facts_of;
-use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic};
+use zabsim_types::facts::facts_of;
+use zabsim_types::run::{RunReport, TimelineEntry, Topic};
 use zabsim_types::text::by_name;
 use zabsim_types::timeline::TimelineEvent;
 

@@ -1,10 +1,10 @@
 //! Detects a closure whose runs pass without having tested what it appears to test.
 
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_driver::internal::Derivable;
-use zabsim_driver::internal::cargo::Case;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{Action, Fault, HostTarget};
+use zabsim_driver::Derivable;
+use zabsim_driver::cargo::Case;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{Action, Fault, HostTarget};
 use zabsim_types::cause::without_copy_number;
 use zabsim_types::text::quoted;
 use zabsim_types::{HistoryKind, ProcessId};

@@ -1,13 +1,13 @@
 //! Finds the line of a test's own code at which it failed, for `zabsim explain` and the report.
 
 use std::path::Path;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::run::overlaps::holder_at_fault;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::run::overlaps::holder_at_fault;
 use zabsim_guarantees::holders::terms;
 use zabsim_types::HistoryKind;
-use zabsim_types::internal::behavior::Location;
-use zabsim_types::internal::facts::facts_of;
-use zabsim_types::internal::stack::{Frame, Stack};
+use zabsim_types::behavior::Location;
+use zabsim_types::facts::facts_of;
+use zabsim_types::stack::{Frame, Stack};
 
 /// Returns the line of a panic or an error, or the claim of the holder at fault.
 pub(super) fn of(outcome: &RunOutcome) -> Option<Location> {

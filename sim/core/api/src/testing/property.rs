@@ -15,10 +15,10 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::cell::RefCell;
 use std::fmt::{self, Debug};
 use std::panic::Location;
-use zabsim_driver::internal::cargo::{Code, REQUEST_VARIABLE, SCRIPT_FILE, TestCall};
-use zabsim_driver::internal::{Deadline, Variables};
-use zabsim_engine::internal::directed::LocalBody;
-use zabsim_engine::internal::run::RunOutcome;
+use zabsim_driver::cargo::{Code, REQUEST_VARIABLE, SCRIPT_FILE, TestCall};
+use zabsim_driver::{Deadline, Variables};
+use zabsim_engine::directed::LocalBody;
+use zabsim_engine::run::RunOutcome;
 use zabsim_types::cause::digest;
 use zabsim_types::visible::shown;
 
@@ -128,7 +128,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
             }
         }
         if runs == 0 {
-            return Err(zabsim_driver::internal::Error::NoSeeds.to_string());
+            return Err(zabsim_driver::Error::NoSeeds.to_string());
         }
         if self.variables.seed.is_none() {
             self.deadlines.take().transpose()?;

@@ -8,8 +8,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_driver::internal::Derivable;
-use zabsim_driver::internal::cargo::{Case, Record, TestCall};
+use zabsim_driver::Derivable;
+use zabsim_driver::cargo::{Case, Record, TestCall};
 use zabsim_types::visible::shown;
 
 /// Whether some call has selected each regression of a test, by its file.

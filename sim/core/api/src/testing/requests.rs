@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use std::fs;
 use std::panic::resume_unwind;
 use std::path::Path;
-use zabsim_driver::internal::cargo::{
+use zabsim_driver::cargo::{
     Case, Code, REQUEST_FILE, RESPONSE_FILE, Record, Request, Task, TestCall,
 };
-use zabsim_driver::internal::{Derivable, Options};
+use zabsim_driver::{Derivable, Options};
 
 /// Returns the record of the request in `directory`, or `None` if it is unreadable.
 #[cfg(feature = "proptest")]

@@ -7,13 +7,12 @@ use super::reporter::{Address, Failure, Reporter, summary};
 use super::{branch, regressions, requests, shrinking, store, verify};
 use std::panic::{Location, resume_unwind};
 use std::path::Path;
-use zabsim_driver::internal::cargo::{Case, Code, REQUEST_VARIABLE, Run, Runs, Script};
-use zabsim_driver::internal::outputs;
-use zabsim_driver::internal::{
+use zabsim_driver::cargo::{Case, Code, REQUEST_VARIABLE, Run, Runs, Script};
+use zabsim_driver::{
     Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
-    Summary, Variables, cores,
+    Summary, Variables, cores, outputs,
 };
-use zabsim_types::internal::counted;
+use zabsim_types::counted;
 use zabsim_types::visible::shown;
 
 /// A test and the user's choices.

@@ -6,12 +6,10 @@
 use std::cell::Cell;
 use std::path::Path;
 use std::time::Duration;
-use zabsim_driver::internal::Deadline;
-use zabsim_driver::internal::cargo::{
-    Code, Limits, MINIMAL_FILE, Record, Run, Script, TestCall, shrink,
-};
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_types::internal::counted;
+use zabsim_driver::Deadline;
+use zabsim_driver::cargo::{Code, Limits, MINIMAL_FILE, Record, Run, Script, TestCall, shrink};
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_types::counted;
 
 /// The maximum number of runs for a test's first failure.
 const FIRST_RUNS: u64 = 400;

@@ -4,15 +4,13 @@ use super::call::{env_var, output_directory};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
-use zabsim_driver::internal::cargo::{
-    Case, MINIMAL_FILE, REGRESSIONS, Record, SCRIPT_FILE, TestCall,
-};
-use zabsim_driver::internal::outputs::{self, Kind};
-use zabsim_engine::internal::record::recording::PICTURE;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_guarantees::internal::history_file;
-use zabsim_types::internal::behavior::Location;
-use zabsim_types::internal::run::RunReport;
+use zabsim_driver::cargo::{Case, MINIMAL_FILE, REGRESSIONS, Record, SCRIPT_FILE, TestCall};
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_engine::record::recording::PICTURE;
+use zabsim_engine::run::RunOutcome;
+use zabsim_guarantees::history_file;
+use zabsim_types::behavior::Location;
+use zabsim_types::run::RunReport;
 
 /// The file of a saved run with what `ZABSIM_VERIFY` needs besides the report and the history.
 pub(super) const TEST_FILE: &str = "test.json";

@@ -6,14 +6,14 @@ use super::store::{TEST_FILE, read_record};
 use std::error::Error;
 use std::fs;
 use std::path::Path;
-use zabsim_driver::internal::cargo::{self, Case, Code, Effort, SCRIPT_FILE};
-use zabsim_driver::internal::{Subject, VERIFY_VARIABLE, cores};
-use zabsim_engine::internal::spec::Aim;
-use zabsim_engine::internal::spec::seed::short_seed;
-use zabsim_engine::internal::verification::{DEFAULT_RUNS, ObservedRun, situation_of_failure};
-use zabsim_guarantees::internal::history_file;
+use zabsim_driver::cargo::{self, Case, Code, Effort, SCRIPT_FILE};
+use zabsim_driver::{Subject, VERIFY_VARIABLE, cores};
+use zabsim_engine::spec::Aim;
+use zabsim_engine::spec::seed::short_seed;
+use zabsim_engine::verification::{DEFAULT_RUNS, ObservedRun, situation_of_failure};
+use zabsim_guarantees::history_file;
 use zabsim_types::HistoryEvent;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::run::{RunReport, Verdict};
 use zabsim_types::visible::shown;
 
 /// A failed run that the test has saved.
@@ -146,8 +146,8 @@ mod tests {
     use super::super::{Sim, ensemble};
     use std::panic::AssertUnwindSafe;
     use std::time::Duration;
-    use zabsim_driver::internal::Variables;
-    use zabsim_engine::internal::environment::panics;
+    use zabsim_driver::Variables;
+    use zabsim_engine::environment::panics;
     use zabsim_types::CreateMode;
 
     #[derive(Clone, Copy, PartialEq)]

@@ -24,7 +24,7 @@ use super::{Inner, store_waker};
 use crate::bugs::BreakableRules;
 use std::task::{Context, Poll, Waker};
 use zabsim_collections::SortedMap;
-use zabsim_types::internal::api_log::{Access, ApiEvent};
+use zabsim_types::api_log::{Access, ApiEvent};
 use zabsim_types::{RecipeEvent, RecipeStep, SessionId, ZPath, Zxid};
 
 /// The kind of hold that a contender waits for.

@@ -2,7 +2,7 @@
 
 use super::{Inner, Watched};
 use std::task::{Poll, Waker};
-use zabsim_types::internal::api_log::{ApiEvent, Method, RecipeCallId};
+use zabsim_types::api_log::{ApiEvent, Method, RecipeCallId};
 use zabsim_types::{CallId, ZPath};
 
 impl Inner {

@@ -38,7 +38,7 @@ use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;
-use zabsim_types::internal::api_log::{CallResult, Method};
+use zabsim_types::api_log::{CallResult, Method};
 use zabsim_types::{CreateMode, Data, ErrorCode, RecipeStep, Stat, ZPath};
 
 /// A handle to the counter at a path, initially 0. It is cheap to create and reusable.

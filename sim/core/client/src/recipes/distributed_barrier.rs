@@ -41,7 +41,7 @@ use super::logged_call::{logged, unspecified};
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError, Watched, select};
-use zabsim_types::internal::api_log::Method;
+use zabsim_types::api_log::Method;
 use zabsim_types::{
     CreateMode, Data, ErrorCode, GATE_CLOSED, RecipeStep, SessionId, Stat, ZPath, Zxid, parent_of,
 };

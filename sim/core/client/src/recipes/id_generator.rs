@@ -32,7 +32,7 @@ use super::logged_call::logged;
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::ops::Range;
-use zabsim_types::internal::api_log::{CallResult, Method};
+use zabsim_types::api_log::{CallResult, Method};
 use zabsim_types::{RecipeStep, ZPath};
 
 /// A generator of unique IDs, backed by the counter at a path.

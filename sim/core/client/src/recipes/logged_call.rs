@@ -5,7 +5,7 @@ use crate::port::Port;
 use crate::{Client, ClientError};
 use std::future::poll_fn;
 use zabsim_types::ZPath;
-use zabsim_types::internal::api_log::{ApiEvent, CallResult, Method, RecipeCallId};
+use zabsim_types::api_log::{ApiEvent, CallResult, Method, RecipeCallId};
 
 /// Runs `body` as a call of `method` on the recipe at `object`. `meaning` interprets its result.
 pub(super) fn logged<'a, T, F: Future<Output = T>>(

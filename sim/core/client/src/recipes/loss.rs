@@ -3,7 +3,7 @@
 use crate::Client;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use zabsim_types::internal::api_log::ApiEvent;
+use zabsim_types::api_log::ApiEvent;
 
 /// Resolves when a hold becomes uncertain. See [`Guard::lost`](super::lock::Guard::lost).
 #[must_use = "futures do nothing unless awaited"]

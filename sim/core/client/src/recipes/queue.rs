@@ -45,7 +45,7 @@ use crate::port::child_path;
 use crate::{Client, ClientError, Watch};
 use std::sync::Arc;
 use zabsim_collections::CompactSort;
-use zabsim_types::internal::api_log::Method;
+use zabsim_types::api_log::Method;
 use zabsim_types::{CreateMode, Data, ErrorCode, RecipeStep, ZPath, Zxid};
 
 /// The text between the GUID and the sequence number in an item's node name.

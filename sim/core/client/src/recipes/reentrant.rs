@@ -50,7 +50,7 @@ use std::future::poll_fn;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Poll, Waker};
-use zabsim_types::internal::api_log::Method;
+use zabsim_types::api_log::Method;
 use zabsim_types::{ErrorCode, ZPath};
 
 /// A handle to the reentrant lock at a path. Clones count as the same holder.

@@ -45,7 +45,7 @@ use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError, Multi, Watch, Watched, select_all};
 use std::sync::Arc;
-use zabsim_types::internal::api_log::Method;
+use zabsim_types::api_log::Method;
 use zabsim_types::{CreateMode, ErrorCode, RecipeStep, ZPath, parent_of};
 
 /// A handle to the transaction at a path. All clients must specify the same participants.

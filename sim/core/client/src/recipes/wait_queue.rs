@@ -35,7 +35,7 @@ use crate::bugs::BreakableRules;
 use crate::port::{AbandonedNode, HoldKind, HoldRefused, child_path};
 use crate::{Client, ClientError, Watched};
 use std::sync::Arc;
-use zabsim_types::internal::api_log::{ApiEvent, CallResult, Method};
+use zabsim_types::api_log::{ApiEvent, CallResult, Method};
 use zabsim_types::{Acl, CreateMode, Data, ErrorCode, Op, OpKind, Reply, SessionId, ZPath, Zxid};
 
 /// A participant in the queue. Dropping it deletes its node.

@@ -7,14 +7,14 @@ use crate::edit::faults_of_seed;
 use crate::shrink::FailingRun;
 use crate::subject::Subject;
 use std::sync::Arc;
-use zabsim_engine::internal::faults::{fault_free_start_us, validate};
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_engine::internal::spec::{
+use zabsim_engine::faults::{fault_free_start_us, validate};
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::limits::Capture;
+use zabsim_engine::spec::{
     AIMED_PROFILE, Aim, Fault, FaultGoal, FaultSelection, Plan, ProgramOutline, RequiredHolder,
     aims_faults,
 };
-use zabsim_engine::internal::verification::{ObservedRun, Variation};
+use zabsim_engine::verification::{ObservedRun, Variation};
 
 /// Executes a run once, on any thread. The flag asks for a recording.
 pub type Execution<'a> = Box<dyn FnOnce(Option<Capture>, bool) -> RunOutcome + Send + 'a>;

@@ -4,9 +4,9 @@ use super::case::Case;
 use crate::derive::{Derivable, Moves};
 use crate::subject::Subject;
 use std::sync::Arc;
-use zabsim_engine::internal::guide::{Move, Planner, Strategy};
-use zabsim_engine::internal::spec::{Fault, Trigger};
-use zabsim_random::internal::Stream;
+use zabsim_engine::guide::{Move, Planner, Strategy};
+use zabsim_engine::spec::{Fault, Trigger};
+use zabsim_random::Stream;
 
 /// The name of the random stream from which a move makes its choices.
 const STREAM: &str = "test derivation";

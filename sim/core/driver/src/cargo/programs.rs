@@ -2,8 +2,8 @@
 
 use crate::result::RunResult;
 use serde_json::Value;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{Fault, Plan, ProgramOutline};
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{Fault, Plan, ProgramOutline};
 
 /// The unmodified programs of a test. A test whose code is a closure has none.
 pub trait TestPrograms: Send + Sync {

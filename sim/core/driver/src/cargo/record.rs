@@ -7,10 +7,10 @@ use crate::shrink::FailingRun;
 use crate::syntax::reader::{FormatError, Table, Value, read_script};
 use serde_json::json;
 use std::fmt;
-use zabsim_engine::internal::verification::Situation;
+use zabsim_engine::verification::Situation;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::redaction::is_same_text;
-use zabsim_types::internal::symptom::essential;
+use zabsim_types::redaction::is_same_text;
+use zabsim_types::symptom::essential;
 use zabsim_types::text::quoted;
 
 /// The record of a saved run.

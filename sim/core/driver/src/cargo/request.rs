@@ -16,11 +16,11 @@ use crate::verify::Verified;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fs;
-use zabsim_engine::internal::spec::Plan;
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_engine::internal::spec::settings::SETTINGS;
+use zabsim_engine::spec::Plan;
+use zabsim_engine::spec::limits::Capture;
+use zabsim_engine::spec::settings::SETTINGS;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::{Verdict, Violation};
+use zabsim_types::run::{Verdict, Violation};
 use zabsim_types::text::by_name;
 
 /// The environment variable with the directory of a request.

@@ -11,10 +11,10 @@ use crate::tally::Summary;
 use std::cell::{Cell, RefCell};
 use std::ops::ControlFlow::Continue;
 use std::sync::Arc;
-use zabsim_engine::internal::account::warnings_of;
-use zabsim_engine::internal::guide::{Choice, Feedback, Planner};
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::limits::Capture;
+use zabsim_engine::account::warnings_of;
+use zabsim_engine::guide::{Choice, Feedback, Planner};
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::limits::Capture;
 
 /// A finished run.
 pub struct Run {

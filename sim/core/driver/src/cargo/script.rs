@@ -3,9 +3,9 @@
 use crate::syntax::reader::{FormatError, Table, Value, read_script};
 use crate::syntax::{action, fault, trigger};
 use std::fmt;
-use zabsim_engine::internal::spec::seed::short_seed;
-use zabsim_engine::internal::spec::{BranchPoint, Fault};
-use zabsim_types::internal::implies_generated;
+use zabsim_engine::spec::seed::short_seed;
+use zabsim_engine::spec::{BranchPoint, Fault};
+use zabsim_types::implies_generated;
 use zabsim_types::text::{duration, quoted};
 
 /// The faults of a run, and the seeds that reproduce it.
@@ -105,7 +105,7 @@ impl fmt::Display for Script {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_engine::internal::spec::Action;
+    use zabsim_engine::spec::Action;
 
     fn normalized(text: &str) -> String {
         Script::parse(text).expect(text).to_string()
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn any_means_a_program_if_the_fault_can_target_one() {
-        for row in zabsim_engine::internal::spec::ProgramFault::ROWS {
+        for row in zabsim_engine::spec::ProgramFault::ROWS {
             let action = Action::Program {
                 programs: Vec::new(),
                 fault: (row.blank)(),

@@ -6,7 +6,7 @@ use crate::pool::Job;
 use crate::shrink::{FailingRun, Found, Goal, Passes, Search, Shrinker, Trials};
 use crate::subject::Subject;
 use std::cell::Cell;
-use zabsim_engine::internal::spec::Fault;
+use zabsim_engine::spec::Fault;
 use zabsim_types::fingerprint::Fingerprint;
 
 /// The number of faults up to which a script is short.

@@ -5,9 +5,9 @@ use crate::pool::Job;
 use crate::subject::Subject;
 use crate::verify::{other_seeds, run_other_faults, run_variations};
 use std::sync::Arc;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::Trigger;
-use zabsim_engine::internal::verification::{
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::Trigger;
+use zabsim_engine::verification::{
     Original, Outcome, Situation, Variation, Verification, Verifier,
 };
 use zabsim_types::cause::Cause;

@@ -6,10 +6,10 @@
 use crate::edit::{faults_of_seed, relabel, retain_starting_in};
 use crate::subject::Subject;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::guide::branch_at;
-use zabsim_engine::internal::spec::{Action, Fault, FaultGoal, ScriptedOp, Trigger};
-use zabsim_random::internal::Stream;
-use zabsim_types::internal::RANDOM_PREFIX;
+use zabsim_engine::guide::branch_at;
+use zabsim_engine::spec::{Action, Fault, FaultGoal, ScriptedOp, Trigger};
+use zabsim_random::Stream;
+use zabsim_types::RANDOM_PREFIX;
 
 /// The range of the time from the branch point to the end of all faults, in ticks.
 const CONTINUATION_TICKS: (u64, u64) = (6, 24);

@@ -1,6 +1,6 @@
 //! Samples durations whose order of magnitude is unknown.
 
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// Samples a duration from `min_us` to `max_us`, with the same weight for each power of two.
 pub fn logarithmic_us(stream: &mut Stream, min_us: u64, max_us: u64) -> u64 {

@@ -9,12 +9,12 @@
 use super::branch::{Branch, Derivable};
 use super::durations::logarithmic_us;
 use super::requests;
-use zabsim_engine::internal::guide::StepFault;
-use zabsim_engine::internal::spec::limits::{Landmark, LandmarkEvent, Process};
-use zabsim_engine::internal::spec::{
+use zabsim_engine::guide::StepFault;
+use zabsim_engine::spec::limits::{Landmark, LandmarkEvent, Process};
+use zabsim_engine::spec::{
     Action, EventPattern, HostTarget, ProgramFault, STAGES, Target, Trigger, Unsynced,
 };
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::{ServerId, Time};
 
 /// An action and its duration in microseconds, as in `Fault`.

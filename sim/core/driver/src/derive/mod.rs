@@ -10,10 +10,10 @@ pub use branch::Derivable;
 pub use durations::logarithmic_us;
 
 use branch::Branch;
-use zabsim_engine::internal::guide::{StepFault, replace_goals};
-use zabsim_engine::internal::spec::FaultGoal;
-use zabsim_engine::internal::spec::limits::Landmark;
-use zabsim_random::internal::Stream;
+use zabsim_engine::guide::{StepFault, replace_goals};
+use zabsim_engine::spec::FaultGoal;
+use zabsim_engine::spec::limits::Landmark;
+use zabsim_random::Stream;
 
 /// The maximum number of times that a move samples a branch to get a valid one.
 const ATTEMPTS: u32 = 4;

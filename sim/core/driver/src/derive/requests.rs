@@ -2,8 +2,8 @@
 //! the server's handling of requests in that state would otherwise stay untested.
 
 use super::durations::logarithmic_us;
-use zabsim_engine::internal::spec::{ScriptedOp, Trigger};
-use zabsim_random::internal::Stream;
+use zabsim_engine::spec::{ScriptedOp, Trigger};
+use zabsim_random::Stream;
 use zabsim_types::{Acl, CreateMode, Op, SyncMode, ZPath};
 
 /// A node that no workload uses.

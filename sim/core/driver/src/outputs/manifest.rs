@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::Xxh3;
-use zabsim_types::internal::write_error;
+use zabsim_types::write_error;
 
 /// The name of a directory's manifest.
 pub const MANIFEST: &str = ".zabsim-files";

@@ -17,7 +17,7 @@ pub use signatures::Kind;
 use manifest::Manifest;
 use std::fs;
 use std::path::{Path, PathBuf};
-use zabsim_types::internal::write_error;
+use zabsim_types::write_error;
 
 /// Fails unless `file` is missing, or is an output of this kind that zabsim may replace.
 pub fn require_replaceable(file: &Path, kind: Kind) -> Result<(), Refusal> {

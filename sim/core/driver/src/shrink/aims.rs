@@ -7,7 +7,7 @@
 use super::{FailingRun, Shrinker, preemptions};
 use crate::edit::without_aims;
 use crate::subject::Subject;
-use zabsim_engine::internal::spec::Aim;
+use zabsim_engine::spec::Aim;
 
 impl<S: Subject> Shrinker<'_, S> {
     /// Removes the aimed faults that the failure of the `original` run is unlikely to need.

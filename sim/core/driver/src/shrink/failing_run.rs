@@ -1,12 +1,12 @@
 //! The shrinker's summary of a failed run.
 
 use serde::{Deserialize, Serialize};
-use zabsim_engine::internal::environment::external::RecordedInputs;
-use zabsim_engine::internal::spec::Aim;
-use zabsim_engine::internal::verification::{ObservedRun, Situation, situation_of_failure};
+use zabsim_engine::environment::external::RecordedInputs;
+use zabsim_engine::spec::Aim;
+use zabsim_engine::verification::{ObservedRun, Situation, situation_of_failure};
 use zabsim_types::fingerprint::Fingerprint;
-use zabsim_types::internal::run::{CheckKind, Violation};
-use zabsim_types::internal::symptom::has_same_first_failure;
+use zabsim_types::run::{CheckKind, Violation};
+use zabsim_types::symptom::has_same_first_failure;
 use zabsim_types::timeline::Preemption;
 use zabsim_types::{HistoryEvent, Time};
 

@@ -5,10 +5,9 @@ use super::Shrinker;
 use crate::edit::without_faults;
 use crate::subject::Subject;
 use std::ops::Range;
-use zabsim_engine::internal::spec::{Action, Fault, HostTarget, Target, Trigger};
-use zabsim_types::internal::RANDOM_PREFIX;
+use zabsim_engine::spec::{Action, Fault, HostTarget, Target, Trigger};
 use zabsim_types::timeline::Preemption;
-use zabsim_types::{ServerId, Time};
+use zabsim_types::{RANDOM_PREFIX, ServerId, Time};
 
 /// Returns the scenario with a fault for each of `preemptions`, and without random ones. Each
 /// preemption comes with the name of its host.

@@ -4,7 +4,7 @@
 
 use crate::edit::{each_duration, each_time, without_faults};
 use crate::subject::Subject;
-use zabsim_engine::internal::spec::Trigger;
+use zabsim_engine::spec::Trigger;
 
 /// Lower bound for halving a duration. Anything shorter is on the scale of simulated latency.
 const DURATION_MIN_US: u64 = 1_000;

@@ -3,9 +3,9 @@
 
 use crate::edit::{each_client_list, each_target, ends};
 use crate::subject::Subject;
-use zabsim_engine::internal::spec::action_table::Presence;
-use zabsim_engine::internal::spec::fields::Field;
-use zabsim_engine::internal::spec::{Action, HostTarget, Target, Trigger, Unsynced};
+use zabsim_engine::spec::action_table::Presence;
+use zabsim_engine::spec::fields::Field;
+use zabsim_engine::spec::{Action, HostTarget, Target, Trigger, Unsynced};
 use zabsim_types::{ServerId, Time};
 
 /// The maximum number of servers or programs to try as a replacement for one target.

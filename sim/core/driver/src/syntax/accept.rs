@@ -1,7 +1,7 @@
 //! Reads and writes `[[accept]]`, the violations that do not fail a run.
 
 use super::reader::{FormatError, Table, Value, read_script};
-use zabsim_types::internal::circumstances::Acceptance;
+use zabsim_types::circumstances::Acceptance;
 
 /// Reads the entries of the scenario `top`.
 pub fn read(top: &Table<'_>) -> Result<Vec<Acceptance>, FormatError> {

@@ -3,9 +3,9 @@
 
 use super::field;
 use super::reader::{FormatError, Table, Value};
-use zabsim_engine::internal::spec::action_table::Presence;
-use zabsim_engine::internal::spec::fields::Field;
-use zabsim_engine::internal::spec::{Action, ProgramFault};
+use zabsim_engine::spec::action_table::Presence;
+use zabsim_engine::spec::fields::Field;
+use zabsim_engine::spec::{Action, ProgramFault};
 
 /// The keys that name an action.
 pub const ACTIONS: &[&str] = Action::KEYS;

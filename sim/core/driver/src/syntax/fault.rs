@@ -2,7 +2,7 @@
 
 use super::reader::{FormatError, Table, Value};
 use super::{action, trigger};
-use zabsim_engine::internal::spec::{BranchPoint, Fault};
+use zabsim_engine::spec::{BranchPoint, Fault};
 
 /// Reads a fault, which gets `default_label` if it has no label. The caller finishes the table.
 pub fn read(table: &Table<'_>, default_label: String) -> Result<Fault, FormatError> {

@@ -2,9 +2,9 @@
 
 use super::reader::{FormatError, Table, Value};
 use super::target;
-use zabsim_engine::internal::spec::fields::Field;
-use zabsim_engine::internal::spec::settings::Setting;
-use zabsim_engine::internal::spec::{Plan, Target, Unsynced};
+use zabsim_engine::spec::fields::Field;
+use zabsim_engine::spec::settings::Setting;
+use zabsim_engine::spec::{Plan, Target, Unsynced};
 use zabsim_types::text::{duration as duration_text, quoted};
 
 /// The keywords of a crash's `unsynced` key, which selects what happens to unsynced writes. If a

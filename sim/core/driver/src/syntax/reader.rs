@@ -10,10 +10,9 @@ use std::fmt;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
-use zabsim_engine::internal::spec::Date;
-use zabsim_engine::internal::spec::seed::parse_seed;
-use zabsim_types::text::duration as duration_text;
-use zabsim_types::text::parse_duration;
+use zabsim_engine::spec::Date;
+use zabsim_engine::spec::seed::parse_seed;
+use zabsim_types::text::{duration as duration_text, parse_duration};
 
 /// An error in a scenario file, with its location.
 #[derive(Clone, PartialEq, Eq, Debug)]

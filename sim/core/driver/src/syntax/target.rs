@@ -2,7 +2,7 @@
 
 use super::did_you_mean;
 use super::reader::{FormatError, Value};
-use zabsim_engine::internal::spec::{HostTarget, Target};
+use zabsim_engine::spec::{HostTarget, Target};
 use zabsim_types::ServerId;
 use zabsim_types::text::quoted;
 

@@ -3,8 +3,8 @@
 
 use super::reader::{FormatError, Table, Value};
 use super::target;
-use zabsim_engine::internal::faults::{DISK_OPS, MESSAGES, NOTES};
-use zabsim_engine::internal::spec::{EventPattern, Target, Trigger};
+use zabsim_engine::faults::{DISK_OPS, MESSAGES, NOTES};
+use zabsim_engine::spec::{EventPattern, Target, Trigger};
 use zabsim_types::Time;
 use zabsim_types::text::{duration as duration_text, quoted};
 
@@ -127,7 +127,7 @@ fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
 /// The values that `when = { note = … }` accepts: the events that servers report, and the coverage
 /// marks.
 pub fn notes() -> Vec<&'static str> {
-    let marks = zabsim_engine::internal::run::catalog::marks();
+    let marks = zabsim_engine::run::catalog::marks();
     let marks = marks.iter().map(|(name, _)| *name);
     NOTES.iter().copied().chain(marks).collect()
 }

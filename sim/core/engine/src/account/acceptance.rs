@@ -2,9 +2,9 @@
 //! entry may be misspelled, or outlive its bug and later hide another one.
 
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::acceptance::fields_of;
-use zabsim_types::internal::circumstances::{Acceptance, Accepted};
-use zabsim_types::internal::run::RunReport;
+use zabsim_types::acceptance::fields_of;
+use zabsim_types::circumstances::{Acceptance, Accepted};
+use zabsim_types::run::RunReport;
 use zabsim_types::text::{quoted, rounded_duration};
 
 /// Returns 1 for each `[[accept]]` entry that a run has used and 0 for the others, by label.

@@ -21,9 +21,9 @@ pub use warnings::{ReportedWarnings, Warning, warnings_of};
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::circumstances::describe_use;
-use zabsim_types::internal::fault_coverage::FaultCoverage;
-use zabsim_types::internal::run::RunReport;
+use zabsim_types::circumstances::describe_use;
+use zabsim_types::fault_coverage::FaultCoverage;
+use zabsim_types::run::RunReport;
 
 /// The maximum number of names in one list of a summary.
 const LISTED_MAX: usize = 8;

@@ -6,7 +6,7 @@ use crate::environment::host_event::HostEvent;
 use crate::spec::{Hint, is_hint};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use zabsim_types::internal::run::{RunReport, Topic};
+use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 
 /// Maximum number of distinct host warnings to report. Such warnings can contain generated paths,

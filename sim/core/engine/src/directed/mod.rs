@@ -21,7 +21,7 @@ use sim::Sim;
 use std::future::Future;
 use std::pin::Pin;
 use zabsim_types::Time;
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 /// A directed test that has not started. It is `Send` even if the closure that created it is not.
 pub struct DirectedTest {

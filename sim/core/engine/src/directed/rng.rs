@@ -4,7 +4,7 @@ use super::sim::Sim;
 use crate::spec::streams;
 use std::convert::Infallible;
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// A random number generator for the `rand` crate, from [`Sim::rng`].
 #[derive(Debug)]

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use zabsim_server::{ConnId, Monitor};
 use zabsim_types::authentication::VERIFIED_DIGEST;
-pub use zabsim_types::internal::machine::ProgramEnd;
+pub use zabsim_types::machine::ProgramEnd;
 use zabsim_types::{
     ClaimEnd, ClientFrame, Op, ProgramId, ServerFrame, ServerId, SessionId, Time, Zxid,
 };

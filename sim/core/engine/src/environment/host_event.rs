@@ -7,8 +7,8 @@
 
 use crate::spec::{Aim, Hint, HintLevel, Inference, Unsynced};
 use serde::{Deserialize, Serialize};
-pub(crate) use zabsim_types::internal::machine::Impairment;
-use zabsim_types::internal::run::{TimelineEntry, Topic};
+pub(crate) use zabsim_types::machine::Impairment;
+use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{ConnectionEnd, Preemption, TimelineEvent};
 use zabsim_types::{ServerId, Time, Zxid};
 

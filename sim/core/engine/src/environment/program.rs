@@ -8,7 +8,7 @@ use crate::spec::streams;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use zabsim_client::{Client, Port};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::ProcessId;
 
 /// The program of a client process. It is called once, when the process starts.

@@ -6,7 +6,7 @@ use crate::environment::disk::Disk;
 use crate::environment::event_queue::{Event, Queue};
 use crate::spec::{Unsynced, streams};
 use std::collections::{BTreeSet, VecDeque};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_server::{Effect, Input, Monitor, Server, Stage, Timer};
 use zabsim_types::{ServerId, Time};
 

@@ -30,8 +30,8 @@ use generator::{FaultBurst, GeneratedFault, Generator};
 use templates::{KINDS, Template};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;
-use zabsim_random::internal::Stream;
-use zabsim_types::internal::RANDOM_PREFIX;
+use zabsim_random::Stream;
+use zabsim_types::RANDOM_PREFIX;
 
 /// The names of the random fault profiles, each with a one-sentence description.
 pub const PROFILES: &[(&str, &str)] = &[

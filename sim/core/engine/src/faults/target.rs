@@ -9,7 +9,7 @@ use crate::spec::{Action, Fault, HostTarget, Target, streams};
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::ServerId;
 
 /// The state of the ensemble from which the fault injector resolves targets.

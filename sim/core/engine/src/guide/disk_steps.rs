@@ -5,8 +5,8 @@
 
 use crate::spec::limits::LandmarkEvent;
 use std::collections::{BTreeMap, VecDeque};
-use zabsim_random::internal::Stream;
-use zabsim_types::internal::fault_coverage::{SiteCoverage, Trial};
+use zabsim_random::Stream;
+use zabsim_types::fault_coverage::{SiteCoverage, Trial};
 
 /// A fault at a disk step.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -9,7 +9,7 @@
 
 use crate::spec::limits::Landmark;
 use zabsim_collections::Lookup;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The maximum number of states. A campaign ignores further ones, which bounds its memory.
 const STATES_MAX: usize = 200_000;

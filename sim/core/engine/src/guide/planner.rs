@@ -13,8 +13,8 @@ use crate::spec::{FaultGoal, streams};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::mem::take;
-use zabsim_random::internal::Stream;
-use zabsim_types::internal::fault_coverage::{DISK_STEPS, SiteCoverage, Trial};
+use zabsim_random::Stream;
+use zabsim_types::fault_coverage::{DISK_STEPS, SiteCoverage, Trial};
 
 /// The number of runs with aimed faults that precede the first derived one. These two cycles of the
 /// seeds' themes find most bugs, and do not spend time on repeating a run.

@@ -7,7 +7,7 @@
 //! when another strategy reaches new states.
 
 use super::strategy::Strategy;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The exponential decay of a strategy's totals. Before a run is added, each total is reduced to
 /// this many thousandths of its value.

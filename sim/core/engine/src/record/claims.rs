@@ -4,7 +4,7 @@
 
 use zabsim_collections::Lookup;
 use zabsim_guarantees::checks::excused_overlaps;
-use zabsim_types::internal::run::{TimelineEntry, Topic};
+use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Unaware};
 

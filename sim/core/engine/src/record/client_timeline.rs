@@ -13,8 +13,8 @@ use crate::record::operation_text::{describe_op, describe_reply};
 use crate::spec::FIRST_SCRIPTED_CALL;
 use std::collections::BTreeSet;
 use zabsim_collections::{CompactSort, Lookup, LookupSet, SortedMap};
-use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::ProgramLane;
+use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, RecipeEvent, RecipeStep, Reply,

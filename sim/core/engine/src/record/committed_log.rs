@@ -14,7 +14,7 @@ use zab::{Note, Zxid};
 use zabsim_collections::Lookup;
 use zabsim_guarantees::{CommittedLog, CommittedTxn, Life, TxnKind};
 use zabsim_server::{Owner, Txn, TxnBody};
-use zabsim_types::internal::run::CheckReport;
+use zabsim_types::run::CheckReport;
 use zabsim_types::{CONFIG_NODE, ErrorCode, SessionId};
 
 /// Accumulates the committed log.

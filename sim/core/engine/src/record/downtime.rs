@@ -3,8 +3,8 @@
 
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_guarantees::{CommittedLog, TxnKind};
-use zabsim_types::internal::downtime::Gaps;
-use zabsim_types::internal::run::{RunReport, Topic};
+use zabsim_types::downtime::Gaps;
+use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, Op, ServerId, SessionChange, Time};
 

@@ -2,7 +2,7 @@
 
 use crate::spec::Aim;
 use zabsim_types::Time;
-use zabsim_types::internal::run::{CheckReport, Finding};
+use zabsim_types::run::{CheckReport, Finding};
 
 /// The faults, processes and checks of a test's run. It is empty for any other run.
 #[derive(Clone, Debug, Default)]

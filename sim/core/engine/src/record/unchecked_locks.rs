@@ -1,7 +1,7 @@
 //! Detects locks that a run used but whose holders were not checked.
 
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_types::internal::run::{RunReport, Topic, checks_holders};
+use zabsim_types::run::{RunReport, Topic, checks_holders};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{
     CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, SessionChange,

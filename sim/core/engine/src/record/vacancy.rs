@@ -3,7 +3,7 @@
 use crate::spec::RequiredHolder;
 use zabsim_guarantees::holders::{Vacancy, vacancy};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::facts::ClaimName;
+use zabsim_types::facts::ClaimName;
 use zabsim_types::text::{self, quoted};
 use zabsim_types::timeline::deadline_after;
 use zabsim_types::{HistoryEvent, Time, diagnosis};

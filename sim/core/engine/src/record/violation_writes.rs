@@ -6,7 +6,7 @@
 use crate::record::client_timeline::{is_scripted, paths_of};
 use crate::record::operation_text::{describe_op, describe_reply};
 use zabsim_collections::{Lookup, SortedMap};
-use zabsim_types::internal::run::{TimelineEntry, Topic};
+use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, Time, ZPath, Zxid,

@@ -5,7 +5,7 @@
 use crate::record::operation_text::describe_op;
 use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_types::internal::facts::Facts;
+use zabsim_types::facts::Facts;
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, RecipeEvent, RecipeStep, Reply,
     SessionChange, Time, ZPath,

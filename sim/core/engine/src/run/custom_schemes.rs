@@ -1,7 +1,7 @@
 //! Detects that real servers have an authentication plugin, whose rules the reference model lacks.
 
 use std::collections::BTreeMap;
-use zabsim_guarantees::internal::is_known_scheme;
+use zabsim_guarantees::is_known_scheme;
 use zabsim_types::{HistoryEvent, HistoryKind, Op, Reply};
 
 /// Returns the first scheme that a server has accepted although the model does not know it.

@@ -7,8 +7,8 @@ use crate::spec::Plan;
 use std::collections::BTreeMap;
 use zabsim_guarantees::{CommittedLog, Options};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::run::{CheckReport, Finding};
 use zabsim_types::recording::ProgramLane;
+use zabsim_types::run::{CheckReport, Finding};
 use zabsim_types::{ProgramId, Time};
 
 /// The additions to one execution of a run. The engine calls the methods in this order, and all but

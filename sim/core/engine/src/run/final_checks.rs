@@ -8,11 +8,10 @@ use crate::simulator::{Ending, Simulator};
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 use zabsim_collections::CompactSort;
-use zabsim_guarantees::internal::all_overlaps;
-use zabsim_guarantees::{CommittedLog, Options};
+use zabsim_guarantees::{CommittedLog, Options, all_overlaps};
 use zabsim_types::diagnosis;
-use zabsim_types::internal::run::CheckKind::{Limitation, Liveness, OneHolder};
-use zabsim_types::internal::run::{CheckReport, Class, Finding};
+use zabsim_types::run::CheckKind::{Limitation, Liveness, OneHolder};
+use zabsim_types::run::{CheckReport, Class, Finding};
 use zabsim_types::text::quoted;
 
 /// The results of the checks at the end of a run.

@@ -6,10 +6,11 @@ use crate::simulator::{Ending, Simulator};
 use crate::spec::Plan;
 use zabsim_collections::CompactSort;
 use zabsim_guarantees::checks::Pieces;
-use zabsim_guarantees::internal::{Start, diagnose_run, name_changes};
-use zabsim_guarantees::{CommittedLog, Options, Settings, Staleness};
-use zabsim_types::internal::api_log::ApiLog;
-use zabsim_types::internal::run::{CheckReport, Class, Finding};
+use zabsim_guarantees::{
+    CommittedLog, Options, Settings, Staleness, Start, diagnose_run, name_changes,
+};
+use zabsim_types::api_log::ApiLog;
+use zabsim_types::run::{CheckReport, Class, Finding};
 use zabsim_types::{Id, Time, diagnosis};
 
 /// Returns the maximum staleness of a response in the absence of faults, in microseconds.

@@ -10,7 +10,7 @@ use std::cmp::Ordering;
 use zabsim_collections::Lookup;
 use zabsim_guarantees::checks::Diagnosed;
 use zabsim_guarantees::{CommittedLog, Options, TxnKind};
-use zabsim_types::internal::run::CheckReport;
+use zabsim_types::run::CheckReport;
 use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, Op, SessionId, Time};
 
 /// Runs every history check on each ensemble of the run, and returns one merged report for each

@@ -1,7 +1,6 @@
 //! The results of a run.
 
-use crate::environment::external::ExternalInput;
-use crate::environment::external::RecordedInputs;
+use crate::environment::external::{ExternalInput, RecordedInputs};
 use crate::environment::host_event::HostEvent;
 use crate::record::redaction::Redaction;
 use crate::record::test_record::TestRecord;
@@ -13,10 +12,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use zabsim_guarantees::{CommittedLog, InitialTree, Options};
-use zabsim_types::HistoryEvent;
-use zabsim_types::ProgramId;
-use zabsim_types::internal::run::{Finding, RunReport, Verdict};
 use zabsim_types::recording::Recording;
+use zabsim_types::run::{Finding, RunReport, Verdict};
+use zabsim_types::{HistoryEvent, ProgramId};
 
 /// The check name for a part of a scenario that a run did not exercise or could not evaluate.
 pub const NOT_EXERCISED: &str = "not-exercised";

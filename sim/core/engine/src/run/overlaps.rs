@@ -5,10 +5,10 @@
 
 use super::outcome::RunOutcome;
 use zabsim_guarantees::{CommittedTxn, TxnKind};
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::facts::facts_of;
-use zabsim_types::internal::run::CheckKind;
-use zabsim_types::internal::symptom::without_numbers;
+use zabsim_types::behavior::Behavior;
+use zabsim_types::facts::facts_of;
+use zabsim_types::run::CheckKind;
+use zabsim_types::symptom::without_numbers;
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Time, Zxid};
 
 /// Returns the latest claim of the holder at fault, and its behavior. Returns `None` if the run's

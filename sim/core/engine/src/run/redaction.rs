@@ -4,7 +4,7 @@ use super::outcome::RunOutcome;
 use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
 use crate::record::redaction::{Learner, Tokens, Visitor, edit_recording};
-use zabsim_types::internal::redaction::Redactor;
+use zabsim_types::redaction::Redactor;
 use zabsim_types::{ProgramId, Time};
 
 impl RunOutcome {

@@ -13,11 +13,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use zabsim_guarantees::Options;
 use zabsim_types::HistoryEvent;
-use zabsim_types::internal::facts::facts_of;
-use zabsim_types::internal::run::{
-    Finding, RUN_SCHEMA, Reached, RunReport, TimelineEntry, Verdict,
-};
+use zabsim_types::facts::facts_of;
 use zabsim_types::recording::ProgramLane;
+use zabsim_types::run::{Finding, RUN_SCHEMA, Reached, RunReport, TimelineEntry, Verdict};
 
 /// Performs the end-of-run checks and builds the report. `started` is the real time at which the
 /// run began.

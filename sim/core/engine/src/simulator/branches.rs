@@ -12,9 +12,9 @@ use crate::spec::seed::short_seed;
 use crate::spec::{BranchPoint, Branching};
 use std::collections::VecDeque;
 use std::mem::take;
-use zabsim_random::internal::reseed_streams;
+use zabsim_random::reseed_streams;
 use zabsim_types::Time;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 
 /// A time that no run reaches.
 const NEVER: Time = Time(u64::MAX);

@@ -5,7 +5,7 @@ use super::Simulator;
 use super::host_interface::HostDriver;
 use crate::environment::host_event::{HostOrder, NetworkOrder};
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
-use zabsim_types::internal::seed_cycles;
+use zabsim_types::seed_cycles;
 
 /// The preemptions of each second total at most a tick divided by this number. A client gives up on
 /// its connection a third of its session timeout early, and that timeout is at least two ticks.

@@ -10,10 +10,10 @@ use crate::record::waits::{Wait, describe_wait};
 use std::collections::BTreeSet;
 use zabsim_collections::CompactCollect;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
-use zabsim_types::internal::facts::{Facts, Untyped};
-use zabsim_types::internal::run::Topic;
+use zabsim_types::facts::{Facts, Untyped};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::presentation::WaitingClient;
+use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ProcessId, ServerId, Time, diagnosis};
 

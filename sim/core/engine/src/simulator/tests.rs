@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 use zabsim_server::{Effect, Input};
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::{
     Acl, ClientFrame, ConnectReply, CreateMode, HistoryEvent, HistoryKind, Op, Reply, ServerFrame,
     ServerId, SessionId, Zxid,

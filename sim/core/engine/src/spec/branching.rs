@@ -5,7 +5,7 @@
 //! a fault-free period before the scenario proper, and ends in a branch point.
 
 use serde::{Deserialize, Serialize};
-use zabsim_types::internal::seed_cycles;
+use zabsim_types::seed_cycles;
 
 /// The number of consecutive seeds that share a warm-up, unless the plan sets its seed.
 pub const SEEDS_PER_WARM_UP: u64 = 256;

@@ -1,7 +1,7 @@
 //! Hints: the kinds of ZooKeeper misuse that zabsim reports, and the severity of each.
 
 use serde::{Deserialize, Serialize};
-use zabsim_types::internal::run::RunReport;
+use zabsim_types::run::RunReport;
 
 /// A well-known misuse of ZooKeeper that zabsim detects in a program's requests.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]

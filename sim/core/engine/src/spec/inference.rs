@@ -6,8 +6,8 @@ use super::HintLevel;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::Time;
-use zabsim_types::internal::behavior::Site;
-use zabsim_types::internal::run::Violation;
+use zabsim_types::behavior::Site;
+use zabsim_types::run::Violation;
 
 /// A kind of evidence that a system works.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]

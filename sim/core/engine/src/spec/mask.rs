@@ -6,7 +6,7 @@ use std::fmt;
 use std::ops::Range;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
-use zabsim_types::internal::redaction::{DISTINCTIVE_BYTES, Redactor, with_names};
+use zabsim_types::redaction::{DISTINCTIVE_BYTES, Redactor, with_names};
 
 /// The length of the fragments that [`Mask::apply_to_excerpt`] removes, in characters.
 const FRAGMENT_CHARS: usize = 4;

@@ -10,8 +10,8 @@ use super::{Plan, RealServerSettings};
 use std::collections::BTreeMap;
 use zabsim_server::Rules;
 use zabsim_types::ServerId;
+use zabsim_types::access::AccessControl;
 use zabsim_types::authentication::{SASL, X509};
-use zabsim_types::internal::access::AccessControl;
 
 /// A row of a settings table.
 pub struct Setting {

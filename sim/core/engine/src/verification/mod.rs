@@ -14,9 +14,9 @@ pub use variation::{Original, Variation};
 
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::redaction::is_same_text;
-use zabsim_types::internal::run::{CheckKind, RunReport, Verdict};
-use zabsim_types::internal::symptom::essential;
+use zabsim_types::redaction::is_same_text;
+use zabsim_types::run::{CheckKind, RunReport, Verdict};
+use zabsim_types::symptom::essential;
 
 /// The default number of variations that must reach the situation.
 pub const DEFAULT_RUNS: std::num::NonZeroU64 = std::num::NonZeroU64::new(32).expect("not zero");

@@ -1,13 +1,14 @@
 //! Describes what the faults of a run did, in terms that also apply to another version of the code.
 
-use crate::spec::ProgramOutline;
-use crate::spec::{Action, Aim, EventPattern, Fault, Plan, TEST_FAULT_PREFIX, Trigger};
+use crate::spec::{
+    Action, Aim, EventPattern, Fault, Plan, ProgramOutline, TEST_FAULT_PREFIX, Trigger,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 use zabsim_guarantees::holders::terms;
-use zabsim_types::internal::redaction::is_same_text;
-use zabsim_types::internal::run::RunReport;
+use zabsim_types::redaction::is_same_text;
+use zabsim_types::run::RunReport;
 use zabsim_types::text::quoted;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, SessionChange, SessionId, Time};

@@ -10,7 +10,7 @@ use crate::faults::validate;
 use crate::spec::renaming::{names_host, rename_hosts};
 use crate::spec::{Action, Fault, FaultSelection, Plan, ProgramOutline, Trigger, streams};
 use std::collections::BTreeSet;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The percentages by which consecutive variations stretch time. Their number is prime, so that
 /// each combines with each copy.

@@ -2,7 +2,7 @@
 
 use super::clients::{CONN, attach, observe_client};
 use super::*;
-use crate::internal::{Conditions, ProgressEvent, Search, Timing};
+use crate::{Conditions, ProgressEvent, Search, Timing};
 use zab::{Configuration, PeerId, QuorumConfig};
 use zabsim_types::{ProcessId, ServerFrame, ServerId, Time, WatchEvent, WatchKind};
 

@@ -8,8 +8,8 @@
 
 use crate::auth::{Identities, user};
 use std::net::IpAddr;
+use zabsim_types::access::AccessControl;
 use zabsim_types::authentication::{SASL, X509, is_distinguished_name, is_principal};
-use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms};
 
 /// Whether `acl` grants at least one of the permissions in `required` to `ids`.

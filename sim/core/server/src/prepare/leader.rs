@@ -13,7 +13,7 @@ use crate::prepare::{Ensemble, Overlay, due_for_sweep, prepare};
 use crate::{Config, ConnId, Note, Rules};
 use std::collections::VecDeque;
 use zab::{InjectedBugs, PeerId, Time};
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{SessionId, Xid, Zxid};
 
 /// The request pipeline and session state of an established leader.

@@ -21,7 +21,7 @@ use crate::service::{Out, Service, Serving};
 use crate::{ConnId, Note, Stage};
 use std::collections::VecDeque;
 use zab::SyncId;
-use zabsim_types::internal::access::AccessControl;
+use zabsim_types::access::AccessControl;
 use zabsim_types::{
     ClientFrame, ErrorCode, NamedWatches, Op, OpResult, Perms, Reply, ServerFrame, SessionId, Stat,
     SyncMode, WatchEvent, WatchKind, Xid, ZPath, Zxid,

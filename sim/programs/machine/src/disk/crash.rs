@@ -25,9 +25,9 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_programs::files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::Time;
-use zabsim_types::internal::machine::{FileSystem, Unsynced};
+use zabsim_types::machine::{FileSystem, Unsynced};
 
 const SECTORS: usize = (PAGE_BYTES / SECTOR_BYTES) as usize;
 

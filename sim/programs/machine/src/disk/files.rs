@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_programs::files::FileEvent;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The real directories of a disk.
 #[derive(Clone)]

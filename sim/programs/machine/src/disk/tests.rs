@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::PathBuf;
 use tempfile::TempDir;
-use zabsim_types::internal::machine::Unsynced;
+use zabsim_types::machine::Unsynced;
 
 /// A disk in a temporary directory. Its methods change real files and report the changes as the
 /// shim would. File names are relative to the disk's `data` directory.

@@ -33,7 +33,7 @@ use timeouts::Timeouts;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_programs::{Control, Input};
 use zabsim_types::Time;
-use zabsim_types::internal::machine::Impairment;
+use zabsim_types::machine::Impairment;
 
 /// The index of a host. Servers come first, then the copies of programs.
 pub type HostId = usize;

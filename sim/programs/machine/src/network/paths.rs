@@ -3,9 +3,9 @@
 
 use super::HostId;
 use zabsim_collections::Lookup;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::Time;
-use zabsim_types::internal::machine::Impairment;
+use zabsim_types::machine::Impairment;
 
 /// Latency and loss on a path between hosts. The index identifies both ends.
 /// Changing this name changes runs.

@@ -6,7 +6,7 @@ use super::messages::{Effect, Next, Progress, UnitId};
 use super::policy::ReadyWhen;
 use super::unit::{Phase, Unit};
 use zabsim_types::Time;
-use zabsim_types::internal::machine::ProgramEnd;
+use zabsim_types::machine::ProgramEnd;
 
 /// With a backoff, a failure counts toward a crash loop only if the uptime or the next delay
 /// reaches this many microseconds. The first restarts are too quick for a dependency to recover.

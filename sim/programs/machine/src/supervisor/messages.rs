@@ -1,7 +1,7 @@
 //! The supervisor's inputs and effects.
 
 use zabsim_types::Time;
-use zabsim_types::internal::machine::{ProgramEnd, Unsynced};
+use zabsim_types::machine::{ProgramEnd, Unsynced};
 
 /// The index of a unit, in the order of the policies.
 pub type UnitId = usize;

@@ -28,7 +28,7 @@ use rolling_restart::RollingRestart;
 use std::collections::BTreeMap;
 use unit::Phase;
 use zabsim_types::Time;
-use zabsim_types::internal::machine::{ProgramEnd, Unsynced};
+use zabsim_types::machine::{ProgramEnd, Unsynced};
 
 /// The end of a program that receives SIGKILL.
 const KILLED: ProgramEnd = ProgramEnd::Killed(9);

@@ -2,7 +2,7 @@
 //! the state machine need not know the platform.
 
 use super::messages::UnitId;
-use zabsim_types::internal::machine::ProgramEnd;
+use zabsim_types::machine::ProgramEnd;
 
 /// When a unit starts, becomes ready, restarts and is killed.
 #[derive(Clone, Debug)]

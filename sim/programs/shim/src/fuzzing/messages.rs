@@ -1,7 +1,6 @@
 //! A decoded message survives another round trip, and a truncated one is rejected.
 
-use crate::protocol::internal::{Report, Request, Setup};
-use crate::protocol::{self, Field, inspection};
+use crate::protocol::{self, Field, Report, Request, Setup, inspection};
 use std::fmt::Debug;
 
 /// The first byte of an input selects one of these.
@@ -17,7 +16,7 @@ const TYPES: [fn(&[u8]) -> bool; 15] = [
     round_trip::<protocol::Event>,
     round_trip::<protocol::FileEvent>,
     round_trip::<protocol::Query>,
-    round_trip::<protocol::internal::Analysis>,
+    round_trip::<protocol::Analysis>,
     round_trip::<protocol::SiteName>,
     round_trip::<protocol::Freezing>,
     round_trip::<protocol::Restore>,

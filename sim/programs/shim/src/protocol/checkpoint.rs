@@ -5,7 +5,7 @@
 //! Some messages instead carry an open file. Such a *handover* is a 64-bit tag with an `SCM_RIGHTS`
 //! descriptor.
 //!
-//! **Freezing.** The simulator sends [`Freeze`](super::internal::Request::Freeze), and the shim
+//! **Freezing.** The simulator sends [`Freeze`](super::Request::Freeze), and the shim
 //! responds with [`Freezing`]. Unless the shim refuses, it then hands over the file of each System
 //! V shared memory segment. The tag is the file's *ticket*, its ID in the stash (see
 //! [`Restore::Stash`]). Next the shim hands over a control socket for each process, tagged with the

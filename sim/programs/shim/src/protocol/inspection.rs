@@ -1,6 +1,6 @@
 //! The messages with which a debugger examines a program between two steps.
 //!
-//! The simulator sends a [`Request`] inside an [`Inspect`](super::internal::Request::Inspect). The
+//! The simulator sends a [`Request`] inside an [`Inspect`](super::Request::Inspect). The
 //! shim sends one [`Reply`] and then waits for the next request, so no thread is scheduled and
 //! virtual time does not advance.
 //!

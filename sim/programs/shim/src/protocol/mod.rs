@@ -36,11 +36,6 @@ pub use preemption::{
 pub use ranges::Ranges;
 pub use relocation::Relocation;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use super::*;
-}
-
 pub use container::Container;
 pub use frames::{Report, Request, Resume, Setup};
 pub use pod::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};

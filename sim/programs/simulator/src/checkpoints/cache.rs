@@ -5,7 +5,7 @@ use crate::hosts::{HostsCheckpoint, StartImages};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
-use zabsim_engine::internal::simulator::Position;
+use zabsim_engine::simulator::Position;
 
 /// A checkpoint and the beginning that leads to it.
 pub(super) struct Entry {

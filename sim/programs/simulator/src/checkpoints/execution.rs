@@ -5,10 +5,10 @@ use super::key::Key;
 use crate::hosts::{CheckpointUse, Hosts};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use zabsim_engine::internal::environment::real_time;
-use zabsim_engine::internal::simulator::host_interface::HostSet;
-use zabsim_engine::internal::simulator::{CheckpointVisitor, Position};
-use zabsim_engine::internal::spec::{Branching, Plan};
+use zabsim_engine::environment::real_time;
+use zabsim_engine::simulator::host_interface::HostSet;
+use zabsim_engine::simulator::{CheckpointVisitor, Position};
+use zabsim_engine::spec::{Branching, Plan};
 
 /// The distance between the positions of optional checkpoints, in microseconds.
 const INTERVAL_US: u64 = 500_000;

@@ -1,7 +1,7 @@
 //! Identifies the beginnings that runs may share. The hosts' tapes decide whether they really do.
 
-use zabsim_engine::internal::simulator::Position;
-use zabsim_engine::internal::spec::{Branching, WarmUp};
+use zabsim_engine::simulator::Position;
+use zabsim_engine::spec::{Branching, WarmUp};
 
 /// The name of a plan and the seeds of a run, or of its beginning.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -21,8 +21,8 @@ use super::hosts::{CheckpointUse, StartImages, checkpoint_budget_bytes};
 use cache::{Cache, Matched, Progress, State};
 use execution::lock;
 use std::sync::{Arc, Mutex};
-use zabsim_engine::internal::simulator::Position;
-use zabsim_engine::internal::spec::{Branching, Plan};
+use zabsim_engine::simulator::Position;
+use zabsim_engine::spec::{Branching, Plan};
 
 /// An optional checkpoint must save this multiple of its cost, which bounds the wasted time.
 const GAIN_MIN: u32 = 8;

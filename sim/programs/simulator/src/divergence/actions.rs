@@ -3,7 +3,7 @@
 //! console, the network or the disk.
 
 use std::collections::BTreeMap;
-use zabsim_engine::internal::spec::limits::HostAction;
+use zabsim_engine::spec::limits::HostAction;
 
 /// Describes the earliest difference, or returns `None` if there is none. Each host's actions are
 /// compared separately, because hosts run ahead of each other by varying amounts.

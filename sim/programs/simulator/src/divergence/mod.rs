@@ -10,8 +10,8 @@ pub(crate) mod files;
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::Relocation;
-use zabsim_engine::internal::spec::limits::{HostAction, HostActivity};
+use zabsim_engine::spec::Relocation;
+use zabsim_engine::spec::limits::{HostAction, HostActivity};
 
 /// The name of the file, in a saved run's directory, that records the hosts' activity.
 pub const FILE: &str = "hosts.json";

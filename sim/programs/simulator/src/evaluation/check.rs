@@ -17,11 +17,11 @@ use super::index::activity::Activity;
 use super::index::programs::ProgramEvents;
 use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::environment::external::{CopyEvent, RecordedInputs};
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{Plan, RequiredHolder, SuspectedLeak};
+use zabsim_engine::environment::external::{CopyEvent, RecordedInputs};
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{Plan, RequiredHolder, SuspectedLeak};
 use zabsim_types::Time;
-use zabsim_types::internal::run::{CheckId, CheckReport, Finding, Reached, Verdict};
+use zabsim_types::run::{CheckId, CheckReport, Finding, Reached, Verdict};
 
 /// A check of programs.
 pub(crate) struct Check {

@@ -5,10 +5,10 @@ use super::behavior::Examination;
 use super::behavior::departures::{Dumps, Habits};
 use crate::spec::secrets::Mask;
 use std::sync::{Mutex, PoisonError};
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::Departure;
-use zabsim_engine::internal::spec::limits::HostDirectories;
-use zabsim_types::internal::run::{Class, Finding};
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::Departure;
+use zabsim_engine::spec::limits::HostDirectories;
+use zabsim_types::run::{Class, Finding};
 
 /// The processes that a run had at its end. They keep the run's directory, so release them before
 /// another execution.

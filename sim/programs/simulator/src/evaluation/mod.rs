@@ -25,8 +25,8 @@ use final_state::{Examiner, FinalProcesses};
 use index::Index;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_types::internal::run::{Finding, TimelineEntry, Topic, Verdict};
+use zabsim_engine::run::RunOutcome;
+use zabsim_types::run::{Finding, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// The data about a run's programs that its outcome keeps for later checks.

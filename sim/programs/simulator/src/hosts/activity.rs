@@ -11,7 +11,7 @@ use super::shared_files::SharedFiles;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
-use zabsim_engine::internal::spec::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
+use zabsim_engine::spec::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
 use zabsim_programs::{Action, Event};
 use zabsim_types::Time;
 

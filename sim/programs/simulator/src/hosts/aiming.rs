@@ -2,12 +2,12 @@
 
 use super::{Effect, Hosts};
 use crate::spec::programs::ProgramSpec;
-use zabsim_client::internal::reply_len;
-use zabsim_engine::internal::environment::external::ExternalOutput;
-use zabsim_engine::internal::faults::aimed::{Aimer, CopyState, DeclaredUsage, Site, Trait, Usage};
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_engine::internal::spec::{FaultSelection, Lapse, Plan, STOP_TIMEOUT_US};
-use zabsim_machine::internal::{HostId, is_incoming};
+use zabsim_client::reply_len;
+use zabsim_engine::environment::external::ExternalOutput;
+use zabsim_engine::faults::aimed::{Aimer, CopyState, DeclaredUsage, Site, Trait, Usage};
+use zabsim_engine::spec::limits::Capture;
+use zabsim_engine::spec::{FaultSelection, Lapse, Plan, STOP_TIMEOUT_US};
+use zabsim_machine::{HostId, is_incoming};
 use zabsim_programs::{Event as GuestEvent, Output};
 use zabsim_types::{ServerFrame, Time};
 

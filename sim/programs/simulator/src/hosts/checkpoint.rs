@@ -12,7 +12,7 @@ use super::tape::{Recording, Tape};
 use super::{Host, Hosts, StartImages};
 use std::sync::Arc;
 use zabsim_collections::Lookup;
-use zabsim_machine::internal::{Disk, renumber};
+use zabsim_machine::{Disk, renumber};
 use zabsim_programs::files::FileEvent;
 use zabsim_programs::{Snapshot, checkpoint_budget};
 

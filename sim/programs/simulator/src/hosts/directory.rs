@@ -10,9 +10,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use zabsim_engine::internal::spec::limits::CHANGES_SUFFIX;
-use zabsim_programs::internal::machine_problem;
-use zabsim_programs::{empty_directory, remove_directory};
+use zabsim_engine::spec::limits::CHANGES_SUFFIX;
+use zabsim_programs::{empty_directory, machine_problem, remove_directory};
 
 /// Maximum number of concurrent runs.
 const RUNS_MAX: u32 = 1_000;

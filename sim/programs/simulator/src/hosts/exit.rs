@@ -2,10 +2,10 @@
 //! failures from limitations of zabsim.
 
 use super::text_volume::FLOOD_MESSAGE;
-use zabsim_engine::internal::environment::end_reason::{Hang, encode_spin};
-use zabsim_engine::internal::environment::external::ProgramEnd;
+use zabsim_engine::environment::end_reason::{Hang, encode_spin};
+use zabsim_engine::environment::external::ProgramEnd;
 use zabsim_programs::{End, Event, MEMORY_LIMIT};
-use zabsim_types::internal::stack_traces::native_functions;
+use zabsim_types::stack_traces::native_functions;
 
 /// A failure within this many nanoseconds of a refused allocation is attributed to it. Many
 /// runtimes probe for memory at startup and continue without it, so a later failure is the

@@ -1,11 +1,11 @@
 //! Applies faults to the hosts and their network. A host without real processes ignores them.
 
 use super::Hosts;
-use zabsim_engine::internal::environment::event_queue::Queue;
-use zabsim_engine::internal::environment::host_event::{CloudFault, HostOrder, NetworkOrder};
-use zabsim_engine::internal::environment::server_process::ServerProcess;
-use zabsim_engine::internal::spec::{Action, Plan};
-use zabsim_machine::internal::HostId;
+use zabsim_engine::environment::event_queue::Queue;
+use zabsim_engine::environment::host_event::{CloudFault, HostOrder, NetworkOrder};
+use zabsim_engine::environment::server_process::ServerProcess;
+use zabsim_engine::spec::{Action, Plan};
+use zabsim_machine::HostId;
 use zabsim_programs::ScriptedPreemption;
 use zabsim_types::Time;
 

@@ -26,15 +26,16 @@ use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
 use zabsim_collections::CompactSort;
-use zabsim_engine::internal::environment::clock::Clock;
-use zabsim_engine::internal::environment::external::ProgramEnd;
-use zabsim_engine::internal::environment::host_event::{HostEvent, HostOrder};
-use zabsim_engine::internal::spec::Unsynced;
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_machine::internal::{Disk, Loss};
+use zabsim_engine::environment::clock::Clock;
+use zabsim_engine::environment::external::ProgramEnd;
+use zabsim_engine::environment::host_event::{HostEvent, HostOrder};
+use zabsim_engine::spec::Unsynced;
+use zabsim_engine::spec::limits::Capture;
+use zabsim_machine::{Disk, Loss};
 use zabsim_programs::files::FileEvent;
-use zabsim_programs::internal::machine_problem;
-use zabsim_programs::{Control, End, Error, Event, Input, Launch, Options, Output, WINDOW};
+use zabsim_programs::{
+    Control, End, Error, Event, Input, Launch, Options, Output, WINDOW, machine_problem,
+};
 use zabsim_types::Time;
 
 /// The length of a step while no other host can affect this host, in microseconds. See

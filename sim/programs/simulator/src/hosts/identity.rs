@@ -5,8 +5,8 @@
 //! process changes none of them.
 
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_engine::internal::spec::streams;
-use zabsim_machine::internal::Stream;
+use zabsim_engine::spec::streams;
+use zabsim_machine::Stream;
 use zabsim_programs::Boot;
 
 const SECOND_NS: u64 = 1_000_000_000;

@@ -4,14 +4,13 @@ use super::Hosts;
 use super::launch::image_cache;
 use std::collections::BTreeSet;
 use std::io;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::environment::network::Net;
-use zabsim_engine::internal::environment::server_process::ServerProcess;
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_engine::internal::spec::{Platform, Unsynced};
-use zabsim_machine::internal::{HostId, Loss};
-use zabsim_programs::Error;
-use zabsim_programs::internal::machine_problem;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::environment::network::Net;
+use zabsim_engine::environment::server_process::ServerProcess;
+use zabsim_engine::spec::limits::Capture;
+use zabsim_engine::spec::{Platform, Unsynced};
+use zabsim_machine::{HostId, Loss};
+use zabsim_programs::{Error, machine_problem};
 use zabsim_types::Time;
 
 impl Hosts {

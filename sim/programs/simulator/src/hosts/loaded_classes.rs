@@ -1,8 +1,8 @@
 //! Collects the classes that a host's JVMs load, for `preloading.rs`.
 
 use std::collections::BTreeMap;
+use zabsim_programs::Invocation;
 use zabsim_programs::files::FileEvent;
-use zabsim_programs::internal::Invocation;
 
 /// The maximum number of a host's `java` commands that get a standby. The latest ones are kept,
 /// because a script runs its tools before its service.

@@ -5,9 +5,9 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use zabsim_collections::Lookup;
-use zabsim_engine::internal::environment::host_event::CloudFault;
-use zabsim_engine::internal::spec::streams;
-use zabsim_machine::internal::{HostId, Stream};
+use zabsim_engine::environment::host_event::CloudFault;
+use zabsim_engine::spec::streams;
+use zabsim_machine::{HostId, Stream};
 use zabsim_programs::{IpFamily, dns};
 
 /// The server's address.

@@ -9,9 +9,9 @@ use super::name_server::{Records, Zone};
 use super::{Hosts, name_server};
 use crate::spec::{aliases, fixed_hosts, separated};
 use std::net::{Ipv4Addr, SocketAddrV4};
-use zabsim_engine::internal::environment::server_process::ServerProcess;
-use zabsim_engine::internal::spec::Platform;
-use zabsim_machine::internal::{HostId, Impairment};
+use zabsim_engine::environment::server_process::ServerProcess;
+use zabsim_engine::spec::Platform;
+use zabsim_machine::{HostId, Impairment};
 use zabsim_programs::{Control, Input};
 use zabsim_types::Time;
 

@@ -6,8 +6,8 @@
 use super::Hosts;
 use super::launch::pod::POD_SUFFIX;
 use std::net::Ipv4Addr;
-use zabsim_engine::internal::spec::{PodChange, PodSettings, ProcessSettings};
-use zabsim_machine::internal::HostId;
+use zabsim_engine::spec::{PodChange, PodSettings, ProcessSettings};
+use zabsim_machine::HostId;
 use zabsim_types::Time;
 use zabsim_types::text::quoted;
 

@@ -8,7 +8,7 @@ use crate::spec::ProgramKind;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use zabsim_programs::internal::{AGENT_CLASS, Standby};
+use zabsim_programs::{AGENT_CLASS, Standby};
 
 /// The standbys of a host, and the value of [`HASH_SEED`] in the environment that they expect.
 type Preload = (Vec<Standby>, String);

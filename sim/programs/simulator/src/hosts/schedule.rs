@@ -1,10 +1,10 @@
 //! Keeps each host's event in the simulator's queue, and decides how far the host may run ahead.
 
 use super::Hosts;
-use zabsim_engine::internal::environment::event_queue::{Event, Queue};
-use zabsim_engine::internal::environment::network::{Net, Node};
-use zabsim_engine::internal::simulator::clients::Clients;
-use zabsim_machine::internal::HostId;
+use zabsim_engine::environment::event_queue::{Event, Queue};
+use zabsim_engine::environment::network::{Net, Node};
+use zabsim_engine::simulator::clients::Clients;
+use zabsim_machine::HostId;
 use zabsim_types::Time;
 
 impl Hosts {

@@ -5,7 +5,7 @@
 //! real time. The run may then not reproduce.
 
 use std::collections::BTreeSet;
-use zabsim_machine::internal::HostId;
+use zabsim_machine::HostId;
 use zabsim_programs::Event;
 
 /// The paths outside a host's directories that its processes have used.

@@ -5,8 +5,8 @@ use super::Hosts;
 use super::directory::RunDirectory;
 use crate::debugger::HostState;
 use std::sync::{Arc, Mutex, PoisonError};
-use zabsim_engine::internal::spec::limits::host_directories::{HostStacks, Remains};
-use zabsim_machine::internal::HostId;
+use zabsim_engine::spec::limits::host_directories::{HostStacks, Remains};
+use zabsim_machine::HostId;
 use zabsim_programs::Program;
 use zabsim_types::Time;
 

@@ -7,7 +7,7 @@ use super::thread_states::{GoStacks, Thread};
 use super::{Host, Hosts};
 use crate::debugger::HostState;
 use std::sync::mpsc;
-use zabsim_machine::internal::HostId;
+use zabsim_machine::HostId;
 use zabsim_programs::Program;
 use zabsim_programs::debug::{Inspector, Language, ThreadState, stacks};
 

@@ -13,13 +13,13 @@ use crate::debugger::{HostState, StoppedRun};
 use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use zabsim_engine::internal::environment::external::ExternalInput;
-use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::simulator::host_interface::HostSet;
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_engine::internal::spec::{FaultSelection, Plan};
-use zabsim_machine::internal::supervisor::{self, Supervisor};
+use zabsim_engine::environment::external::ExternalInput;
+use zabsim_engine::environment::program::Program;
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::simulator::host_interface::HostSet;
+use zabsim_engine::spec::limits::Capture;
+use zabsim_engine::spec::{FaultSelection, Plan};
+use zabsim_machine::supervisor::{self, Supervisor};
 use zabsim_types::Time;
 
 /// Uninhabited, because hosts cannot exist on this platform.

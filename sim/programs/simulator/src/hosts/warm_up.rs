@@ -3,8 +3,8 @@
 use super::launch::HOST_DIRECTORY;
 use super::zookeeper::tune_compiler;
 use super::{Host, Hosts};
-use zabsim_engine::internal::spec::{Plan, streams};
-use zabsim_machine::internal::Stream;
+use zabsim_engine::spec::{Plan, streams};
+use zabsim_machine::Stream;
 
 impl Hosts {
     /// Returns the hosts of Apache ZooKeeper servers. It is empty for other real servers, whose

@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
-use zabsim_engine::internal::spec::Relocation;
-use zabsim_engine::internal::spec::limits::HostActivity;
+use zabsim_engine::spec::Relocation;
+use zabsim_engine::spec::limits::HostActivity;
 
 /// The name of the file, in a saved run's directory, that stores the [`Origin`].
 pub const FILE: &str = "origin.json";

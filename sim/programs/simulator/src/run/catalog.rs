@@ -29,7 +29,7 @@ pub fn checks() -> Vec<(&'static str, &'static str)> {
 #[cfg(test)]
 mod tests {
     use super::checks;
-    use zabsim_engine::internal::run::catalog::marks;
+    use zabsim_engine::run::catalog::marks;
 
     #[test]
     fn names_are_unique() {

@@ -7,15 +7,14 @@ use crate::hosts::Hosts;
 use crate::spec::programs::{ProgramSpec, regex};
 use crate::spec::{Expectation, ProgramKind};
 use regex::Regex;
-use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
-use zabsim_model::internal::first_overlap;
+use zabsim_engine::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::spec::lines::{is_progress_report, plain_line};
+use zabsim_model::first_overlap;
 use zabsim_properties::{Instance, Observed, assertions};
-use zabsim_types::internal::run::Verdict;
-use zabsim_types::internal::seed_cycles;
-use zabsim_types::{HistoryEvent, HistoryKind, Time};
+use zabsim_types::run::Verdict;
+use zabsim_types::{HistoryEvent, HistoryKind, Time, seed_cycles};
 
 /// How long a run continues after a program's failure, in microseconds. The report then shows its
 /// consequences, and the other programs that fail for the same reason.

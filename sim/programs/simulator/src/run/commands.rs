@@ -5,8 +5,8 @@ use crate::spec::programs::ProgramSpec;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use zabsim_engine::internal::environment::setup_error::SetupError;
-use zabsim_engine::internal::spec::RealServerSettings;
+use zabsim_engine::environment::setup_error::SetupError;
+use zabsim_engine::spec::RealServerSettings;
 
 /// The executables that a scenario starts, and the environment that selected them.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

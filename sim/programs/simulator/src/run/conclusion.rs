@@ -10,9 +10,9 @@ use crate::evaluation::final_state::Examiner;
 use crate::evaluation::{Evaluation, apply, checks};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_types::internal::run::{Class, Verdict};
-use zabsim_types::internal::symptom::symptom_of;
+use zabsim_engine::run::RunOutcome;
+use zabsim_types::run::{Class, Verdict};
+use zabsim_types::symptom::symptom_of;
 
 /// The maximum number of a run's other failures that get a behavior.
 const OTHERS_MAX: usize = 100;

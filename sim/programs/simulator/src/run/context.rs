@@ -7,9 +7,9 @@ use crate::hosts::StartImages;
 use crate::spec::programs::ClaimSpec;
 use crate::spec::secrets::Mask;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::environment::starting_tree::StartingTree;
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_types::internal::circumstances::Acceptance;
+use zabsim_engine::environment::starting_tree::StartingTree;
+use zabsim_engine::spec::limits::Capture;
+use zabsim_types::circumstances::Acceptance;
 
 /// How one execution is observed and accelerated, and the data that it starts from.
 #[derive(Default)]

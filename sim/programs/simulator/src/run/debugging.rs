@@ -2,7 +2,7 @@
 
 use crate::debugger::{Debugger, OnStop};
 use crate::hosts::Driver;
-use zabsim_engine::internal::simulator::Stops;
+use zabsim_engine::simulator::Stops;
 use zabsim_types::Time;
 
 impl Debugger {

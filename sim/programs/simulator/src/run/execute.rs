@@ -5,13 +5,13 @@ use super::machine;
 use super::options::RunOptions;
 use crate::hosts::{CheckpointUse, HostResources};
 use crate::wire::DigestMd5;
-use zabsim_engine::internal::directed::{self, DirectedTest, TestCode};
-use zabsim_engine::internal::environment::external::ExternalSettings;
-use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::run as engine;
-use zabsim_engine::internal::run::{RunOutcome, assert_clients_for, finish, simulate};
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::spec::Plan;
+use zabsim_engine::directed::{self, DirectedTest, TestCode};
+use zabsim_engine::environment::external::ExternalSettings;
+use zabsim_engine::environment::program::Program;
+use zabsim_engine::run as engine;
+use zabsim_engine::run::{RunOutcome, assert_clients_for, finish, simulate};
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::spec::Plan;
 
 /// Runs a plan with a seed. `programs` are assigned to the clients in order, and a client without a
 /// program performs only the plan's scripted operations.

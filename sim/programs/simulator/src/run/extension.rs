@@ -13,16 +13,16 @@ use crate::spec::secrets::Mask;
 use crate::wire::WireCodec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::record::redaction::Redaction;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::run::extension::{Extension, RunFacts};
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::spec::Plan;
+use zabsim_engine::environment::program::Program;
+use zabsim_engine::record::redaction::Redaction;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::run::extension::{Extension, RunFacts};
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::spec::Plan;
 use zabsim_model::{CommittedLog, Options};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::circumstances::{Acceptance, Accepted};
-use zabsim_types::internal::run::{CheckReport, Finding, Topic, Verdict};
+use zabsim_types::circumstances::{Acceptance, Accepted};
+use zabsim_types::run::{CheckReport, Finding, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// The parts of a run's context that the engine does not know. Attaching takes the optional ones.

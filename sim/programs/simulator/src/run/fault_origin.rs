@@ -1,9 +1,9 @@
 //! Determines when the faults of a finished run began. The times of faults and branch points count
 //! from then. A run in progress learns this time from its events, in `simulator/branches.rs`.
 
-use zabsim_engine::internal::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::spec::Plan;
+use zabsim_engine::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::Plan;
 use zabsim_types::Time;
 
 /// Returns the virtual time at which faults begin in the run of `plan` with `seed`. `inputs` are
@@ -31,7 +31,7 @@ pub fn faults_begin(plan: &Plan, seed: u64, inputs: &[(Time, ExternalInput)]) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_engine::internal::spec::WarmUp;
+    use zabsim_engine::spec::WarmUp;
     use zabsim_types::ProgramId;
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::spec::programs::ProgramSpec;
 use std::path::{Component, Path, PathBuf};
-use zabsim_engine::internal::spec::{FileSource, ProcessSettings};
+use zabsim_engine::spec::{FileSource, ProcessSettings};
 
 /// The origin of a file of a host.
 pub enum HostFile {

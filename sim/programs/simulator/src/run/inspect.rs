@@ -1,8 +1,8 @@
 //! Queries about the servers of a run in progress. No query changes the run.
 
 use super::live::Live;
-use zabsim_engine::internal::environment::server_status::ServerStatus;
-use zabsim_engine::internal::spec::Ensemble;
+use zabsim_engine::environment::server_status::ServerStatus;
+use zabsim_engine::spec::Ensemble;
 use zabsim_server::NodeState;
 use zabsim_types::{CONFIG_NODE, ServerId};
 

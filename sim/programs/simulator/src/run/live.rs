@@ -8,18 +8,18 @@ use crate::hosts::{Driver, Hosts};
 use crate::run::execute::{ExternalClients, simulate_live};
 use crate::run::options::RunOptions;
 use std::time::Duration;
-use zabsim_engine::internal::environment::external::{
+use zabsim_engine::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEvent, ProgramOrder,
     RecordedInputs, ServerView,
 };
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::faults::validate_command;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::run::history_checks::check_segment;
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::spec::{Action, Plan};
-use zabsim_machine::internal::supervisor::Supervisor;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::environment::program::Program;
+use zabsim_engine::faults::validate_command;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::run::history_checks::check_segment;
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::spec::{Action, Plan};
+use zabsim_machine::supervisor::Supervisor;
 use zabsim_model::checks::{Pieces, Report as CheckReport};
 use zabsim_types::{ProgramId, ServerId, SessionId, Time};
 

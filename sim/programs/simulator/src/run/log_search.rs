@@ -2,11 +2,10 @@
 //! searches for a log that explains the clients' history, in the same way as for a history that is
 //! imported from a file.
 
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_model::internal::{Start, write_history};
+use zabsim_engine::simulator::Simulator;
 use zabsim_model::znode::{self, Settings};
-use zabsim_model::{CommittedLog, Options};
-use zabsim_types::internal::run::{CheckReport, Class, Finding, Verdict, Violation};
+use zabsim_model::{CommittedLog, Options, Start, write_history};
+use zabsim_types::run::{CheckReport, Class, Finding, Verdict, Violation};
 
 /// Searches for a log and appends each check's result to `checks`.
 pub(super) fn search(

@@ -5,12 +5,10 @@ pub use crate::hosts::launch::image_cache::{check_images, image_id, opened_image
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
 pub use without_processes::*;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-pub use zabsim_programs::internal::machine_problem::{
-    report as report_problem, take as take_problem,
-};
+pub use zabsim_programs::machine_problem::{report as report_problem, take as take_problem};
 
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::run::MACHINE_PROBLEM;
+use zabsim_types::run::MACHINE_PROBLEM;
 
 /// Takes the problem that has disturbed the run on this thread, if any.
 pub(super) fn diagnose() -> Option<Diagnosis> {

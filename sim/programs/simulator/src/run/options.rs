@@ -1,7 +1,7 @@
 //! The options of one execution of a run that may have hosts.
 
 use super::context::RunContext;
-use zabsim_engine::internal::run::Runtime;
+use zabsim_engine::run::Runtime;
 
 /// Options that control how a plan runs and what is kept.
 #[derive(Default)]

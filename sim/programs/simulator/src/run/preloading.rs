@@ -8,8 +8,8 @@ use crate::spec::programs::ProgramSpec;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
-use zabsim_engine::internal::spec::Plan;
-use zabsim_types::internal::seed_cycles;
+use zabsim_engine::spec::Plan;
+use zabsim_types::seed_cycles;
 
 /// The length up to which a script is searched for a `java` command.
 const SCRIPT_BYTES_MAX: u64 = 1 << 16;

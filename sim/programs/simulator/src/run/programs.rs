@@ -10,13 +10,13 @@ use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::spec::programs::{ProgramSpec, validate_programs};
 use std::collections::BTreeSet;
-use zabsim_engine::internal::environment::external::{ExternalInput, ExternalSettings};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::simulator::{Simulator, TURN_US_MAX};
-use zabsim_engine::internal::spec::{FaultSelection, Plan, RequiredHolder, TIMEOUT_US_MAX};
-use zabsim_machine::internal::supervisor::{Input, Supervisor};
+use zabsim_engine::environment::external::{ExternalInput, ExternalSettings};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::environment::program::Program;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::simulator::{Simulator, TURN_US_MAX};
+use zabsim_engine::spec::{FaultSelection, Plan, RequiredHolder, TIMEOUT_US_MAX};
+use zabsim_machine::supervisor::{Input, Supervisor};
 use zabsim_types::{HistoryKind, ProgramId, SessionChange, Time, Zxid};
 
 /// The latest virtual time at which programs start, in microseconds. They normally start as soon as
@@ -91,7 +91,7 @@ pub(crate) fn run_with_programs(
         session_timeout_ms: None,
         clock_start_us: Some(plan.start_date_us()),
         first_configuration: None,
-        record_bytes_max: zabsim_engine::internal::spec::limits::RECORD_MIB_MAX << 20,
+        record_bytes_max: zabsim_engine::spec::limits::RECORD_MIB_MAX << 20,
     };
     let recovery_us = recovery_us(&programs, held);
     let may_end_early = may_end_early && options.context.fails_at_every_violation();

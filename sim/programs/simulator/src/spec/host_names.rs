@@ -2,7 +2,7 @@
 
 use super::programs::ProgramSpec;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::{Deployment, HostTarget, Target};
+use zabsim_engine::spec::{Deployment, HostTarget, Target};
 
 /// In an additional name, the placeholder for the name of each host.
 const HOST_PLACEHOLDER: &str = "%n";

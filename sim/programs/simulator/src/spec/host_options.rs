@@ -4,9 +4,9 @@
 use super::deliberate_exit::DeliberateExit;
 use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;
-use zabsim_engine::internal::spec::hints::{Hint, HintLevel};
-use zabsim_engine::internal::spec::process::{FileSource, Layers};
-use zabsim_engine::internal::spec::{FileSystem, select_file_system};
+use zabsim_engine::spec::hints::{Hint, HintLevel};
+use zabsim_engine::spec::process::{FileSource, Layers};
+use zabsim_engine::spec::{FileSystem, select_file_system};
 use zabsim_properties::{ClaimOptions, Expectation, HistorySpec};
 
 /// How each copy of a program is provisioned and supervised.

@@ -15,6 +15,6 @@ pub use host_names::{aliases, fixed_hosts};
 pub use host_options::{HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use patterns::{PATTERN_BYTES_MAX, PatternBudget, PatternError};
 pub use replay_paths::{current_source, prepare_new_runs, prepare_replay};
-pub use zabsim_engine::internal::spec::*;
+pub use zabsim_engine::spec::*;
 pub use zabsim_properties::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, ViewedPart};
 pub use zabsim_security::{Requirement, Settings as SecuritySettings};

@@ -7,9 +7,9 @@ use super::patterns::PatternBudget;
 use super::properties::{validate_claim, validate_host};
 use regex::Regex;
 use zabsim_collections::Lookup;
-use zabsim_engine::internal::spec::host_target::HostTarget;
-use zabsim_engine::internal::spec::process::ProcessSettings;
-use zabsim_engine::internal::spec::{
+use zabsim_engine::spec::host_target::HostTarget;
+use zabsim_engine::spec::process::ProcessSettings;
+use zabsim_engine::spec::{
     Action, Fault, Lapse, PodChange, ProgramOutline, RequiredHolder, Target,
 };
 use zabsim_properties::Expectation;
@@ -409,7 +409,7 @@ pub fn declares_claims(programs: &[ProgramSpec]) -> bool {
 mod tests {
     use super::regex;
     use proptest::prelude::*;
-    use zabsim_engine::internal::spec::lines::without_escapes;
+    use zabsim_engine::spec::lines::without_escapes;
 
     /// The grammar of ECMA-48's control sequences, control strings and short sequences.
     const ESCAPES: &str = concat!(

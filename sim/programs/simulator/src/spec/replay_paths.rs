@@ -3,7 +3,7 @@
 use crate::spec::programs::ProgramSpec;
 use std::env;
 use std::path::Path;
-use zabsim_engine::internal::spec::{FileSource, Layers, Plan, Relocation, ServerProgram};
+use zabsim_engine::spec::{FileSource, Layers, Plan, Relocation, ServerProgram};
 
 /// The strings of a scenario that can contain paths.
 #[derive(Default)]

@@ -14,7 +14,7 @@ use crate::checks::replay::contenders::Contender;
 use crate::checks::replay::history::{At, Call, History, NEVER};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::internal::api_log::{ApiEvent, CallResult, Method};
+use zabsim_types::api_log::{ApiEvent, CallResult, Method};
 use zabsim_types::{ErrorCode, Op, diagnosis};
 
 pub(crate) const CHECK: Check = Check {

@@ -13,7 +13,7 @@
 use crate::checks::replay::api::time_of;
 use crate::checks::replay::history::{At, Call, History, NEVER, Outcome};
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::internal::api_log::ApiEvent;
+use zabsim_types::api_log::ApiEvent;
 use zabsim_types::{ErrorCode, HistoryKind, ProcessId, SessionChange, diagnosis};
 
 pub(crate) const CHECK: Check = Check {

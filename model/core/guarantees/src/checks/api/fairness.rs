@@ -14,7 +14,7 @@ use crate::checks::replay::api::{RecipeCall, time_of};
 use crate::checks::replay::contenders::Contender;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::internal::api_log::{Access, ApiEvent, CallResult, Method};
+use zabsim_types::api_log::{Access, ApiEvent, CallResult, Method};
 use zabsim_types::{Reply, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {

@@ -16,10 +16,8 @@ use crate::checks::replay::api::time_of;
 use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
+use zabsim_types::api_log::{ApiEvent, ApiRecord, CallResult, HoldId, Method, RecipeCallId};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::api_log::{
-    ApiEvent, ApiRecord, CallResult, HoldId, Method, RecipeCallId,
-};
 use zabsim_types::{HistoryKind, ProcessId, SessionChange, diagnosis};
 
 pub(crate) const CHECK: Check = Check {

@@ -13,7 +13,7 @@
 
 use crate::checks::replay::api::time_of;
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::internal::api_log::{Access, ApiEvent, Method};
+use zabsim_types::api_log::{Access, ApiEvent, Method};
 use zabsim_types::{ErrorCode, Reply, diagnosis};
 
 pub(crate) const CHECK: Check = Check {

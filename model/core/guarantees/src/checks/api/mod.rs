@@ -1,5 +1,5 @@
 //! Checks of the results that the built-in client and its recipes return to their callers. They
-//! compare the [API log](zabsim_types::internal::api_log) with the history, so they examine nothing
+//! compare the [API log](zabsim_types::api_log) with the history, so they examine nothing
 //! in a history that is checked alone.
 
 pub(crate) mod abandoned_nodes;

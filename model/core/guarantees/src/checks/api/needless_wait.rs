@@ -14,7 +14,7 @@ use crate::checks::recipes::gate::is_closed;
 use crate::checks::replay::api::time_of;
 use crate::checks::replay::node_lifetimes::{Change, lifetimes_of};
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::internal::api_log::{ApiEvent, Method};
+use zabsim_types::api_log::{ApiEvent, Method};
 use zabsim_types::{ZPath, diagnosis};
 
 pub(crate) const CHECK: Check = Check {

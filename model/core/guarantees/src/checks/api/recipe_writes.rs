@@ -7,7 +7,7 @@
 use crate::checks::replay::api::{RecipeCall, time_of};
 use crate::checks::replay::history::{At, Call, NEVER};
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::internal::api_log::{CallResult, Method};
+use zabsim_types::api_log::{CallResult, Method};
 use zabsim_types::{Op, diagnosis};
 
 pub(crate) const CHECK: Check = Check {

@@ -6,10 +6,10 @@ use super::violated_guarantees;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;
-use zabsim_model::internal::options_for;
 use zabsim_model::mutate::{Corruption, Mutator};
+use zabsim_model::options_for;
 use zabsim_model::znode::{Recording, Settings, check_recording, read};
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 /// The recorded histories, by their file names without extensions.
 const NAMES: [&str; 6] = [

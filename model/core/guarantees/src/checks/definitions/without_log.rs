@@ -16,7 +16,7 @@ use proptest::test_runner::{TestCaseError, TestRunner};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use zabsim_model::znode::{self, Settings};
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 use zabsim_types::{HistoryKind, Zxid};
 
 /// The number of accepted, rejected and undecided histories.

@@ -14,7 +14,7 @@ use crate::checks::{Check, Evidence, Finding};
 use std::fmt;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
-use zabsim_types::internal::facts::ClaimName;
+use zabsim_types::facts::ClaimName;
 use zabsim_types::text::{quoted, short};
 use zabsim_types::{
     ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, Time, UNLIMITED_GRACE_US, Unaware,

@@ -10,7 +10,7 @@
 use crate::checks::replay::api::time_of;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::internal::api_log::{ApiEvent, CallResult, Method};
+use zabsim_types::api_log::{ApiEvent, CallResult, Method};
 use zabsim_types::{ProcessId, RecipeStep, diagnosis};
 
 pub(crate) const CHECK: Check = Check {

@@ -1,10 +1,10 @@
-//! Indexes the [API log](zabsim_types::internal::api_log): collects the requests and the result of
+//! Indexes the [API log](zabsim_types::api_log): collects the requests and the result of
 //! each call of a recipe's method.
 
 use super::Replay;
 use super::history::{At, Call, History};
 use crate::committed_log::{CommittedTxn, TxnKind};
-use zabsim_types::internal::api_log::{ApiEvent, ApiLog, ApiRecord, CallResult, Method};
+use zabsim_types::api_log::{ApiEvent, ApiLog, ApiRecord, CallResult, Method};
 use zabsim_types::{ProcessId, Time, Zxid};
 
 /// An indexed API log. The default is empty.

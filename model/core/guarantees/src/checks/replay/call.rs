@@ -5,7 +5,7 @@
 
 use crate::reference::watch_of;
 use std::mem::size_of;
-use zabsim_types::internal::facts::{Facts, Subject};
+use zabsim_types::facts::{Facts, Subject};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId, Stat, Xid, Zxid,
 };

@@ -11,9 +11,9 @@ use crate::reference::start::Start;
 use crate::reference::{digest, grants};
 use std::sync::OnceLock;
 use zabsim_collections::{Lookup, LookupSet, SortedMap};
+use zabsim_types::access::AccessControl;
 use zabsim_types::authentication::verified_identity;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{
     Acl, CallId, HistoryEvent, HistoryKind, Id, Op, Perms, ProcessId, RecipeStep, SessionChange,
     SessionId, Time, Xid, Zxid, diagnosis,

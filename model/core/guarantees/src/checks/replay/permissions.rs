@@ -7,7 +7,7 @@
 use super::history::{Call, History};
 use super::system_nodes::is_read_without_config;
 use crate::reference::{AccessContext, Life, Model, Stamp};
-use zabsim_types::internal::facts::{Facts, Subject};
+use zabsim_types::facts::{Facts, Subject};
 use zabsim_types::{ErrorCode, Id, Op, OpResult, Reply, Stat, ZPath, Zxid};
 
 /// A transaction or response that contradicts the model.

@@ -9,7 +9,7 @@ use super::permissions::{Mismatch, choose_rights, sweep, write_with_permissions}
 use super::{Cursor, Replay, TxnOrigin, Unanswered, UnmatchedCause, permissions};
 use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{AccessContext, Model, Stamp};
-use zabsim_types::internal::facts::Facts;
+use zabsim_types::facts::Facts;
 use zabsim_types::text::{self, contrast, differences};
 use zabsim_types::{Id, Op, OpResult, SessionId, Xid, Zxid};
 

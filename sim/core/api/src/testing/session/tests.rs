@@ -4,8 +4,8 @@ use crate::testing::{Setup, SetupInternals, Sim, ensemble};
 use std::cell::Cell;
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
-use zabsim_driver::internal::cargo::{Record, Request, SCRIPT_FILE, Task};
-use zabsim_engine::internal::environment::panics;
+use zabsim_driver::cargo::{Record, Request, SCRIPT_FILE, Task};
+use zabsim_engine::environment::panics;
 
 const SECOND: Duration = Duration::from_secs(1);
 

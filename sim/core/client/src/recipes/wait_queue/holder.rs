@@ -6,7 +6,7 @@ use crate::recipes::loss::Loss;
 use crate::recipes::retry::wait_for_read_write;
 use crate::{ClientError, Multi};
 use std::time::Duration;
-use zabsim_types::internal::api_log::ApiEvent;
+use zabsim_types::api_log::ApiEvent;
 use zabsim_types::{ErrorCode, ZPath, Zxid};
 
 /// A contender that has a hold. Dropping it releases the hold and deletes the node.

@@ -5,7 +5,7 @@ use super::file::CrashEffect;
 use crate::spec::streams;
 use std::collections::BTreeMap;
 use zab::{DiskOp, FileName, Payload};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::Time;
 
 impl Disk {

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use zab::{FileName, Payload};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The unit of atomic disk writes, in bytes.
 pub(crate) const SECTOR: usize = 512;

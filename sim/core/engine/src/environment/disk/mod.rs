@@ -46,7 +46,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use zab::{DiskData, DiskError, DiskOp, FileName, Input, Payload};
 use zabsim_collections::CompactCollect;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::Time;
 
 /// A server's simulated disk. An *injection* is one firing of a fault. Each lasting effect carries

@@ -6,7 +6,7 @@ use crate::environment::event_queue::{Event, Queue};
 use crate::spec::streams;
 use std::collections::VecDeque;
 use zabsim_collections::CompactSort;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::{ClientFrame, ServerFrame, Time};
 
 /// A packet on a connection.

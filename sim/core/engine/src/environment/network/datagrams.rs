@@ -6,7 +6,7 @@
 use super::{Net, Node};
 use crate::environment::event_queue::{Event, Queue};
 use crate::spec::streams;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::Time;
 
 /// An in-flight election message.

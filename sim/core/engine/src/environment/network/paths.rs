@@ -2,7 +2,7 @@
 
 use super::{Datagram, Node};
 use crate::spec::{Environment, streams};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::Time;
 
 /// The path from one process to another.

@@ -5,10 +5,9 @@ use super::site::{Class, Site};
 use super::usage::Usage;
 use crate::spec::{Plan, TIMEOUT_US_MAX};
 use std::collections::BTreeSet;
-use zabsim_random::internal::Stream;
-use zabsim_types::ServerId;
-use zabsim_types::internal::fault_coverage::ANY_TIME;
-use zabsim_types::internal::seed_cycles;
+use zabsim_random::Stream;
+use zabsim_types::fault_coverage::ANY_TIME;
+use zabsim_types::{ServerId, seed_cycles};
 
 /// The factor by which a seed's favorite kinds are more likely.
 const FAVORITE_FACTOR: u64 = 5;

@@ -12,7 +12,7 @@ use super::site::{Site, hash};
 use super::usage::Usage;
 use crate::spec::{Aim, SiteOccurrence};
 use zabsim_collections::{LookupSet, SortedMap};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The starting odds of the candidates. A successor takes about three steps before it does any work.
 const ODDS: Odds = Odds(10);

@@ -16,8 +16,8 @@ use crate::spec::limits::opportunity::Opportunity;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
-use zabsim_random::internal::Stream;
-use zabsim_types::internal::fault_coverage::{SiteCoverage, Trial};
+use zabsim_random::Stream;
+use zabsim_types::fault_coverage::{SiteCoverage, Trial};
 
 /// The maximum number of opportunities that an enumeration remembers.
 const STATES_MAX: usize = 50_000;

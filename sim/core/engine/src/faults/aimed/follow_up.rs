@@ -12,7 +12,7 @@ use super::site::{Class, Site};
 use super::usage::Usage;
 use crate::spec::streams;
 use std::ops::Range;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The probability that a fault gets its follow-up.
 const FOLLOW_PER_MILLE: u32 = 750;

@@ -3,7 +3,7 @@
 
 use super::site::Class;
 use crate::spec::NameFilter;
-use zabsim_types::internal::seed_cycles::SEEDS_PER_FAULT_CYCLE;
+use zabsim_types::seed_cycles::SEEDS_PER_FAULT_CYCLE;
 
 /// The most that a fault can destroy. A severe fault can hide the damage of a milder one: a restart
 /// ends a deadlock, and an expiry deletes an orphaned node. Each seed therefore has a limit.

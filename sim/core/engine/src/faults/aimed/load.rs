@@ -1,6 +1,6 @@
 //! Measures the programs' load on the servers, from which an overload gets its service time.
 
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The number of bytes that take as long as one request.
 pub(super) const BYTES_PER_REQUEST: u64 = 5_000;

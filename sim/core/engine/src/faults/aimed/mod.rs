@@ -27,17 +27,13 @@ mod site;
 mod steering;
 mod usage;
 
-pub use choice::CopyState;
-pub use choice::Situation;
+pub use choice::{CopyState, Situation};
 pub(crate) use enumeration::Enumeration;
-pub use kinds::AIMED_KINDS;
-pub use kinds::Trait;
+pub use kinds::{AIMED_KINDS, Trait};
 pub(crate) use script::aimed_kind;
-pub use site::Site;
-pub use site::check_site;
 pub(crate) use site::matches_name;
-pub use usage::DeclaredUsage;
-pub use usage::Usage;
+pub use site::{Site, check_site};
+pub use usage::{DeclaredUsage, Usage};
 
 use crate::spec::limits::opportunity::Opportunity;
 use crate::spec::{Aim, FaultSelection, Plan, SiteOccurrence, streams};
@@ -52,7 +48,7 @@ use std::ops::Range;
 use steering::{Moment, Steering};
 use usage::{Novelty, SiteUsage};
 use zabsim_collections::SortedMap;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// The maximum number of faults in an episode.
 const EPISODE_FAULTS_MAX: u32 = 3;

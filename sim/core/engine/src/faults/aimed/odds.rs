@@ -1,6 +1,6 @@
 //! Samples from a sequence of unknown length.
 
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// Selects some of a sequence of sites whose length is unknown. A site is selected with a
 /// probability of its weight in the total, which includes a starting value and all earlier sites.

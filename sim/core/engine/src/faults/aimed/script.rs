@@ -7,8 +7,7 @@ use super::site::DIAL;
 use crate::spec::{
     Action, Aim, EventPattern, Fault, HostTarget, Plan, ProgramFault, Target, Trigger, Unsynced,
 };
-use zabsim_types::Time;
-use zabsim_types::internal::{aim_label, kind_in_label};
+use zabsim_types::{Time, aim_label, kind_in_label};
 
 /// How long `lose-reply` lets the receiver process the request, in microseconds.
 const PROCESSING_US: u64 = 100_000;

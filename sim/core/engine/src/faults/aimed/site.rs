@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
 use std::hash::Hash;
 use xxhash_rust::xxh3::Xxh3Builder;
-use zabsim_types::internal::redaction::may_stand_for;
+use zabsim_types::redaction::may_stand_for;
 use zabsim_types::text::quoted;
 use zabsim_types::{ClientFrame, Op, OpKind, SessionId};
 

@@ -7,7 +7,7 @@ use super::usage::Usage;
 use crate::spec::FaultGoal;
 use crate::spec::limits::opportunity::Opportunity;
 use zabsim_collections::{LookupSet, SortedMap};
-use zabsim_types::internal::fault_coverage::ANY_TIME;
+use zabsim_types::fault_coverage::ANY_TIME;
 
 /// The maximum number of opportunities that a run reports.
 const OPPORTUNITIES_MAX: usize = 5_000;

@@ -12,9 +12,7 @@ use crate::spec::{
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::ServerId;
 use zabsim_types::cause::without_copy_number;
-use zabsim_types::internal::fault_coverage::{
-    ANY_TIME, FaultCoverage, SITES_MAX, SiteCoverage, Trial,
-};
+use zabsim_types::fault_coverage::{ANY_TIME, FaultCoverage, SITES_MAX, SiteCoverage, Trial};
 
 /// The maximum number of timeouts of a copy, if they come from leases.
 const TIMEOUTS_MAX: usize = 3;

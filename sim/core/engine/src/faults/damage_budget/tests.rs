@@ -4,7 +4,7 @@
 
 use super::*;
 use zab::{Epoch, Note, PeerId};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 
 /// Returns the zxid with this counter in epoch 1.
 fn z(counter: u32) -> Zxid {

@@ -1,7 +1,7 @@
 //! The state and the helpers with which a template generates the faults of one burst.
 
 use crate::spec::{Action, EventPattern, Fault, Plan, Target, Trigger, Unsynced};
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::{ServerId, Time};
 
 /// A fault with its position in the result.

@@ -151,9 +151,11 @@ fn generated_faults_are_valid_sorted_and_uniquely_labeled() {
                         .map(|f| start_time(f, &plan.faults))
                         .collect();
                     assert!(start_times.is_sorted());
-                    assert!(plan.faults.iter().all(
-                        |f| f.generated && zabsim_types::internal::implies_generated(&f.label)
-                    ));
+                    assert!(
+                        plan.faults
+                            .iter()
+                            .all(|f| f.generated && zabsim_types::implies_generated(&f.label))
+                    );
                     for (place, fault) in plan.faults.iter().enumerate() {
                         if let Trigger::After { label, .. } = &fault.trigger {
                             let before = &plan.faults[..place];

@@ -10,10 +10,10 @@ use crate::record::operation_text::describe_op;
 use crate::spec::history_id;
 use zabsim_client::{Effect, Input};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
-use zabsim_types::internal::run::Violation;
 use zabsim_types::recording::{
     Connection, Cut, Evidence, Hold, Lane, Operation, OperationOutcome, Place, Recording, StepInput,
 };
+use zabsim_types::run::Violation;
 use zabsim_types::{
     CallId, HistoryEvent, HistoryKind, ProcessId, RecipeStep, SessionChange, Time, ZPath, Zxid,
     text,

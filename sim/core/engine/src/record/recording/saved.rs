@@ -4,8 +4,8 @@
 
 use super::Recorder;
 use zabsim_collections::CompactSort;
-use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::recording::{Lane, Life, Liveness, Recording, RoleChange};
+use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, ProcessId, ServerId, Time};
 

@@ -4,7 +4,7 @@ use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use std::sync::Arc;
 use zabsim_guarantees::CommittedLog;
-use zabsim_types::internal::committed_log::TxnKind;
+use zabsim_types::committed_log::TxnKind;
 use zabsim_types::{ClientFrame, Data, HistoryKind, Op, Reply, SessionChange, ZPath};
 
 /// Reads or replaces each value that may contain a secret.

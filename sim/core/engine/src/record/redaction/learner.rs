@@ -2,7 +2,7 @@
 
 use super::contents::Visitor;
 use std::sync::Arc;
-use zabsim_types::internal::redaction::Redactor;
+use zabsim_types::redaction::Redactor;
 use zabsim_types::{Data, ZPath};
 
 /// Adds the credentials in the visited values to a redactor, and changes no value.

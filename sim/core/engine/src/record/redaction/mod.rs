@@ -26,7 +26,7 @@ use std::fmt;
 use std::sync::Arc;
 use zabsim_collections::SortedMap;
 use zabsim_types::authentication::{SASL, VERIFIED_DIGEST, is_reserved};
-use zabsim_types::internal::redaction::Redactor;
+use zabsim_types::redaction::Redactor;
 use zabsim_types::{ClientFrame, Op};
 
 /// The secrets that a run has removed from its record. The default removes nothing.

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 use zabsim_types::ZPath;
-use zabsim_types::internal::redaction::Redactor;
 use zabsim_types::recording::{Recording, StepInput};
+use zabsim_types::redaction::Redactor;
 
 fn edit_path(redactor: &Redactor, path: &mut ZPath) {
     if let Cow::Owned(masked) = redactor.text(path) {

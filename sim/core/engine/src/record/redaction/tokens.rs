@@ -8,7 +8,7 @@ use super::contents::Visitor;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use zabsim_guarantees::reference::{InitialTree, InvalidTree};
-use zabsim_types::internal::redaction::{Redactor, Span, replaced};
+use zabsim_types::redaction::{Redactor, Span, replaced};
 use zabsim_types::{Data, HistoryKind, ZPath};
 
 /// The tokens of one history.

@@ -13,8 +13,7 @@ pub(super) use state::StepChecks;
 
 use super::Simulator;
 use crate::environment::network::Node;
-use zabsim_invariants::internal::ProgressEvent;
-use zabsim_invariants::{Checks, ClientEvent, Files, Observed, Restless};
+use zabsim_invariants::{Checks, ClientEvent, Files, Observed, ProgressEvent, Restless};
 use zabsim_server::{ConnId, Effect, Input, Stage};
 use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Time};
 

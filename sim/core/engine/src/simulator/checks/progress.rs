@@ -7,7 +7,7 @@ use crate::environment::server_process::ServerProcess;
 use crate::simulator::Simulator;
 use zab::PeerId;
 use zabsim_client::Effect;
-use zabsim_invariants::internal::{Conditions, ProgressEvent, Search};
+use zabsim_invariants::{Conditions, ProgressEvent, Search};
 use zabsim_types::{ServerId, SessionChange, Time};
 
 impl Simulator {

@@ -8,8 +8,7 @@ use crate::record::committed_log::Log;
 use crate::simulator::clients::RECONNECT_US;
 use crate::simulator::servers::{FINALIZE_WAIT_US, notify_us};
 use crate::spec::{Plan, quorum_config};
-use zabsim_invariants::internal::{ProgressEvent, Timing};
-use zabsim_invariants::{Checks, Facts, Files, Observed, ServiceFacts};
+use zabsim_invariants::{Checks, Facts, Files, Observed, ProgressEvent, ServiceFacts, Timing};
 use zabsim_server::ConnId;
 use zabsim_types::{ServerId, Time};
 

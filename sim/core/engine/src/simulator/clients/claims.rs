@@ -10,7 +10,7 @@ use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
 use std::sync::Arc;
 use zabsim_collections::SortedMap;
-use zabsim_types::internal::redaction::is_same_text;
+use zabsim_types::redaction::is_same_text;
 use zabsim_types::text::quoted;
 use zabsim_types::{
     ClaimEnd, ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, ProcessId, SessionId, Time,

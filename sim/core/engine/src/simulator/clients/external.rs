@@ -16,7 +16,7 @@ use crate::simulator::recorder::record_size;
 use std::collections::VecDeque;
 use zabsim_collections::{Lookup, SortedMap};
 use zabsim_server::{ConnId, Monitor};
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::{
     CallId, ClientFrame, ConnectRequest, ProgramId, ServerId, SessionId, Time, Xid, Zxid,
 };

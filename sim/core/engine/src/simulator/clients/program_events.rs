@@ -15,8 +15,8 @@ use crate::spec::lines::is_progress_report;
 use failures::{CrashLoop, Exit};
 use std::sync::Arc;
 use zabsim_types::cause::{LastOutput, without_copy_number};
-use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::ProgramLane;
+use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
 

@@ -13,7 +13,7 @@ use crate::simulator::clients::Claimant;
 use crate::spec::FIRST_SCRIPTED_CALL;
 use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
-use zabsim_types::internal::api_log::ApiEvent;
+use zabsim_types::api_log::ApiEvent;
 use zabsim_types::{
     CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerFrame,
     ServerId, SessionChange, SessionId, diagnosis,

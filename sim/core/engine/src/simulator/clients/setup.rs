@@ -7,9 +7,8 @@ use crate::environment::program::{Program, ProgramContext};
 use crate::simulator::Simulator;
 use crate::spec::{history_id, streams};
 use std::collections::VecDeque;
-use zabsim_client::internal::attach_log;
-use zabsim_client::{Port, Session};
-use zabsim_random::internal::Stream;
+use zabsim_client::{Port, Session, attach_log};
+use zabsim_random::Stream;
 use zabsim_types::{CallId, ProcessId, ServerId, SessionId};
 
 /// A client's delay between connection attempts, in microseconds.

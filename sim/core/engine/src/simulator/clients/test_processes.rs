@@ -19,7 +19,7 @@ use crate::spec::{Unsynced, process_address};
 use nodes::{BlockedPath, NodeFaults};
 use sites::Aiming;
 use std::sync::Arc;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, ProgramId, Time};
 

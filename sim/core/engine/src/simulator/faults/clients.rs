@@ -9,7 +9,7 @@ use crate::simulator::Simulator;
 use crate::spec::{Action, Target, Unsynced, streams};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::Input;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::recording::Lane;
 use zabsim_types::{ClientFrame, ConnectRequest, ServerId, SessionId};
 

@@ -6,7 +6,7 @@ use super::{FaultContext, FaultOutcome, Undo};
 use crate::environment::host_event::{CloudFault, NetworkOrder};
 use crate::simulator::Simulator;
 use crate::spec::Target;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::text::rounded_duration;
 
 impl Simulator {

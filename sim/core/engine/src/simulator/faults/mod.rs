@@ -41,8 +41,8 @@ use clients::Disruption;
 use network::Flap;
 use periods::Period;
 pub(super) use state::Faults;
-use zabsim_types::internal::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::recording::Lane;
+use zabsim_types::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 
 /// How long a test's processes meet a fault that would outlast the test, in microseconds.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use zabsim_client::{Client, ClientError, Reconfig};
 use zabsim_types::ErrorCode;
 use zabsim_types::authentication::VERIFIED_DIGEST;
-use zabsim_types::internal::sequential_names::SEQUENCE_DIGITS;
+use zabsim_types::sequential_names::SEQUENCE_DIGITS;
 
 /// The time before an operator repeats a failed request, or looks whether the faults have ended.
 const RETRY: Duration = Duration::from_millis(200);

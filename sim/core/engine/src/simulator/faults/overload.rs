@@ -14,7 +14,7 @@ use crate::environment::network::{Arrival, Item, LinkKind};
 use crate::simulator::Simulator;
 use crate::spec::Target;
 use std::collections::VecDeque;
-use zabsim_client::internal::reply_len;
+use zabsim_client::reply_len;
 use zabsim_collections::SortedMap;
 use zabsim_types::text::rounded_duration;
 use zabsim_types::{ClientFrame, Op, ServerFrame, Time};

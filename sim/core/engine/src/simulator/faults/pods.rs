@@ -7,7 +7,7 @@ use crate::faults::View;
 use crate::simulator::Simulator;
 use crate::spec::{Action, PodChange, PodSettings, Target};
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::{Time, diagnosis};
 
 /// The interval at which the controller looks at the pods, in microseconds.

@@ -6,7 +6,7 @@ use crate::simulator::Simulator;
 use crate::spec::Target;
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
 use std::sync::Arc;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::timeline::{Preemption, TimelineEvent};
 
 impl Simulator {

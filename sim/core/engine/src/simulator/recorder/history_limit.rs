@@ -4,7 +4,7 @@
 use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
 use crate::spec::limits::{HISTORY_LIMIT_VARIABLE, history_limit_mib};
-use zabsim_types::internal::run::{CheckKind, Class, Finding, Topic};
+use zabsim_types::run::{CheckKind, Class, Finding, Topic};
 use zabsim_types::{Time, diagnosis};
 
 /// The estimated size of a run's history and timeline.

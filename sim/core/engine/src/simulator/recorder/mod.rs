@@ -13,9 +13,9 @@ use crate::record::redaction::Redaction;
 use crate::record::trace::{Actor, Entry, Trace, TraceLine};
 use crate::simulator::Simulator;
 use crate::spec::limits::Capture;
-use zabsim_client::internal::SharedLog;
+use zabsim_client::SharedLog;
 use zabsim_collections::SortedMap;
-use zabsim_types::internal::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
+use zabsim_types::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, ServerId, Time};
 

@@ -8,8 +8,8 @@ use crate::environment::network::{Arrival, Termination};
 use crate::environment::server_process::ServerProcess;
 use crate::simulator::Simulator;
 use crate::spec::{Action, Unsynced};
-use zabsim_types::internal::run::{CheckReport, Finding};
 use zabsim_types::recording::ServerState;
+use zabsim_types::run::{CheckReport, Finding};
 use zabsim_types::{Op, OpResult, ServerId, SessionId};
 
 /// The consequences of a server's crash.

@@ -16,7 +16,7 @@ use crate::simulator::Simulator;
 use crate::spec::{Unsynced, quorum_config};
 use zabsim_guarantees::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_invariants::Observed;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::{Xid, Zxid};
 
 impl Simulator {

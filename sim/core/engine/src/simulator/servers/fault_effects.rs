@@ -8,10 +8,9 @@ use crate::environment::event_queue::Event;
 use crate::environment::server_process::PendingCrash;
 use crate::faults::damage_budget::Damage;
 use crate::simulator::Simulator;
-use zabsim_invariants::Observed;
-use zabsim_invariants::internal::ProgressEvent;
+use zabsim_invariants::{Observed, ProgressEvent};
 use zabsim_types::ServerId;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 
 impl Servers {
     pub(in crate::simulator) fn disk(&mut self, server: usize) -> &mut Disk {

@@ -5,7 +5,7 @@ use crate::faults::sync_marks;
 use crate::simulator::Simulator;
 use zab::Note;
 use zabsim_types::ServerId;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 
 impl Simulator {

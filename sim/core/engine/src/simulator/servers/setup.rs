@@ -14,7 +14,7 @@ use std::sync::Arc;
 use zab::QuorumConfig;
 use zabsim_guarantees::InitialTree;
 use zabsim_guarantees::checks::Pieces;
-use zabsim_random::internal::Stream;
+use zabsim_random::Stream;
 use zabsim_types::ServerId;
 
 impl Servers {

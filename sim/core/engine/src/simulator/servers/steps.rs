@@ -19,7 +19,7 @@ use zab::PeerId;
 use zabsim_invariants::Observed;
 use zabsim_server::{Effect, Input, Stage};
 use zabsim_types::diagnosis;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 
 impl Simulator {

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_types::Time;
-use zabsim_types::internal::fault_coverage::FaultCoverage;
+use zabsim_types::fault_coverage::FaultCoverage;
 
 /// The number of events between two [`Captured::trace_checkpoints`].
 pub const TRACE_CHECKPOINT_EVENTS: u64 = 100_000;

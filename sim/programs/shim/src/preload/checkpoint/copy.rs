@@ -11,7 +11,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::abort_with_flag;
 use crate::preload::sys::continuation::Continuation;
 use crate::preload::task::scheduler::Parking;
-use crate::protocol::internal::NO_PROCESSES;
+use crate::protocol::NO_PROCESSES;
 use std::mem::take;
 
 impl Task {

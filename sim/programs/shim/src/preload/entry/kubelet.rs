@@ -7,8 +7,7 @@ use super::probes::{detach, execute, exit, sleep};
 use super::standbys::Repetition;
 use crate::preload::kernel::signal::StopHook;
 use crate::preload::prelude::*;
-use crate::protocol::Probe;
-use crate::protocol::internal::{Kubelet, LIVENESS, PodProbe, READINESS, STARTUP};
+use crate::protocol::{Kubelet, LIVENESS, PodProbe, Probe, READINESS, STARTUP};
 use std::mem::ManuallyDrop;
 
 /// Forks a process that does `work` and exits. Returns its ID.

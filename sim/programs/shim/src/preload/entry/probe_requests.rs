@@ -2,7 +2,7 @@
 
 use super::calls::call;
 use crate::preload::prelude::*;
-use crate::protocol::internal::PodProbe;
+use crate::protocol::PodProbe;
 
 /// The number of requests after which the kubelet stops following redirects.
 const REQUESTS_MAX: usize = 10;

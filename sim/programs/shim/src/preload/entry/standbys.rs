@@ -3,7 +3,7 @@
 use super::calls::call;
 use crate::preload::kernel::startup::Standby;
 use crate::preload::prelude::*;
-use crate::protocol::internal::{self, AGENT_CLASS, Invocation};
+use crate::protocol::{self, AGENT_CLASS, Invocation};
 use std::mem::{ManuallyDrop, take};
 
 /// Gives the JVMs of a repeated command standbys, once it has succeeded and so has loaded all its
@@ -44,7 +44,7 @@ impl Repetition {
 /// stands for the host's `command`.
 pub(super) fn start_standby(
     task: &mut Task,
-    wanted: &mut internal::Standby,
+    wanted: &mut protocol::Standby,
     command: &[Vec<u8>],
 ) -> SysResult<()> {
     task.startup.taken_classes = 0;

@@ -20,8 +20,8 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;
 use crate::preload::sys::user::Buffers;
 use crate::preload::sys::{kill_program, stash};
+use crate::protocol::Invocation;
 use crate::protocol::inspection::JAVA_OPTION_VARIABLE;
-use crate::protocol::internal::Invocation;
 use std::mem::take;
 
 /// The descriptors that a standby inherits.

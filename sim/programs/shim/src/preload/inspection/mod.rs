@@ -12,8 +12,8 @@ mod spawn;
 use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::task::link;
+use crate::protocol::ThreadState;
 use crate::protocol::inspection::{ProcessInfo, Reply, Request};
-use crate::protocol::internal::ThreadState;
 
 impl Task {
     /// Serves a debugger's request, and sends the reply.

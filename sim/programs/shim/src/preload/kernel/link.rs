@@ -1,6 +1,6 @@
 //! The state of the current step, which `task/link.rs` defines.
 
-use crate::protocol::internal::Report;
+use crate::protocol::Report;
 use std::collections::BTreeSet;
 
 /// The state of the current step and its unsent report.

@@ -26,8 +26,7 @@ pub mod startup;
 pub mod timers;
 
 use super::sys::heap;
-use crate::protocol::Epoch;
-use crate::protocol::internal::Setup;
+use crate::protocol::{Epoch, Setup};
 use exec::PendingExec;
 use file::File;
 use freezer::Freezer;

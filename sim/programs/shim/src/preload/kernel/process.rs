@@ -13,7 +13,7 @@ use super::signal::SignalInfo;
 use crate::preload::sys::advice::Advice;
 use crate::preload::sys::context::{Action, Stack};
 use crate::preload::sys::continuation::Continuation;
-use crate::protocol::internal::Invocation;
+use crate::protocol::Invocation;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU32;
 

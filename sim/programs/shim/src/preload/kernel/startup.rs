@@ -2,7 +2,7 @@
 
 use super::ids::Pid;
 use super::process::{Process, Thread};
-use crate::protocol::internal::{self, Invocation};
+use crate::protocol::{self, Invocation};
 use std::collections::BTreeMap;
 
 /// The progress of a host's start.
@@ -15,7 +15,7 @@ pub struct Startup {
     /// The standbys that wait for their commands.
     pub standbys: Vec<Standby>,
     /// The JVMs of each probe's current command, by the probe's ID, until a command succeeds.
-    pub probe_jvms: BTreeMap<Pid, Vec<internal::Standby>>,
+    pub probe_jvms: BTreeMap<Pid, Vec<protocol::Standby>>,
     /// The number of preloaded classes that the agent has taken.
     pub taken_classes: usize,
     /// The process whose classes were reported last, or 0.

@@ -10,8 +10,7 @@ use crate::preload::kernel::preemption::sites::{Place, SiteIndex, Weight};
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Context;
 use crate::preload::sys::{PAGE, fs};
-use crate::protocol::internal::Analysis;
-use crate::protocol::{Query, SiteName};
+use crate::protocol::{Analysis, Query, SiteName};
 use std::ops::Range;
 use std::rc::Rc;
 

@@ -3,7 +3,8 @@
 #![allow(unsafe_code, reason = "inline assembly")]
 
 use super::{Errno, PAGE, SysResult, abort_with_flag, cpuid};
-use crate::abi::{errno::*, *};
+use crate::abi::errno::*;
+use crate::abi::*;
 use std::arch::{asm, global_asm};
 
 /// The pseudo system call with which a new thread first enters the shim.
@@ -228,7 +229,7 @@ fn abort_if_disk_is_full(number: usize, first_argument: usize) {
         [first_argument, stat.as_mut_ptr() as usize, 0, 0, 0, 0],
     );
     if stat[MODE] & S_IFMT != S_IFCHR && !(nr::setxattr..=nr::fsetxattr).contains(&number) {
-        abort_with_flag(crate::protocol::internal::DISK_FULL);
+        abort_with_flag(crate::protocol::DISK_FULL);
     }
 }
 

@@ -83,7 +83,7 @@ pub fn abort_if_noexec(fd: i32) {
     const ST_NOEXEC: u64 = 8;
     let mut statfs = [0u64; 15];
     if native!(fstatfs, fd, statfs.as_mut_ptr()).is_ok() && statfs[FLAGS] & ST_NOEXEC != 0 {
-        super::abort_with_flag(crate::protocol::internal::NOEXEC);
+        super::abort_with_flag(crate::protocol::NOEXEC);
     }
 }
 

@@ -4,7 +4,7 @@
 use crate::preload::kernel::Kernel;
 use crate::preload::sys::heap;
 use crate::preload::sys::reentry::Reentry;
-use crate::protocol::internal::Setup;
+use crate::protocol::Setup;
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 

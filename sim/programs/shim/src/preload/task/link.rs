@@ -6,10 +6,10 @@
 //! without reaching the *horizon*, the earliest time at which an input can arrive.
 
 use super::Task;
-use crate::abi::{errno::*, *};
+use crate::abi::errno::*;
+use crate::abi::*;
 use crate::preload::sys::{kill_program, native, reserved};
-use crate::protocol::internal::{Report, Request};
-use crate::protocol::{Event, Field, FileEvent, Output, Query, frame};
+use crate::protocol::{Event, Field, FileEvent, Output, Query, Report, Request, frame};
 use std::mem::take;
 
 /// The approximate size at which a report is sent before the end of the step.

@@ -8,11 +8,11 @@ use super::entry_for;
 use crate::evaluation::Evaluation;
 use crate::evaluation::behavior::Examination;
 use crate::evaluation::checks::recovery::finding_of;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{AcceptedLoss, Departure, Inference, Loss, Signal};
-use zabsim_types::internal::circumstances::Accepted;
-use zabsim_types::internal::redaction::is_same_text;
-use zabsim_types::internal::run::{CheckId, CheckKind};
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{AcceptedLoss, Departure, Inference, Loss, Signal};
+use zabsim_types::circumstances::Accepted;
+use zabsim_types::redaction::is_same_text;
+use zabsim_types::run::{CheckId, CheckKind};
 
 /// An entry that a failure to recover has used.
 struct Use {

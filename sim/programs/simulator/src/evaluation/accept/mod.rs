@@ -7,11 +7,11 @@ use super::behavior::Examination;
 use super::final_state::Examiner;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::run::RunOutcome;
 use zabsim_types::Time;
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::circumstances::Accepted;
-use zabsim_types::internal::run::{CheckKind, Class, Finding, ONLY_ACCEPTED};
+use zabsim_types::behavior::Behavior;
+use zabsim_types::circumstances::Accepted;
+use zabsim_types::run::{CheckKind, Class, Finding, ONLY_ACCEPTED};
 
 /// The number of an entry's violations in one run whose behaviors are compared.
 const COMPARED_MAX: u64 = 20;

@@ -8,11 +8,11 @@ use super::stable_text::stable_line;
 use crate::stack_text::{Printed, read_stacks};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
-use zabsim_engine::internal::spec::{Departure, DepartureKind};
+use zabsim_engine::spec::lines::{is_progress_report, plain_line};
+use zabsim_engine::spec::{Departure, DepartureKind};
 use zabsim_types::Time;
-use zabsim_types::internal::behavior::{Site, Step};
-use zabsim_types::internal::stack::{Frame, Origin, Stack};
+use zabsim_types::behavior::{Site, Step};
+use zabsim_types::stack::{Frame, Origin, Stack};
 
 /// How often a host must repeat a line or an error after the faults.
 const REPETITIONS_MIN: usize = 3;

@@ -4,11 +4,11 @@ use super::Examination;
 use super::stable_text::stable_line;
 use crate::evaluation::checks::programming_error::is_programming_error;
 use crate::stack_text::{Printed, read_stacks};
-use zabsim_engine::internal::spec::lines::plain_line;
+use zabsim_engine::spec::lines::plain_line;
 use zabsim_types::Time;
-use zabsim_types::internal::behavior::{Behavior, Site, Step};
-use zabsim_types::internal::stack::{Origin, Stack};
-use zabsim_types::internal::stack_traces::exception_name;
+use zabsim_types::behavior::{Behavior, Site, Step};
+use zabsim_types::stack::{Origin, Stack};
+use zabsim_types::stack_traces::exception_name;
 
 /// An exception or a panic that a host has printed with its stack.
 pub(super) struct Exception {

@@ -6,12 +6,12 @@ use super::exceptions::Exception;
 use super::stable_text::stable_line;
 use crate::evaluation::index::activity::Call;
 use crate::stack_text::read_stacks;
-use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
-use zabsim_properties::internal::line_field;
-use zabsim_types::internal::behavior::{Behavior, Site, Step};
-use zabsim_types::internal::run::Finding;
-use zabsim_types::internal::stack::Origin;
-use zabsim_types::internal::stack_traces::{exception_name, mentions_exception};
+use zabsim_engine::spec::lines::{is_progress_report, plain_line};
+use zabsim_properties::line_field;
+use zabsim_types::behavior::{Behavior, Site, Step};
+use zabsim_types::run::Finding;
+use zabsim_types::stack::Origin;
+use zabsim_types::stack_traces::{exception_name, mentions_exception};
 use zabsim_types::{Op, SessionChange, Time};
 
 /// The time before an exit in which an exception may be its reason, in microseconds.

@@ -5,8 +5,8 @@ use super::examination::{Reply, describe_op, time_of};
 use super::stable_text::{contains_word, stable_path};
 use crate::evaluation::index::activity::Call;
 use std::collections::BTreeSet;
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::run::Finding;
+use zabsim_types::behavior::Behavior;
+use zabsim_types::run::Finding;
 use zabsim_types::{Op, Time};
 
 /// The number of an item's last operations that identify a bug.

@@ -8,8 +8,8 @@ use super::stable_text::stable_path;
 use crate::evaluation::index::activity::{Call, Node, path_shape};
 use crate::evaluation::index::watches::WatchChange;
 use std::collections::BTreeSet;
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::run::Finding;
+use zabsim_types::behavior::Behavior;
+use zabsim_types::run::Finding;
 use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time};
 
 /// The time after a notification in which a disconnection can fail the next read, in microseconds.

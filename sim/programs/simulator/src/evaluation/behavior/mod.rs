@@ -19,10 +19,10 @@ pub(crate) use examination::Examination;
 
 use examination::time_of;
 use stable_text::stable_line;
-use zabsim_engine::internal::spec::Signal;
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::run::{CheckKind, Finding};
-use zabsim_types::internal::symptom::essential;
+use zabsim_engine::spec::Signal;
+use zabsim_types::behavior::Behavior;
+use zabsim_types::run::{CheckKind, Finding};
+use zabsim_types::symptom::essential;
 
 /// The kinds of violations, by the evidence that identifies their bugs.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use super::stable_text::contains_word;
 use crate::evaluation::index::activity::{Call, Node};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::{Term, terms};
-use zabsim_types::internal::behavior::{Behavior, Site};
-use zabsim_types::internal::run::Finding;
+use zabsim_types::behavior::{Behavior, Site};
+use zabsim_types::run::Finding;
 use zabsim_types::{HistoryKind, Op, SessionChange, Time};
 
 /// The time in which a holder counts as reacting to a notice, in microseconds.

@@ -4,7 +4,7 @@ use super::Examination;
 use super::stable_text::stable_path;
 use crate::evaluation::index::watches::WatchChange;
 use zabsim_model::TxnKind;
-use zabsim_types::internal::behavior::Behavior;
+use zabsim_types::behavior::Behavior;
 use zabsim_types::{HistoryKind, SessionChange, WatcherType, Zxid, parent_of};
 
 impl Examination<'_> {

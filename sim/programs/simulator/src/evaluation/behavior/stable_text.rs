@@ -6,8 +6,8 @@
 use crate::spec::programs::regex;
 use regex::{Captures, Regex};
 use std::sync::LazyLock;
-use zabsim_types::internal::without_list_items;
 use zabsim_types::text::short;
+use zabsim_types::without_list_items;
 
 /// The maximum number of characters of a stable line.
 const LINE_CHARS_MAX: usize = 160;

@@ -5,10 +5,10 @@ use super::examination::Reply;
 use super::exceptions::Exception;
 use super::{Examination, Kind};
 use std::collections::BTreeMap;
-use zabsim_engine::internal::spec::{Departure, DepartureKind};
+use zabsim_engine::spec::{Departure, DepartureKind};
 use zabsim_model::holders::terms;
-use zabsim_types::internal::behavior::Behavior;
-use zabsim_types::internal::run::Finding;
+use zabsim_types::behavior::Behavior;
+use zabsim_types::run::Finding;
 use zabsim_types::{HistoryKind, SessionChange, Time};
 
 /// The time before the last progress in which an exception may have ended it, in microseconds.

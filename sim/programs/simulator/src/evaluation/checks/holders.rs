@@ -4,10 +4,10 @@
 use crate::evaluation::check::{Check, Requirements, Results, Run};
 use crate::spec::Expectation;
 use crate::spec::programs::ProgramSpec;
-use zabsim_engine::internal::environment::external::{ProgramEvent, RecordedInputs};
-use zabsim_engine::internal::spec::RequiredHolder;
+use zabsim_engine::environment::external::{ProgramEvent, RecordedInputs};
+use zabsim_engine::spec::RequiredHolder;
 use zabsim_model::holders::vacancy;
-use zabsim_types::internal::run::{CheckKind, Class, Finding};
+use zabsim_types::run::{CheckKind, Class, Finding};
 use zabsim_types::text::quoted;
 use zabsim_types::{Time, diagnosis};
 

@@ -9,7 +9,7 @@ mod restarts;
 mod start_date;
 
 use super::check::Check;
-use zabsim_types::internal::run::CheckId;
+use zabsim_types::run::CheckId;
 
 /// The checks of every execution, including control runs. They know no requirements.
 pub(crate) const OF_EXECUTIONS: &[Check] = &[hints::CHECK, start_date::CHECK];

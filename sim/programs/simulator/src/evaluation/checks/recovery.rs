@@ -2,15 +2,15 @@
 
 use crate::evaluation::check::{Check, Results, Run, Warning};
 use crate::evaluation::index::Index;
-use zabsim_engine::internal::environment::external::RecordedInputs;
-use zabsim_engine::internal::spec::lines::{is_progress_report, readable_line};
-use zabsim_engine::internal::spec::{
+use zabsim_engine::environment::external::RecordedInputs;
+use zabsim_engine::spec::lines::{is_progress_report, readable_line};
+use zabsim_engine::spec::{
     Hint, HintLevel, Inference, InferredProperty, Loss, Omission, Signal, reference,
 };
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::facts::ClaimName;
-use zabsim_types::internal::run::{CheckReport, Class, Finding};
+use zabsim_types::facts::ClaimName;
+use zabsim_types::run::{CheckReport, Class, Finding};
 use zabsim_types::text::{quoted, rounded_duration, short};
 
 /// The first words of the subjects of [`Signal::Requests`] that are not writes.

@@ -11,16 +11,15 @@ use crate::evaluation::index::programs::{FaultPeriod, ProgramEvents};
 use crate::spec::programs::{ProgramSpec, regex};
 use crate::spec::{DeliberateExit, ProgramKind, RestartPolicy};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::environment::external::{ProgramEnd, ProgramEvent};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::record::redaction::Redaction;
-use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
-use zabsim_engine::internal::spec::{Action, HostTarget, ProgramFault, Target};
+use zabsim_engine::environment::external::{ProgramEnd, ProgramEvent};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::record::redaction::Redaction;
+use zabsim_engine::spec::lines::{is_progress_report, plain_line};
+use zabsim_engine::spec::{Action, HostTarget, ProgramFault, Target};
 use zabsim_types::cause::{Diagnosis, LastOutput};
-use zabsim_types::internal::normalized;
-use zabsim_types::internal::run::{CheckKind, Class, Finding};
+use zabsim_types::run::{CheckKind, Class, Finding};
 use zabsim_types::text::short;
-use zabsim_types::{Time, diagnosis};
+use zabsim_types::{Time, diagnosis, normalized};
 
 const SIGKILL: i32 = 9;
 

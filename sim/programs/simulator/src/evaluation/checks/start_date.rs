@@ -5,9 +5,9 @@
 use crate::evaluation::check::{Check, Results, Run, Warning};
 use regex::bytes::Regex;
 use std::sync::LazyLock;
-use zabsim_engine::internal::environment::external::ProgramEvent;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::spec::Date;
+use zabsim_engine::environment::external::ProgramEvent;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::Date;
 use zabsim_types::Time;
 
 /// Matches the errors of OpenSSL, GnuTLS, Go, Java, Node.js and rustls.

@@ -4,9 +4,9 @@ use super::events::Events;
 use super::happening::Happening;
 use zabsim_model::holders::terms;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::circumstances::Circumstances;
-use zabsim_types::internal::facts::facts_of;
-use zabsim_types::internal::stack_traces::{exception_name, mentions_exception};
+use zabsim_types::circumstances::Circumstances;
+use zabsim_types::facts::facts_of;
+use zabsim_types::stack_traces::{exception_name, mentions_exception};
 use zabsim_types::{HistoryEvent, Time};
 
 /// The longest time after a pause in which a holder counts as releasing promptly, in microseconds.

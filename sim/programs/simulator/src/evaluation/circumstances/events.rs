@@ -4,18 +4,17 @@ use super::happening::{Happening, Kind, Request};
 use crate::evaluation::index::activity::path_shape;
 use crate::evaluation::index::{Host, Index};
 use std::collections::BTreeMap;
-use zabsim_engine::internal::environment::external::{
+use zabsim_engine::environment::external::{
     CopyEvent, ExternalInput, ProgramEvent, RecordedInputs,
 };
-use zabsim_engine::internal::environment::host_event::{HostEvent, HostOrder};
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::Unsynced;
-use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
-use zabsim_types::internal::normalized;
-use zabsim_types::internal::run::Topic;
+use zabsim_engine::environment::host_event::{HostEvent, HostOrder};
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::Unsynced;
+use zabsim_engine::spec::lines::{is_progress_report, plain_line};
+use zabsim_types::run::Topic;
 use zabsim_types::text::short;
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{HistoryKind, Op, ProgramId, SessionChange, SessionId, Time};
+use zabsim_types::{HistoryKind, Op, ProgramId, SessionChange, SessionId, Time, normalized};
 
 /// The maximum number of characters of a line that identify it.
 const LINE_CHARS_MAX: usize = 100;

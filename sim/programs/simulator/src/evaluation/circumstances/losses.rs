@@ -6,8 +6,8 @@ use super::{RunCircumstances, follows_submission};
 use zabsim_model::holders::calm;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::circumstances::{ANY_FAULT, Acceptance};
-use zabsim_types::internal::redaction::is_same_text;
+use zabsim_types::circumstances::{ANY_FAULT, Acceptance};
+use zabsim_types::redaction::is_same_text;
 
 /// The time after a fault in which a replica may still lag, in microseconds.
 const CATCH_UP_US: u64 = 60_000_000;

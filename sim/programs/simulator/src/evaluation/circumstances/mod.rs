@@ -14,11 +14,11 @@ use events::{Event, Events, Order};
 use happening::{Happening, Kind};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::run::RunOutcome;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::circumstances::{Circumstances, NO_FAULT, circumstance_hash};
-use zabsim_types::internal::facts::facts_of;
-use zabsim_types::internal::run::{CheckId, CheckKind, RunReport};
+use zabsim_types::circumstances::{Circumstances, NO_FAULT, circumstance_hash};
+use zabsim_types::facts::facts_of;
+use zabsim_types::run::{CheckId, CheckKind, RunReport};
 use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, OpKind, Time};
 
 /// The codes of the violations that begin as soon as a second holder appears.

@@ -5,9 +5,9 @@ pub(crate) mod programs;
 pub(crate) mod watches;
 
 use std::collections::BTreeMap;
-use zabsim_engine::internal::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::spec::{Hint, HintLevel};
+use zabsim_engine::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::{Hint, HintLevel};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::{ProcessId, Time};
 

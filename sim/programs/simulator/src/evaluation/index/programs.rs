@@ -3,10 +3,10 @@
 
 use crate::spec::programs::ProgramSpec;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::spec::{Fault, Plan};
-use zabsim_types::internal::run::{RunReport, Topic};
+use zabsim_engine::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::{Fault, Plan};
+use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClientFrame, Time};
 

@@ -1,24 +1,21 @@
 //! The server backend for real servers. They run as processes on simulated machines, and the
 //! simulator sees only their traffic and files.
 
-use super::Driver;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::Hosts;
 use crate::hosts::zookeeper::{Shutdown, final_reads, wipe_data};
 use zab::PeerState;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::environment::network::{Arrival, LinkKind, Node, Termination};
-use zabsim_engine::internal::environment::server_process::ServerProcess;
-use zabsim_engine::internal::record::trace::describe_program_event;
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::simulator::clients::put_in_order;
-use zabsim_engine::internal::simulator::servers::backend::{Crash, ServerBackend};
-use zabsim_engine::internal::spec::{
-    Action, FIRST_REAL_VERSION, STOP_TIMEOUT_US, Target, Unsynced,
-};
-use zabsim_machine::internal::Loss;
-use zabsim_types::internal::run::{CheckReport, Class, Finding, Topic};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::environment::network::{Arrival, LinkKind, Node, Termination};
+use zabsim_engine::environment::server_process::ServerProcess;
+use zabsim_engine::record::trace::describe_program_event;
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::simulator::clients::put_in_order;
+use zabsim_engine::simulator::servers::backend::{Crash, ServerBackend};
+use zabsim_engine::spec::{Action, FIRST_REAL_VERSION, STOP_TIMEOUT_US, Target, Unsynced};
+use zabsim_machine::Loss;
 use zabsim_types::recording::ServerState;
+use zabsim_types::run::{CheckReport, Class, Finding, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, OpResult, ServerId, SessionId, SyncMode};
 

@@ -3,13 +3,12 @@
 //! simulated machine, and `number` is the program's own ID for a socket. The server's end of each
 //! TCP connection is a *gateway* (see `zabsim-machine`).
 
-use super::Driver;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::programs::Report;
 use std::time::Duration;
-use zabsim_engine::internal::environment::external::ExternalInput;
-use zabsim_engine::internal::faults::aimed::{Site, Trait};
-use zabsim_machine::internal::{GatewayInput, HostId};
+use zabsim_engine::environment::external::ExternalInput;
+use zabsim_engine::faults::aimed::{Site, Trait};
+use zabsim_machine::{GatewayInput, HostId};
 
 impl Driver<'_> {
     /// Handles what the program on `host` has sent to the client port, and delivers the packets

@@ -3,7 +3,7 @@
 use super::Driver;
 use crate::debugger::{HostState, StoppedRun};
 use crate::hosts::Hosts;
-use zabsim_engine::internal::environment::external::ExternalInput;
+use zabsim_engine::environment::external::ExternalInput;
 use zabsim_programs::Program;
 use zabsim_types::Time;
 

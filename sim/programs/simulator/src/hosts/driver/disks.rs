@@ -4,13 +4,12 @@
 //! A saved run replays without its programs, so only this file counts their operations. The replay
 //! gets the result as a recorded [`HostEvent::Triggered`].
 
-use super::Driver;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::programs::Report;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::faults::aimed::{Site, Trait};
-use zabsim_engine::internal::spec::{Action, EventPattern};
-use zabsim_machine::internal::HostId;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::faults::aimed::{Site, Trait};
+use zabsim_engine::spec::{Action, EventPattern};
+use zabsim_machine::HostId;
 use zabsim_programs::files::FileEvent;
 
 /// A file operation, as fault triggers see it.

@@ -2,14 +2,14 @@
 
 use super::Driver;
 use crate::hosts::Hosts;
-use zabsim_engine::internal::environment::event_queue::Queue;
-use zabsim_engine::internal::environment::host_event::{HostOrder, NetworkOrder};
-use zabsim_engine::internal::environment::network::Item;
-use zabsim_engine::internal::environment::release::Release;
-use zabsim_engine::internal::environment::server_process::ServerProcess;
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::simulator::host_interface::{HostDriver, HostSet, Pods};
-use zabsim_engine::internal::spec::{Plan, PodSettings};
+use zabsim_engine::environment::event_queue::Queue;
+use zabsim_engine::environment::host_event::{HostOrder, NetworkOrder};
+use zabsim_engine::environment::network::Item;
+use zabsim_engine::environment::release::Release;
+use zabsim_engine::environment::server_process::ServerProcess;
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::simulator::host_interface::{HostDriver, HostSet, Pods};
+use zabsim_engine::spec::{Plan, PodSettings};
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 

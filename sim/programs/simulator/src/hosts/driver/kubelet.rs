@@ -1,22 +1,21 @@
 //! Acts on the results of pods' probes, and takes a pod through its init containers. It also checks
 //! the settings of ZooKeeper's pods that only a run can reveal.
 
-use super::Driver;
 use super::backend::log_host_event;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::Hosts;
 use crate::hosts::launch::image::{layer_directories, pod_volumes};
 use crate::hosts::programs::Report;
 use crate::spec::Readiness;
 use std::fs;
 use std::path::Path;
-use zabsim_engine::internal::environment::external::ProgramEnd;
-use zabsim_engine::internal::environment::host_event::{HostEvent, READINESS_PROBE};
-use zabsim_engine::internal::environment::server_process::NO_ROLE;
-use zabsim_engine::internal::spec::Unsynced;
-use zabsim_machine::internal::HostId;
-use zabsim_machine::internal::supervisor::Input;
-use zabsim_programs::internal::{LIVENESS, READINESS, STARTUP};
+use zabsim_engine::environment::external::ProgramEnd;
+use zabsim_engine::environment::host_event::{HostEvent, READINESS_PROBE};
+use zabsim_engine::environment::server_process::NO_ROLE;
+use zabsim_engine::spec::Unsynced;
+use zabsim_machine::HostId;
+use zabsim_machine::supervisor::Input;
+use zabsim_programs::{LIVENESS, READINESS, STARTUP};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::text::{quoted, short};

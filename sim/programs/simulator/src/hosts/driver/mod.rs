@@ -34,14 +34,13 @@ use crate::hosts::launch::set;
 use crate::hosts::programs::Instance;
 use crate::hosts::{Effect, Host, name_server};
 use std::io;
-use zabsim_engine::internal::environment::host_event::{HostEvent, NetworkOrder};
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::simulator::host_interface::HostSet;
-use zabsim_engine::internal::spec::Unsynced;
-use zabsim_engine::internal::spec::limits::listener::Listener;
-use zabsim_machine::internal::{Delivery, HostId, Loss};
-use zabsim_programs::internal::machine_problem;
-use zabsim_programs::{Control, Error, Event as GuestEvent};
+use zabsim_engine::environment::host_event::{HostEvent, NetworkOrder};
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::simulator::host_interface::HostSet;
+use zabsim_engine::spec::Unsynced;
+use zabsim_engine::spec::limits::listener::Listener;
+use zabsim_machine::{Delivery, HostId, Loss};
+use zabsim_programs::{Control, Error, Event as GuestEvent, machine_problem};
 
 /// Returns the hosts of a run that has some, without borrowing the rest of the simulator.
 fn present(hosts: &mut Option<Box<dyn HostSet>>) -> &mut Hosts {

@@ -3,8 +3,8 @@
 
 use super::Driver;
 use crate::hosts::programs::{STDERR, Tap};
-use zabsim_engine::internal::environment::external::ProgramEnd;
-use zabsim_machine::internal::{HostId, supervisor};
+use zabsim_engine::environment::external::ProgramEnd;
+use zabsim_machine::{HostId, supervisor};
 
 impl Driver<'_> {
     /// Handles a write to an output stream.

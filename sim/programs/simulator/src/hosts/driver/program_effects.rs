@@ -3,14 +3,13 @@
 //!
 //! Each copy of a program runs on its own simulated machine, called a *host*.
 
-use super::Driver;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::programs::Report;
 use crate::hosts::{Effect, HostResources, Hosts, Preloads};
 use crate::spec::programs::ProgramSpec;
-use zabsim_engine::internal::environment::external::ExternalInput;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_machine::internal::{HostId, supervisor};
+use zabsim_engine::environment::external::ExternalInput;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_machine::{HostId, supervisor};
 use zabsim_programs::{Event as GuestEvent, Output};
 
 impl Driver<'_> {

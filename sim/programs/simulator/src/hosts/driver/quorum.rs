@@ -2,19 +2,16 @@
 //! reports these facts as named events, called *notes*. This module produces the equivalent for
 //! real servers. `server` is a zero-based index.
 
-use super::Driver;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::zookeeper::inference::{is_candidate, leading};
 use crate::hosts::zookeeper::{LogFiles, configuration_of};
 use std::io;
 use zab::{Epoch, Note, PeerId, PeerState, Phase, Role};
-use zabsim_engine::internal::faults::{
-    CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, EventKind, View,
-};
-use zabsim_engine::internal::record::trace::{Actor, Entry};
+use zabsim_engine::faults::{CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, EventKind, View};
+use zabsim_engine::record::trace::{Actor, Entry};
 use zabsim_model::CommittedTxn;
 use zabsim_server::Effect;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ServerId, Zxid, diagnosis};
 use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};

@@ -3,29 +3,27 @@
 //! operations that trigger faults. `server` is a zero-based index, which is also the server's host
 //! ID.
 
-use super::Driver;
 use super::backend::{HostBackend, log_host_event};
 use super::disks::DiskOperation;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::zookeeper::{LogFiles, RunOnce, configure_server, warm_up_requests};
 use crate::hosts::{Effect, HostResources, Hosts};
 use std::net::Ipv4Addr;
 use zab::FileName;
-use zabsim_engine::internal::environment::external::{ProgramEnd, ProgramEvent};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::environment::network::{Arrival, Item, Node};
-use zabsim_engine::internal::environment::server_process::NO_ROLE;
-use zabsim_engine::internal::faults::{EventKind, View};
-use zabsim_engine::internal::record::trace::{Actor, Entry, describe_program_event};
-use zabsim_engine::internal::simulator::clients::put_in_order;
-use zabsim_engine::internal::simulator::servers::CLOCK_START_US;
-use zabsim_engine::internal::spec::Unsynced;
+use zabsim_engine::environment::external::{ProgramEnd, ProgramEvent};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::environment::network::{Arrival, Item, Node};
+use zabsim_engine::environment::server_process::NO_ROLE;
+use zabsim_engine::faults::{EventKind, View};
+use zabsim_engine::record::trace::{Actor, Entry, describe_program_event};
+use zabsim_engine::simulator::clients::put_in_order;
+use zabsim_engine::simulator::servers::CLOCK_START_US;
+use zabsim_engine::spec::Unsynced;
 use zabsim_programs::files::FileEvent;
-use zabsim_programs::internal::machine_problem;
-use zabsim_programs::{Event as GuestEvent, Input, Output};
-use zabsim_properties::internal::sanitizers;
+use zabsim_programs::{Event as GuestEvent, Input, Output, machine_problem};
+use zabsim_properties::sanitizers;
 use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::{ServerFrame, Time, diagnosis};
 
 impl Driver<'_> {

@@ -1,17 +1,16 @@
 //! Reports the sites that programs reach (`faults/aimed/site.rs`), and fires the scripted and aimed
 //! faults there. A replay gets both as recorded inputs.
 
-use super::Driver;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::Hosts;
-use zabsim_engine::internal::environment::external::ExternalInput;
-use zabsim_engine::internal::environment::host_event::{HostEvent, HostOrder};
-use zabsim_engine::internal::faults::aimed::{Aimer, Site, Situation};
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::spec::{EventPattern, FaultSelection, Trigger};
-use zabsim_machine::internal::HostId;
+use zabsim_engine::environment::external::ExternalInput;
+use zabsim_engine::environment::host_event::{HostEvent, HostOrder};
+use zabsim_engine::faults::aimed::{Aimer, Site, Situation};
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::spec::{EventPattern, FaultSelection, Trigger};
+use zabsim_machine::HostId;
 use zabsim_programs::Input;
-use zabsim_types::internal::redaction::may_stand_for;
+use zabsim_types::redaction::may_stand_for;
 use zabsim_types::{ProgramId, Time};
 
 /// The longest interval between two calls of `aim_timed_fault`, in microseconds. A fault at a site

@@ -1,16 +1,15 @@
 //! Performs the effects of the programs' supervisor, and passes it the faults that concern it.
 
-use super::Driver;
-use super::present;
+use super::{Driver, present};
 use crate::hosts::programs::Report;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::environment::external::{ProgramEnd, ProgramEvent};
-use zabsim_engine::internal::environment::host_event::{HostEvent, HostOrder, NetworkOrder};
-use zabsim_engine::internal::faults::aimed::Usage;
-use zabsim_engine::internal::spec::Unsynced;
-use zabsim_machine::internal::HostId;
-use zabsim_machine::internal::supervisor::{Effect, Input, Progress};
-use zabsim_programs::internal::machine_problem;
+use zabsim_engine::environment::external::{ProgramEnd, ProgramEvent};
+use zabsim_engine::environment::host_event::{HostEvent, HostOrder, NetworkOrder};
+use zabsim_engine::faults::aimed::Usage;
+use zabsim_engine::spec::Unsynced;
+use zabsim_machine::HostId;
+use zabsim_machine::supervisor::{Effect, Input, Progress};
+use zabsim_programs::machine_problem;
 
 impl Driver<'_> {
     /// Passes an input to the supervisor, and performs its effects.

@@ -1,13 +1,12 @@
 //! Reports the preemptions and deadlocks of the threads of programs and real servers.
 
-use super::Driver;
-use super::present;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::spec::Action;
-use zabsim_machine::internal::HostId;
+use super::{Driver, present};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::Action;
+use zabsim_machine::HostId;
 use zabsim_programs::Event;
 use zabsim_types::diagnosis;
-use zabsim_types::internal::run::Topic;
+use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 
 impl Driver<'_> {

@@ -2,8 +2,8 @@
 
 use crate::hosts::host::Host;
 use std::path::{Path, PathBuf};
-use zabsim_engine::internal::spec::{ContainerSettings, ProcessSettings};
-use zabsim_programs::internal::Container;
+use zabsim_engine::spec::{ContainerSettings, ProcessSettings};
+use zabsim_programs::Container;
 
 /// Returns a path as the shim compares it, without a final slash.
 fn visible(path: impl AsRef<Path>) -> Vec<u8> {

@@ -6,8 +6,8 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
-use zabsim_engine::internal::environment::setup_error::SetupError;
-use zabsim_engine::internal::spec::{FileSource, ProcessSettings};
+use zabsim_engine::environment::setup_error::SetupError;
+use zabsim_engine::spec::{FileSource, ProcessSettings};
 use zabsim_types::text::quoted;
 
 /// Maximum size of a template.
@@ -38,7 +38,7 @@ pub(crate) fn placed_executable<'a>(
 pub(crate) fn create_volumes(root: &Path, volumes: &[String]) -> io::Result<()> {
     for volume in volumes {
         let shared = volume_directory(root, volume);
-        zabsim_machine::internal::create_for_host(&shared)?;
+        zabsim_machine::create_for_host(&shared)?;
         symlink(shared, create_parents(root, volume)?)?;
     }
     Ok(())
@@ -122,7 +122,7 @@ pub(crate) fn create_parents(root: &Path, path: &str) -> io::Result<PathBuf> {
             quoted(path)
         )));
     }
-    zabsim_machine::internal::create_for_host(full.parent().unwrap_or(root))?;
+    zabsim_machine::create_for_host(full.parent().unwrap_or(root))?;
     Ok(full)
 }
 

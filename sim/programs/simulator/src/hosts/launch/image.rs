@@ -9,13 +9,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
-use zabsim_engine::internal::environment::setup_error::SetupError;
-use zabsim_engine::internal::spec::process::{Volume, signal_number};
-use zabsim_engine::internal::spec::{FileSource, ProcessSettings};
+use zabsim_engine::environment::setup_error::SetupError;
+use zabsim_engine::spec::process::{Volume, signal_number};
+use zabsim_engine::spec::{FileSource, ProcessSettings};
 use zabsim_images::Image;
-use zabsim_machine::internal::create_for_host;
-use zabsim_programs::internal::machine_problem;
-use zabsim_programs::{Launch, Root, empty_directory, remove_directory};
+use zabsim_machine::create_for_host;
+use zabsim_programs::{Launch, Root, empty_directory, machine_problem, remove_directory};
 use zabsim_types::text::quoted;
 
 /// Docker's default `PATH`.

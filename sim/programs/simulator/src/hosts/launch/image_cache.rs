@@ -4,11 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
-use zabsim_engine::internal::environment::real_time;
-use zabsim_engine::internal::environment::setup_error::SetupError;
+use zabsim_engine::environment::real_time;
+use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_images::Image;
-use zabsim_programs::cache;
-use zabsim_programs::internal::machine_problem;
+use zabsim_programs::{cache, machine_problem};
 use zabsim_types::text::quoted;
 
 /// The time between routine checks for damage, as a multiple of the duration of one.

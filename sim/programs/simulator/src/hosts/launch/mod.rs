@@ -20,12 +20,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
-use zabsim_engine::internal::environment::setup_error::SetupError;
-use zabsim_engine::internal::spec::process::signal_number;
-use zabsim_engine::internal::spec::{
+use zabsim_engine::environment::setup_error::SetupError;
+use zabsim_engine::spec::process::signal_number;
+use zabsim_engine::spec::{
     Action, DEFAULT_NAMESPACE, FileSystem, IpVersions, Plan, Platform, ProcessSettings, Relocation,
 };
-use zabsim_machine::internal::{Disk, Files, Stream};
+use zabsim_machine::{Disk, Files, Stream};
 use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
 
 /// The path at which every host sees its own directory.
@@ -59,7 +59,7 @@ pub(super) fn new_host(
     let changes = root.join(super::directory::changes_name(name));
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
     let scratch = root.join(super::directory::scratch_name(name));
-    zabsim_machine::internal::create_for_host(&directory)?;
+    zabsim_machine::create_for_host(&directory)?;
     [&kept, &scratch].into_iter().try_for_each(fs::create_dir)?;
     let (min_us, max_us) = plan.environment.fsync_us;
     let launch = Launch {

@@ -2,7 +2,7 @@
 
 use regex::Regex;
 use std::sync::LazyLock;
-use zabsim_engine::internal::spec::Relocation;
+use zabsim_engine::spec::Relocation;
 
 /// The placeholder for a literal `{`.
 const LEFT_BRACE: &str = "{lbrace}";

@@ -5,9 +5,9 @@ use super::image::{discard_layer, discard_pod_volumes};
 use crate::hosts::host::Host;
 use std::io;
 use std::net::IpAddr;
-use zabsim_engine::internal::spec::service::service_name;
-use zabsim_engine::internal::spec::{PodProbe, ProcessSettings};
-use zabsim_programs::internal::{self as shim, Kubelet};
+use zabsim_engine::spec::service::service_name;
+use zabsim_engine::spec::{PodProbe, ProcessSettings};
+use zabsim_programs::{self as shim, Kubelet};
 use zabsim_types::cause::digest;
 
 /// The placeholder for the random end of the name of a pod that is not a StatefulSet's.

@@ -6,7 +6,7 @@ use std::env;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use zabsim_engine::internal::environment::setup_error::SetupError;
+use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_programs::{Error, check_limits, find_command};
 use zabsim_types::text::quoted;
 

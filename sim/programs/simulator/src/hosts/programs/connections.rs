@@ -10,8 +10,8 @@
 
 use std::collections::VecDeque;
 use zabsim_collections::Lookup;
-use zabsim_engine::internal::environment::host_event::PeerPeriod;
-use zabsim_machine::internal::{Flow, HostId};
+use zabsim_engine::environment::host_event::PeerPeriod;
+use zabsim_machine::{Flow, HostId};
 use zabsim_types::Time;
 use zabsim_types::timeline::ConnectionEnd;
 

@@ -3,7 +3,7 @@
 
 use super::{Instance, Report};
 use crate::spec::ProgramKind;
-use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_types::Time;
 
 /// The time for which a program's deadlock must have lasted, in microseconds.

@@ -5,9 +5,9 @@ use crate::hosts::{Hosts, shared_files};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Expectation, ProgramKind, Readiness};
 use std::collections::BTreeSet;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_machine::internal::HostId;
-use zabsim_machine::internal::supervisor::Goal;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_machine::HostId;
+use zabsim_machine::supervisor::Goal;
 use zabsim_types::Time;
 
 impl Instance {

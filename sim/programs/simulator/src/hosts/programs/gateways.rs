@@ -4,12 +4,12 @@
 use super::Report;
 use crate::hosts::Hosts;
 use crate::hosts::zookeeper::EnsembleConnection;
-use zabsim_engine::internal::environment::external::{ConnectionId, ExternalInput, ExternalOutput};
-use zabsim_engine::internal::environment::network::Net;
-use zabsim_engine::internal::environment::server_process::ServerProcess;
-use zabsim_engine::internal::simulator::clients::Clients;
-use zabsim_engine::internal::spec::Ensemble;
-use zabsim_machine::internal::{GatewayInput, GatewayOutput, HostId};
+use zabsim_engine::environment::external::{ConnectionId, ExternalInput, ExternalOutput};
+use zabsim_engine::environment::network::Net;
+use zabsim_engine::environment::server_process::ServerProcess;
+use zabsim_engine::simulator::clients::Clients;
+use zabsim_engine::spec::Ensemble;
+use zabsim_machine::{GatewayInput, GatewayOutput, HostId};
 use zabsim_types::text::duration;
 use zabsim_types::{ServerFrame, ServerId, Time};
 use zabsim_wire::Limits;

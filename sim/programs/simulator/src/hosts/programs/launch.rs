@@ -10,10 +10,10 @@ use crate::hosts::launch::{
 use crate::spec::{HostOptions, ProgramKind};
 use std::path::{Path, PathBuf};
 use std::{env, io};
-use zabsim_engine::internal::spec::{Action, Plan, ProcessSettings, streams};
-use zabsim_machine::internal::Stream;
+use zabsim_engine::spec::{Action, Plan, ProcessSettings, streams};
+use zabsim_machine::Stream;
 use zabsim_programs::Launch;
-use zabsim_types::internal::seed_cycles;
+use zabsim_types::seed_cycles;
 
 /// The user ID under which a program runs by default. It is not root, because some programs refuse
 /// to run as root.

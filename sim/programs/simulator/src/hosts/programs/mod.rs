@@ -34,10 +34,10 @@ use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zabsim_collections::Lookup;
-use zabsim_engine::internal::environment::external::ConnectionId;
-use zabsim_engine::internal::spec::{Platform, ProcessSettings, streams};
-use zabsim_machine::internal::supervisor::Supervisor;
-use zabsim_machine::internal::{HostId, Stream};
+use zabsim_engine::environment::external::ConnectionId;
+use zabsim_engine::spec::{Platform, ProcessSettings, streams};
+use zabsim_machine::supervisor::Supervisor;
+use zabsim_machine::{HostId, Stream};
 use zabsim_types::Time;
 
 /// The length of a start slot, in microseconds. Each copy gets its own slot and starts in the first

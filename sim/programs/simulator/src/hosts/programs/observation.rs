@@ -3,9 +3,9 @@
 use super::Report;
 use crate::hosts::{Effect, Hosts};
 use crate::spec::Readiness;
-use zabsim_engine::internal::environment::external::ProgramEvent;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_machine::internal::{Delivery, Flow, HostId};
+use zabsim_engine::environment::external::ProgramEvent;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_machine::{Delivery, Flow, HostId};
 use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
 use zabsim_types::Time;
 use zabsim_types::timeline::ConnectionEnd;

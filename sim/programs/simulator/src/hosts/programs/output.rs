@@ -5,14 +5,13 @@ use super::taps::log_streams;
 use super::{Instance, Report, Tap};
 use crate::hosts::Hosts;
 use crate::spec::{Expectation, Readiness};
-use zabsim_engine::internal::environment::external::ProgramEvent;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::faults::aimed::Site;
-use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line, without_escapes};
-use zabsim_machine::internal::HostId;
-use zabsim_properties::LINE_IDLE_US;
+use zabsim_engine::environment::external::ProgramEvent;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::faults::aimed::Site;
+use zabsim_engine::spec::lines::{is_progress_report, plain_line, without_escapes};
+use zabsim_machine::HostId;
 use zabsim_properties::assertions::is_setup_complete;
-use zabsim_properties::internal::sanitizers;
+use zabsim_properties::{LINE_IDLE_US, sanitizers};
 use zabsim_types::Time;
 
 /// The number of a program's standard error stream.

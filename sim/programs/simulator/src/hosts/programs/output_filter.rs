@@ -11,10 +11,9 @@ use regex::Regex;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::mem::take;
-use zabsim_engine::internal::spec::lines::{plain_line, without_escapes};
-use zabsim_properties::internal::{DISTINCT_MAX, VIEW, sanitizers};
-use zabsim_types::Time;
-use zabsim_types::internal::normalized;
+use zabsim_engine::spec::lines::{plain_line, without_escapes};
+use zabsim_properties::{DISTINCT_MAX, VIEW, sanitizers};
+use zabsim_types::{Time, normalized};
 
 /// The amount of one copy's output that is recorded in full.
 const BEGINNING: Amount = Amount {

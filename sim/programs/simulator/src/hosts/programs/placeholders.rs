@@ -1,14 +1,13 @@
 //! The placeholders in a program's commands, environment and files.
 
-use crate::hosts::launch::pod;
-use crate::hosts::launch::{HOST_DIRECTORY, check_placeholders, expand, relocate};
+use crate::hosts::launch::{HOST_DIRECTORY, check_placeholders, expand, pod, relocate};
 use crate::spec::programs::ProgramSpec;
 use regex::{Captures, Regex};
 use std::env;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;
-use zabsim_engine::internal::environment::setup_error::SetupError;
-use zabsim_engine::internal::spec::Relocation;
+use zabsim_engine::environment::setup_error::SetupError;
+use zabsim_engine::spec::Relocation;
 
 /// The placeholder for the host's own address.
 pub(super) const HOST_ADDRESS: &str = "{host.address}";

@@ -3,10 +3,10 @@
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{ProgramKind, Readiness, RestartPolicy};
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::{
+use zabsim_engine::spec::{
     KUBELET_BACKOFF_US, KUBELET_FIRST_RESTART_US, Platform, PodChange, STOP_TIMEOUT_US,
 };
-use zabsim_machine::internal::supervisor::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
+use zabsim_machine::supervisor::{Backoff, Goal, Lifetime, Policy, ReadyWhen, Restart};
 
 /// The default of `start_timeout`, in microseconds.
 const START_TIMEOUT_US: u64 = 120_000_000;

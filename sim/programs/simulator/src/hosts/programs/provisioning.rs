@@ -8,12 +8,12 @@ use crate::hosts::{CheckpointUse, Hosts};
 use crate::spec::ProgramKind;
 use crate::spec::programs::ProgramSpec;
 use std::io;
-use zabsim_engine::internal::environment::client_process::program_address;
-use zabsim_engine::internal::environment::external::ProgramEvent;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::spec::Plan;
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_machine::internal::HostId;
+use zabsim_engine::environment::client_process::program_address;
+use zabsim_engine::environment::external::ProgramEvent;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::Plan;
+use zabsim_engine::spec::limits::Capture;
+use zabsim_machine::HostId;
 use zabsim_types::ProgramId;
 
 impl Hosts {

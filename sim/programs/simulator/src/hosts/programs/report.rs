@@ -1,9 +1,9 @@
 //! The effects that the programs' state returns to the driver, which performs them in order.
 
 use super::Instance;
-use zabsim_engine::internal::environment::external::ProgramEvent;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::faults::aimed::Site;
+use zabsim_engine::environment::external::ProgramEvent;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::faults::aimed::Site;
 
 /// Maximum number of warnings about one host.
 const WARNINGS_MAX: usize = 20;

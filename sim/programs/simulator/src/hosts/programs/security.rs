@@ -2,7 +2,7 @@
 
 use crate::spec::HostOptions;
 use std::time::Duration;
-use zabsim_engine::internal::environment::setup_error::SetupError;
+use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_security::Security;
 
 /// Loads the program's security settings. Relative paths are resolved against zabsim's working

@@ -10,7 +10,7 @@ use crate::hosts::host::Host;
 use crate::hosts::launch::{HOST_DIRECTORY, set};
 use crate::spec::{HostOptions, Readiness};
 use std::path::{Path, PathBuf};
-use zabsim_engine::internal::spec::ProcessSettings;
+use zabsim_engine::spec::ProcessSettings;
 use zabsim_programs::{FIRST_TAPPED_STREAM, Probe};
 
 /// The environment variable that names the file to which an Antithesis SDK writes.

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
-use zabsim_engine::internal::environment::host_event::HostEvent;
+use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_types::Time;
 
 /// The traffic summary of one host.

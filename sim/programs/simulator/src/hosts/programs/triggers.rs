@@ -1,7 +1,7 @@
 //! Delays the faults that a program's file operations have triggered by their `after_effects`.
 
 use super::Instance;
-use zabsim_engine::internal::spec::{Action, Plan};
+use zabsim_engine::spec::{Action, Plan};
 
 impl Instance {
     /// Records that the fault with this index in the plan was triggered.

@@ -18,10 +18,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::{Client, ClientError, Multi, MultiRead};
-use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::spec::{Plan, RealServerSettings, Relocation, ServerProgram};
-use zabsim_programs::internal::machine_problem;
-use zabsim_programs::{End, Launch, Options, cache};
+use zabsim_engine::environment::program::Program;
+use zabsim_engine::spec::{Plan, RealServerSettings, Relocation, ServerProgram};
+use zabsim_programs::{End, Launch, Options, cache, machine_problem};
 use zabsim_types::{AddWatchMode, CreateMode};
 
 /// Length of the training run that collects the class list, in microseconds.

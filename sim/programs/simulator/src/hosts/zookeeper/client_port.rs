@@ -2,9 +2,9 @@
 //! bytes and the frames of the client protocol, so that every request appears in the history that
 //! the run checks.
 
-use zabsim_engine::internal::environment::external::{ConnectionId, ExternalInput, ExternalOutput};
-use zabsim_engine::internal::environment::server_status::ServerStatus;
-use zabsim_machine::internal::GatewayOutput;
+use zabsim_engine::environment::external::{ConnectionId, ExternalInput, ExternalOutput};
+use zabsim_engine::environment::server_status::ServerStatus;
+use zabsim_machine::GatewayOutput;
 use zabsim_programs::WINDOW;
 use zabsim_security::Connection;
 use zabsim_types::text::short;

@@ -15,11 +15,9 @@ use std::fmt::Write;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::{env, fs, io};
-use zabsim_engine::internal::spec::{
-    Plan, ProcessSettings, RealServerSettings, Relocation, streams,
-};
-use zabsim_machine::internal::Stream;
-use zabsim_types::internal::access::OPTIONAL_PROVIDERS;
+use zabsim_engine::spec::{Plan, ProcessSettings, RealServerSettings, Relocation, streams};
+use zabsim_machine::Stream;
+use zabsim_types::access::OPTIONAL_PROVIDERS;
 
 /// Creates the servers' hosts below `root`, each with its configuration and versions. `run`
 /// executes a training run if the JVM's class archive must be built.
@@ -353,7 +351,7 @@ fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_engine::internal::spec::ServerProgram;
+    use zabsim_engine::spec::ServerProgram;
 
     #[test]
     fn explicit_entries_override_the_derived_configuration() {

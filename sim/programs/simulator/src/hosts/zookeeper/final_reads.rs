@@ -3,7 +3,7 @@
 //! against the committed log like any others.
 
 use zabsim_client::{Client, ClientError, join_all};
-use zabsim_engine::internal::environment::program::Program;
+use zabsim_engine::environment::program::Program;
 use zabsim_types::{OpKind, SyncMode};
 
 /// The root of ZooKeeper's internal nodes. They are skipped, because no transaction determines

@@ -3,8 +3,8 @@
 
 use super::Observer;
 use zab::{Epoch, PeerId, PeerState, Phase, Role};
-use zabsim_engine::internal::environment::server_process::NO_ROLE;
-use zabsim_types::internal::run::{CheckReport, Class, Finding};
+use zabsim_engine::environment::server_process::NO_ROLE;
+use zabsim_types::run::{CheckReport, Class, Finding};
 use zabsim_types::{ConnectReply, ServerId, Time, Zxid, diagnosis};
 use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind};
 

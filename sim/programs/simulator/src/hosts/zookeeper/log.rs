@@ -10,7 +10,7 @@
 //! enough, because a server's log files keep the records that a SNAP has superseded.
 
 use std::collections::BTreeMap;
-use zabsim_engine::internal::record::committed_log::multi;
+use zabsim_engine::record::committed_log::multi;
 use zabsim_model::{CommittedTxn, Life, TxnKind};
 use zabsim_types::{ErrorCode, Zxid};
 use zabsim_wire::{Change, NodeLife, Txn};

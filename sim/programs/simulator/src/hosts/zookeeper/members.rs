@@ -8,7 +8,7 @@ use crate::hosts::launch::HOST_DIRECTORY;
 use std::path::Path;
 use std::{fs, io};
 use zab::Configuration;
-use zabsim_engine::internal::spec::{CLIENT_PORT, FIRST_REAL_VERSION};
+use zabsim_engine::spec::{CLIENT_PORT, FIRST_REAL_VERSION};
 use zabsim_model::{CommittedTxn, TxnKind};
 use zabsim_server::Change;
 use zabsim_types::CONFIG_NODE;

@@ -35,8 +35,8 @@ pub use release::find_servers;
 pub(crate) use warm_up::warm_up_requests;
 
 use zabsim_collections::Lookup;
-use zabsim_engine::internal::environment::release::Release;
-use zabsim_types::internal::run::Finding;
+use zabsim_engine::environment::release::Release;
+use zabsim_types::run::Finding;
 use zabsim_types::{Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
 
@@ -73,7 +73,7 @@ impl Observer {
 #[derive(Default)]
 pub(crate) struct ObservedServer {
     /// The server's settings, followed by those after an upgrade. Each has its complete command.
-    pub(crate) versions: Vec<zabsim_engine::internal::spec::ProcessSettings>,
+    pub(crate) versions: Vec<zabsim_engine::spec::ProcessSettings>,
     pub(crate) client_port: u16,
     /// The last zxid that the server is known to have applied, and its epoch at that time.
     pub(crate) reached: (Zxid, u32),

@@ -2,11 +2,10 @@
 //! because it contains machine-specific paths and would change the trace hash.
 
 use std::io::Write;
-use zabsim_engine::internal::spec::lines::without_escapes;
-use zabsim_properties::internal::sanitizers;
-use zabsim_properties::{Failure, Instance, Observed};
+use zabsim_engine::spec::lines::without_escapes;
+use zabsim_properties::{Failure, Instance, Observed, sanitizers};
 use zabsim_types::Time;
-use zabsim_types::internal::stack_traces::{caused_by, frame_text, is_jvm_exception};
+use zabsim_types::stack_traces::{caused_by, frame_text, is_jvm_exception};
 
 /// Maximum number of output bytes kept per server.
 const LOG_BYTES_MAX: usize = 16 << 20;

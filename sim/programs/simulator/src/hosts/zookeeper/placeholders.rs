@@ -2,7 +2,7 @@
 
 use std::env;
 use std::path::Path;
-use zabsim_engine::internal::spec::ProcessSettings;
+use zabsim_engine::spec::ProcessSettings;
 
 /// Returns the placeholders and their values for the server with the zero-based index `server`,
 /// which runs in `directory`. `{here}` is zabsim's own working directory.

@@ -4,8 +4,8 @@ use super::Observer;
 use super::inference::electing;
 use super::members::QUORUM_PORT;
 use zab::{PeerId, Role};
-use zabsim_engine::internal::spec::RealServerSettings;
-use zabsim_machine::internal::{Flow, is_incoming};
+use zabsim_engine::spec::RealServerSettings;
+use zabsim_machine::{Flow, is_incoming};
 use zabsim_wire::QuorumPacket;
 
 /// The ports that carry ZAB packets.

@@ -6,8 +6,8 @@ use crate::hosts::launch::{check_placeholders, expand, files, image, resolve};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 use zabsim_collections::CompactSort;
-use zabsim_engine::internal::environment::setup_error::SetupError;
-use zabsim_engine::internal::spec::{ProcessSettings, RealServerSettings};
+use zabsim_engine::environment::setup_error::SetupError;
+use zabsim_engine::spec::{ProcessSettings, RealServerSettings};
 
 /// Checks that the real servers' program and class path exist, and that zabsim supports their
 /// settings.
@@ -172,7 +172,7 @@ fn jars(directory: &Path) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::hosts::directory::RunDirectory;
-    use zabsim_engine::internal::spec::ServerProgram;
+    use zabsim_engine::spec::ServerProgram;
 
     #[test]
     fn a_wildcard_alone_is_a_class_path() {

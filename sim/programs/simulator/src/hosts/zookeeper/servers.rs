@@ -9,13 +9,13 @@ use crate::hosts::{HostResources, Hosts};
 use std::collections::BTreeMap;
 use std::io;
 use zabsim_collections::CompactCollect;
-use zabsim_engine::internal::environment::release::Release;
-use zabsim_engine::internal::simulator::servers::Servers;
-use zabsim_engine::internal::spec::{Plan, RealServerSettings};
+use zabsim_engine::environment::release::Release;
+use zabsim_engine::simulator::servers::Servers;
+use zabsim_engine::spec::{Plan, RealServerSettings};
 use zabsim_model::CommittedTxn;
 use zabsim_types::Zxid;
-use zabsim_types::internal::run::CheckReport;
-use zabsim_types::internal::run::{CheckKind::Sanitizers, Class, Finding};
+use zabsim_types::run::CheckKind::Sanitizers;
+use zabsim_types::run::{CheckReport, Class, Finding};
 
 impl Hosts {
     pub(crate) fn observed(&mut self, server: usize) -> &mut ObservedServer {

@@ -3,8 +3,8 @@
 //! *session closer*.
 
 use crate::hosts::Hosts;
-use zabsim_engine::internal::environment::client_process::ClientProcess;
-use zabsim_engine::internal::environment::network::Item;
+use zabsim_engine::environment::client_process::ClientProcess;
+use zabsim_engine::environment::network::Item;
 use zabsim_types::{ClientFrame, ConnectRequest, Op, ServerFrame, Xid, Zxid};
 
 /// The xid of the closing request, chosen so that it cannot be mistaken for a client's request.

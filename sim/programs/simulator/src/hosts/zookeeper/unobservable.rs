@@ -1,7 +1,7 @@
 //! Rejects server settings that hide the committed log from zabsim, which would otherwise report
 //! false violations. With `zab = false`, zabsim does not observe the log.
 
-use zabsim_engine::internal::spec::RealServerSettings;
+use zabsim_engine::spec::RealServerSettings;
 
 /// The rejected settings, as (name, value, what the setting prevents zabsim from doing).
 const UNOBSERVABLE: [(&str, &str, &str); 3] = [
@@ -32,7 +32,7 @@ pub(super) fn check_settings(servers: &RealServerSettings) -> Result<(), String>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_engine::internal::spec::ServerProgram;
+    use zabsim_engine::spec::ServerProgram;
 
     fn servers_with(name: &str, value: &str) -> RealServerSettings {
         let mut servers = RealServerSettings::new(ServerProgram::ZooKeeper("3.9.5".into()));

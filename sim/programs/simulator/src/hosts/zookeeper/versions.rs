@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::{env, fs};
-use zabsim_engine::internal::environment::release::Release;
-use zabsim_engine::internal::spec::{ProcessSettings, RealServerSettings};
+use zabsim_engine::environment::release::Release;
+use zabsim_engine::spec::{ProcessSettings, RealServerSettings};
 
 /// Returns the oldest release that any server runs at any time, or `None` if none is known.
 pub(super) fn oldest_release(settings: &RealServerSettings) -> Option<Release> {

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 use zabsim_client::{Client, ClientError, Multi};
-use zabsim_engine::internal::environment::program::Program;
+use zabsim_engine::environment::program::Program;
 use zabsim_types::{CreateMode, ServerId, SyncMode, Time};
 
 /// The pause between two rounds of requests.

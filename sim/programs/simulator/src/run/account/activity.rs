@@ -5,10 +5,10 @@ use crate::evaluation::checks::is_property;
 use crate::evaluation::index::programs::ProgramEvents;
 use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeMap;
-use zabsim_engine::internal::account::Activity;
-use zabsim_engine::internal::environment::external::ProgramEvent;
-use zabsim_engine::internal::spec::InferredProperty;
-use zabsim_types::internal::run::RunReport;
+use zabsim_engine::account::Activity;
+use zabsim_engine::environment::external::ProgramEvent;
+use zabsim_engine::spec::InferredProperty;
+use zabsim_types::run::RunReport;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
 /// Examines a run. `is_tested` selects the programs for which faults count.

@@ -7,12 +7,12 @@ use crate::evaluation::unclaimed::Unclaimed;
 use crate::spec::programs::{ClaimSpec, ProgramSpec};
 use crate::spec::{ClaimOptions, Expectation, ProgramKind};
 use std::collections::BTreeSet;
-use zabsim_engine::internal::account::{Activity, Gap, Severity};
-use zabsim_engine::internal::environment::external::RecordedInputs;
-use zabsim_engine::internal::spec::Plan;
+use zabsim_engine::account::{Activity, Gap, Severity};
+use zabsim_engine::environment::external::RecordedInputs;
+use zabsim_engine::spec::Plan;
 use zabsim_types::HistoryEvent;
 use zabsim_types::cause::Cause;
-use zabsim_types::internal::run::RunReport;
+use zabsim_types::run::RunReport;
 
 /// The parts of a test that determine its goals.
 #[derive(Clone, Copy)]

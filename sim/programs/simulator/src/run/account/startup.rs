@@ -6,13 +6,13 @@ use crate::evaluation::index::programs::ProgramEvents;
 use crate::spec::programs::{ProgramSpec, regex};
 use crate::spec::{Expectation, ProgramKind};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::environment::external::{ProgramEnd, ProgramEvent, RecordedInputs};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::spec::Plan;
-use zabsim_engine::internal::spec::lines::plain_line;
+use zabsim_engine::environment::external::{ProgramEnd, ProgramEvent, RecordedInputs};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::Plan;
+use zabsim_engine::spec::lines::plain_line;
 use zabsim_types::HistoryEvent;
-use zabsim_types::internal::run::CheckKind::{self, NeverPrints, NoHolder, NotExercised, Prints};
-use zabsim_types::internal::run::{CheckId, CheckReport, RunReport, Verdict};
+use zabsim_types::run::CheckKind::{self, NeverPrints, NoHolder, NotExercised, Prints};
+use zabsim_types::run::{CheckId, CheckReport, RunReport, Verdict};
 
 /// The time that a program may need to load, in microseconds.
 const STARTUP_US: u64 = 2_000_000;

@@ -1,15 +1,17 @@
 //! Lists the result of each declared and inferred property in one run.
 
-use crate::evaluation::checks::{is_property, properties::property_checks, recovery::reason};
+use crate::evaluation::checks::is_property;
+use crate::evaluation::checks::properties::property_checks;
+use crate::evaluation::checks::recovery::reason;
 use crate::spec::programs::{ProgramSpec, declares_claims};
 use std::collections::BTreeMap;
-use zabsim_engine::internal::environment::external::RecordedInputs;
-use zabsim_engine::internal::spec::HintLevel;
-use zabsim_types::internal::circumstances;
-use zabsim_types::internal::insights::PropertyStatus::{
+use zabsim_engine::environment::external::RecordedInputs;
+use zabsim_engine::spec::HintLevel;
+use zabsim_types::circumstances;
+use zabsim_types::insights::PropertyStatus::{
     self, Accepted, Failed, Held, NotExercised, Unchecked, Warned,
 };
-use zabsim_types::internal::run::{CheckId, CheckKind, RunReport, Verdict};
+use zabsim_types::run::{CheckId, CheckKind, RunReport, Verdict};
 
 /// Returns the status of each property of `programs`, by name. An inferred property appears only if
 /// the run was compared with a fault-free one.

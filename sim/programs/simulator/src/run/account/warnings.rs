@@ -2,11 +2,11 @@
 
 use crate::evaluation::index::activity::path_shape;
 use crate::spec::programs::{ProgramSpec, declares_claims};
-use zabsim_engine::internal::account::{Warning, warnings_of};
-use zabsim_engine::internal::environment::external::RecordedInputs;
-use zabsim_engine::internal::record::unchecked_locks::unchecked_lock;
+use zabsim_engine::account::{Warning, warnings_of};
+use zabsim_engine::environment::external::RecordedInputs;
+use zabsim_engine::record::unchecked_locks::unchecked_lock;
 use zabsim_types::HistoryEvent;
-use zabsim_types::internal::run::{RunReport, Verdict};
+use zabsim_types::run::{RunReport, Verdict};
 
 /// Like [`warnings_of`], for a run of unmodified programs. Adds the notes that otherwise only
 /// the report of a single run shows: skipped faults, and a lock without claims.

@@ -9,11 +9,11 @@ use crate::evaluation::Evaluation;
 use crate::evaluation::accept::losses;
 use crate::evaluation::behavior::departures::{Dumps, Habits};
 use crate::evaluation::final_state::Examiner;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{
     Continuation, HintLevel, Inference, InferredProperty, Loss, Omission, Signal,
 };
-use zabsim_types::internal::run::Verdict;
+use zabsim_types::run::Verdict;
 
 /// The length of the continuation that rules out most slow recoveries, in microseconds.
 const PROBE_US: u64 = 60_000_000;

@@ -15,9 +15,9 @@ use crate::hosts::Preloads;
 use crate::run::extra_runs::ExtraRuns;
 use crate::run::preloading;
 use crate::spec::Expectation;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{Action, Plan};
-use zabsim_types::internal::run::Verdict;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{Action, Plan};
+use zabsim_types::run::Verdict;
 
 /// The seeds of the short and the long control run. Neither has random preemptions. They differ, so
 /// that the long run does not confirm an accident of the short one.

@@ -4,7 +4,7 @@ use super::observation::Observation;
 use super::suspicion::{Suspicion, WARNING_PATIENCE_US};
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
-use zabsim_engine::internal::spec::{ExceptionalRole, InferredProperty, Omission, Signal};
+use zabsim_engine::spec::{ExceptionalRole, InferredProperty, Omission, Signal};
 
 /// The share of an idle copy's work that the others must have added to theirs, in percent. It is
 /// low, because a copy with more work may be slower.

@@ -12,12 +12,10 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::mpsc;
-use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::limits::Capture;
-use zabsim_engine::internal::spec::{
-    Continuation, FaultSelection, Plan, RequiredHolder, Signal, WarmUp,
-};
+use zabsim_engine::environment::program::Program;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::limits::Capture;
+use zabsim_engine::spec::{Continuation, FaultSelection, Plan, RequiredHolder, Signal, WarmUp};
 use zabsim_types::Time;
 
 /// The time before the second observation of a continued run, in microseconds. Each observation reads

@@ -11,16 +11,13 @@ use crate::evaluation::index::Index;
 use crate::evaluation::index::activity::{Activity, Call, path_shape};
 use crate::hosts::Hosts;
 use std::collections::BTreeMap;
-use zabsim_engine::internal::environment::external::{
-    CopyEvent, ExternalInput, ProgramEnd, ProgramEvent,
-};
-use zabsim_engine::internal::simulator::Simulator;
-use zabsim_engine::internal::spec::lines::plain_line;
-use zabsim_engine::internal::spec::{Action, ProgramFault, Signal};
+use zabsim_engine::environment::external::{CopyEvent, ExternalInput, ProgramEnd, ProgramEvent};
+use zabsim_engine::simulator::Simulator;
+use zabsim_engine::spec::lines::plain_line;
+use zabsim_engine::spec::{Action, ProgramFault, Signal};
 use zabsim_model::{TxnKind, holders};
-use zabsim_types::internal::normalized;
 use zabsim_types::text::short;
-use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, Time};
+use zabsim_types::{ErrorCode, HistoryKind, Op, SessionChange, Time, normalized};
 
 /// The only member of a line of output, because it does not matter which host prints it.
 const ANY_HOST: usize = usize::MAX;

@@ -15,9 +15,9 @@ use crate::run::live::Live;
 use crate::run::programs::{Monitor, advance_while};
 use std::collections::BTreeSet;
 use std::sync::mpsc;
-use zabsim_engine::internal::environment::external::{CopyEvent, ProgramEvent, RecordedInputs};
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::spec::Plan;
+use zabsim_engine::environment::external::{CopyEvent, ProgramEvent, RecordedInputs};
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::Plan;
 
 /// The longest time for the last starts of a trial, in microseconds.
 const LAST_STARTS_US: u64 = 30_000_000;

@@ -46,11 +46,11 @@ use control::Control;
 use execution::{Executor, Schedule};
 use failed_starts::{Copies, Trial, abandoned};
 use serde::{Deserialize, Serialize};
-use zabsim_engine::internal::environment::external::RecordedInputs;
-use zabsim_engine::internal::environment::program::Program;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{Inference, Plan};
-use zabsim_types::internal::run::Verdict;
+use zabsim_engine::environment::external::RecordedInputs;
+use zabsim_engine::environment::program::Program;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{Inference, Plan};
+use zabsim_types::run::Verdict;
 
 /// Where a run gets its inferred properties.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]

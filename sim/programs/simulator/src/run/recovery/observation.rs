@@ -7,9 +7,9 @@ use crate::evaluation::checks::recovery::ANY_REQUEST;
 use crate::evaluation::index::Host;
 use crate::evaluation::index::activity::Activity;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::spec::{InferredProperty, Signal};
+use zabsim_engine::spec::{InferredProperty, Signal};
 use zabsim_model::TxnKind;
-use zabsim_types::internal::redaction::may_stand_for;
+use zabsim_types::redaction::may_stand_for;
 use zabsim_types::{SessionId, Time};
 
 /// The signals of a run up to some time, and the faults that may have disturbed them.

@@ -10,7 +10,7 @@ use super::steady_state::SteadyState;
 use super::suspicion::{Suspicion, patience_us};
 use super::threads::thread_property;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
+use zabsim_engine::spec::{HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
 
 impl Observation {

@@ -11,10 +11,10 @@ use crate::evaluation::accept::losses;
 use crate::evaluation::behavior::Examination;
 use crate::evaluation::behavior::departures::Dumps;
 use crate::evaluation::checks::recovery::finding_of;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{Continuation, HintLevel, Inference, Loss};
-use zabsim_types::internal::redaction::is_same_text;
-use zabsim_types::internal::run::Verdict;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{Continuation, HintLevel, Inference, Loss};
+use zabsim_types::redaction::is_same_text;
+use zabsim_types::run::Verdict;
 
 impl Comparison<'_> {
     fn knows_bugs(&self) -> bool {

@@ -6,11 +6,11 @@ use crate::evaluation::checks::recovery::{ANY_REQUEST, CLAIM, READ};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Expectation, ProgramKind};
 use std::collections::BTreeMap;
-use zabsim_engine::internal::environment::external::ProgramEvent;
-use zabsim_engine::internal::environment::host_event::HostEvent;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::{HintLevel, InferredProperty, RequiredHolder, Signal};
-use zabsim_types::internal::redaction::may_stand_for;
+use zabsim_engine::environment::external::ProgramEvent;
+use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::{HintLevel, InferredProperty, RequiredHolder, Signal};
+use zabsim_types::redaction::may_stand_for;
 
 /// Whether the run had faults, and all of them have healed.
 pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -> bool {

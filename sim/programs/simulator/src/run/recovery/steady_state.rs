@@ -11,7 +11,7 @@ use crate::evaluation::behavior::departures::Habits;
 use crate::evaluation::checks::recovery::{ANY_REQUEST, READ};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::{CopyShare, HintLevel, InferredProperty, Signal};
+use zabsim_engine::spec::{CopyShare, HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
 
 /// The share of the time for which a count above one must hold, in percent.

@@ -6,7 +6,7 @@ use super::steady_state::{JITTER_US, tolerance_us};
 use super::threads::ThreadGroup;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Loss, Omission, Signal};
+use zabsim_engine::spec::{HintLevel, InferredProperty, Loss, Omission, Signal};
 use zabsim_types::Time;
 
 /// The fault-free time in which a healthy client usually reconnects, in microseconds.

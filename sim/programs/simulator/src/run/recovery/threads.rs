@@ -10,13 +10,11 @@ use crate::hosts::Thread;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
-use zabsim_engine::internal::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
-use zabsim_engine::internal::spec::lines::plain_line;
-use zabsim_engine::internal::spec::{HintLevel, InferredProperty, Signal};
+use zabsim_engine::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
+use zabsim_engine::spec::lines::plain_line;
+use zabsim_engine::spec::{HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
-use zabsim_types::internal::stack_traces::{
-    Goroutine, failed_thread, goroutines, is_main_exception,
-};
+use zabsim_types::stack_traces::{Goroutine, failed_thread, goroutines, is_main_exception};
 
 /// The shortest wait without a timeout that counts in a control run, in microseconds. A shorter one
 /// is usually the wait for a response.

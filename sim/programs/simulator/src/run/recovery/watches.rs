@@ -7,7 +7,7 @@ use super::series::{Period, Sighting};
 use crate::evaluation::index::activity::{Activity, path_shape};
 use crate::evaluation::index::watches::{ALL_KINDS, WatchChange};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::spec::Signal;
+use zabsim_engine::spec::Signal;
 use zabsim_types::{HistoryKind, SessionChange, SessionId, Time, WatcherType};
 
 /// The watches of a run.

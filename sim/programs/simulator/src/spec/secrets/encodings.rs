@@ -5,8 +5,8 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use zabsim_engine::internal::spec::mask::{Mask, Searcher};
-use zabsim_types::internal::redaction::DISTINCTIVE_BYTES;
+use zabsim_engine::spec::mask::{Mask, Searcher};
+use zabsim_types::redaction::DISTINCTIVE_BYTES;
 
 struct Automaton(AhoCorasick);
 

@@ -7,12 +7,12 @@ mod recognize;
 #[cfg(test)]
 mod tests;
 
-pub use zabsim_engine::internal::spec::mask::Mask;
+pub use zabsim_engine::spec::mask::Mask;
 
 use super::programs::ProgramSpec;
 use std::collections::BTreeMap;
-use zabsim_engine::internal::spec::{FileSource, ProcessSettings, RealServerSettings};
-use zabsim_types::internal::redaction::{is_credential, is_setting};
+use zabsim_engine::spec::{FileSource, ProcessSettings, RealServerSettings};
+use zabsim_types::redaction::{is_credential, is_setting};
 
 /// A shorter value is not masked, because it would match ordinary text.
 const VALUE_BYTES_MIN: usize = 4;

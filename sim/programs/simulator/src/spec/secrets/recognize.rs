@@ -5,7 +5,7 @@
 
 use regex::Regex;
 use std::sync::LazyLock;
-use zabsim_types::internal::redaction::{is_credential, is_setting};
+use zabsim_types::redaction::{is_credential, is_setting};
 
 /// Iterates over the names and values of the credentials in `text`: the passwords of URLs, and
 /// settings such as `password="x"`, `<password>x<` and `--password x`. If the whole text `is_secret`,

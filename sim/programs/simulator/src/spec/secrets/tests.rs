@@ -1,7 +1,7 @@
 use super::*;
 use base64::Engine;
 use proptest::prelude::*;
-use zabsim_engine::internal::faults::aimed::{Site, check_site};
+use zabsim_engine::faults::aimed::{Site, check_site};
 
 fn mask(variables: &[(&str, &str)]) -> Mask {
     let mut secrets = Secrets::default();

@@ -7,10 +7,9 @@ use crate::environment::host_event::HostEvent;
 use crate::record::trace::describe_program_event;
 use crate::simulator::Simulator;
 use zabsim_collections::CompactSort;
-use zabsim_types::Time;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
-use zabsim_types::internal::normalized;
-use zabsim_types::internal::run::{CheckKind, Class, Finding, Role, Verdict};
+use zabsim_types::run::{CheckKind, Class, Finding, Role, Verdict};
+use zabsim_types::{Time, normalized};
 
 /// The longest time between two failures of one crash loop, in microseconds. It covers a restart
 /// backoff.

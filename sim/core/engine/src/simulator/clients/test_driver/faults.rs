@@ -5,7 +5,7 @@ use crate::simulator::clients::test_requests::Caller;
 use crate::spec::{Action, ProgramFault, TEST_FAULT_PREFIX};
 use zabsim_client::Client;
 use zabsim_types::ServerId;
-use zabsim_types::internal::run::{FaultRecord, Topic};
+use zabsim_types::run::{FaultRecord, Topic};
 
 /// Formats a place in the test's source code, as a panic message does.
 fn place(caller: Caller) -> String {

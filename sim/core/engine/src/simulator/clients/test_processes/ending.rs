@@ -11,9 +11,9 @@ use crate::record::waits::Wait;
 use crate::simulator::Simulator;
 use crate::spec::Signal;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::facts::ClaimName;
-use zabsim_types::internal::run::{CheckReport, Class, Finding};
+use zabsim_types::facts::ClaimName;
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
+use zabsim_types::run::{CheckReport, Class, Finding};
 use zabsim_types::text::quoted;
 use zabsim_types::{Time, diagnosis};
 

@@ -221,7 +221,7 @@ impl Task {
             self.set_running(record.parent.0);
             self.thread().wake(Woken::Event);
             if result == Err(EAGAIN) {
-                crate::preload::sys::abort_with_flag(crate::protocol::internal::NO_PROCESSES);
+                crate::preload::sys::abort_with_flag(crate::protocol::NO_PROCESSES);
             }
             self.threads.remove(&child);
             self.timers.retain(|(pid, _), _| *pid != child);

@@ -1,7 +1,7 @@
 //! The identity and the virtual metadata of native files.
 
 use crate::preload::sys::fs::InodeKey;
-use crate::protocol::internal::Setup;
+use crate::protocol::Setup;
 
 /// The kind of directory that contains a file.
 #[derive(Clone, Copy, PartialEq)]

@@ -3,7 +3,7 @@
 use super::super::starts_with_any;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
-use crate::protocol::internal::Invocation;
+use crate::protocol::Invocation;
 
 /// The JVM finds the agent's entry point among the loaded libraries by this name.
 const AGENT_OPTION: &str = "-agentlib:zabsim";

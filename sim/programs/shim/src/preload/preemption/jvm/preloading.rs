@@ -7,7 +7,7 @@
 use super::super::op;
 use super::jni::{self, Env, Object, Tools};
 use crate::preload::prelude::*;
-use crate::protocol::internal::Standby;
+use crate::protocol::Standby;
 use std::ffi::CStr;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;

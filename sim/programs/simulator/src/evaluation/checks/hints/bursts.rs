@@ -5,9 +5,8 @@ use super::misuse::{Detected, Misuse};
 use super::usage::Usage;
 use crate::evaluation::index::activity::{Call, path_shape};
 use std::collections::BTreeMap;
-use zabsim_types::Time;
-use zabsim_types::internal::grouped;
 use zabsim_types::text::rounded_duration;
+use zabsim_types::{Time, grouped};
 
 /// The time after a connection in which requests belong to its burst, in microseconds.
 const WINDOW_US: u64 = 3_000_000;

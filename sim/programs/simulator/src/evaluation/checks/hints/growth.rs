@@ -10,9 +10,8 @@ use super::usage::{Usage, remaining_nodes};
 use crate::evaluation::index::activity::Activity;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::{Life, TxnKind};
-use zabsim_types::internal::grouped;
 use zabsim_types::text::quoted;
-use zabsim_types::{Op, Time, parent_of};
+use zabsim_types::{Op, Time, grouped, parent_of};
 
 /// The shortest period that can show growth, in microseconds.
 const PERIOD_US_MIN: u64 = 45_000_000;

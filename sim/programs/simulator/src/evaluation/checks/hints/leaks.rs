@@ -5,7 +5,7 @@ use super::series::Series;
 use super::usage::{Reconnection, Usage};
 use crate::evaluation::index::activity::Activity;
 use std::collections::BTreeSet;
-use zabsim_engine::internal::spec::{Hint, HintLevel, SuspectedLeak};
+use zabsim_engine::spec::{Hint, HintLevel, SuspectedLeak};
 use zabsim_types::Time;
 
 /// The number of consecutive reconnections that must each add the same amount.

@@ -22,9 +22,9 @@ use crate::evaluation::index::activity::{Activity, path_shape};
 use misuse::Detected;
 use std::collections::BTreeSet;
 use usage::Usage;
-use zabsim_engine::internal::spec::{HINTS, Hint, HintLevel, Signal, reference};
+use zabsim_engine::spec::{HINTS, Hint, HintLevel, Signal, reference};
 use zabsim_types::diagnosis;
-use zabsim_types::internal::run::{CheckReport, Class, Finding, Role};
+use zabsim_types::run::{CheckReport, Class, Finding, Role};
 
 /// Gives at most one warning for each hint and copy of a program. If the run has passed so far, a
 /// hint at the level `Error` is a finding instead.

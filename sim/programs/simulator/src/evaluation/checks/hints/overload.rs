@@ -6,9 +6,8 @@ use super::bursts::usual_path;
 use super::misuse::{Detected, Misuse};
 use super::usage::Usage;
 use std::collections::BTreeSet;
-use zabsim_types::Time;
-use zabsim_types::internal::grouped;
 use zabsim_types::text::rounded_duration;
+use zabsim_types::{Time, grouped};
 
 /// The number of lost connections from which a program has not just worked off one backlog.
 const LOSSES_MIN: usize = 2;

@@ -5,7 +5,7 @@ use super::series::Series;
 use crate::evaluation::index::activity::{Activity, Call, Node};
 use crate::evaluation::index::watches::{ALL_KINDS, WatchChange};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::environment::external::RecordedInputs;
+use zabsim_engine::environment::external::RecordedInputs;
 use zabsim_model::TxnKind;
 use zabsim_types::{HistoryEvent, HistoryKind, SessionChange, SessionId, Time, WatcherType};
 

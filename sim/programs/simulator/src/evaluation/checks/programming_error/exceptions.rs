@@ -4,7 +4,7 @@ use super::{Line, Pattern, RECENT_US, is_disconnected};
 use crate::spec::programs::regex;
 use std::sync::LazyLock;
 use zabsim_types::Time;
-use zabsim_types::internal::stack_traces::{
+use zabsim_types::stack_traces::{
     MINOR_LEVELS, caused_by, frame_text, is_main_exception, is_traceback, without_margin,
 };
 

@@ -12,7 +12,7 @@ use crate::spec::programs::regex;
 use regex::Regex;
 use std::sync::LazyLock;
 use zabsim_types::Time;
-use zabsim_types::internal::stack_traces::is_rust_panic;
+use zabsim_types::stack_traces::is_rust_panic;
 
 /// A shell or container runtime reports a signal as an exit code that is higher by this number.
 pub(super) const SIGNAL_BASE: i32 = 128;

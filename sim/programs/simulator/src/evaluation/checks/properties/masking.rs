@@ -6,8 +6,8 @@
 use crate::spec::secrets::Mask;
 use zabsim_properties::Evaluation;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::internal::redaction::edit_texts;
-use zabsim_types::internal::run::CheckId;
+use zabsim_types::redaction::edit_texts;
+use zabsim_types::run::CheckId;
 
 /// Edits the `results` of the programs' real output. `masked` has the results of the masked output,
 /// or is `None` if they are the same.

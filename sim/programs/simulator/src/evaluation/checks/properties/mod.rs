@@ -15,13 +15,14 @@ use crate::spec::ProgramKind;
 use crate::spec::programs::{ProgramSpec, regex};
 use std::collections::BTreeMap;
 use std::iter::repeat;
-use zabsim_engine::internal::environment::external::RecordedInputs;
-use zabsim_engine::internal::record::redaction::Redaction;
-use zabsim_engine::internal::run::RunOutcome;
+use zabsim_engine::environment::external::RecordedInputs;
+use zabsim_engine::record::redaction::Redaction;
+use zabsim_engine::run::RunOutcome;
 use zabsim_properties::history::Model;
-use zabsim_properties::internal::sanitizers;
-use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expectations};
-use zabsim_types::internal::run::{CheckId, CheckKind, CheckReport, Class, Finding, Reached, Role};
+use zabsim_properties::{
+    Evaluation, Expectation, HistorySpec, assertions, expectations, sanitizers,
+};
+use zabsim_types::run::{CheckId, CheckKind, CheckReport, Class, Finding, Reached, Role};
 
 /// A property that a scenario or a test declares.
 enum Property<'a> {

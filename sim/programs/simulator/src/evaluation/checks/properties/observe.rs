@@ -4,19 +4,16 @@
 
 use crate::spec::programs::ProgramSpec;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::internal::environment::external::{
-    CopyEvent, ProgramEnd, ProgramEvent, RecordedInputs,
-};
-use zabsim_engine::internal::environment::host_event::{ClaimChange, HostEvent};
-use zabsim_engine::internal::record::redaction::Redaction;
-use zabsim_engine::internal::run::RunOutcome;
-use zabsim_engine::internal::spec::lines::{is_progress_report, plain_line};
-use zabsim_engine::internal::spec::{Date, Lapse};
+use zabsim_engine::environment::external::{CopyEvent, ProgramEnd, ProgramEvent, RecordedInputs};
+use zabsim_engine::environment::host_event::{ClaimChange, HostEvent};
+use zabsim_engine::record::redaction::Redaction;
+use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::lines::{is_progress_report, plain_line};
+use zabsim_engine::spec::{Date, Lapse};
 use zabsim_model::holders::calm;
 use zabsim_properties::claims::{Claims, Holder};
-use zabsim_properties::internal::sanitizers;
-use zabsim_properties::{Instance, Observed};
-use zabsim_types::internal::run::Verdict;
+use zabsim_properties::{Instance, Observed, sanitizers};
+use zabsim_types::run::Verdict;
 use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
 
 /// The starts and ends of claims, each with its time and the index of the program copy that

@@ -1,0 +1,152 @@
+//! Compares `[[accept]]` entries with violations, and suggests entries.
+
+use super::symptom::essential;
+use crate::cause::Cause;
+use crate::redaction::is_same_text;
+use crate::run::behavior::Behavior;
+use crate::run::circumstances::{Acceptance, CODE, Circumstances, NO_FAULT};
+use std::collections::BTreeMap;
+
+/// Returns the first number of the series 1, 2, 5, 10, … milliseconds that exceeds `us`.
+fn bound_above(us: u64) -> u64 {
+    let powers = (3..16).map(|exponent| 10u64.pow(exponent));
+    let mut bounds = powers.flat_map(|power| [power, 2 * power, 5 * power]);
+    bounds.find(|bound| *bound > us).unwrap_or(us)
+}
+
+/// Returns the code and the fields of `cause` that the key `violation` can name.
+pub fn fields_of(cause: &Cause) -> BTreeMap<String, String> {
+    let Cause {
+        code, mut fields, ..
+    } = essential(cause.clone());
+    fields.insert(CODE.into(), code);
+    fields
+}
+
+impl Acceptance {
+    /// Returns the narrowest entry that accepts a violation of `check` with this behavior. Weak
+    /// evidence needs the trigger too.
+    pub fn suggested(check: &str, behavior: &Behavior) -> Acceptance {
+        Acceptance {
+            property: check.into(),
+            violation: BTreeMap::new(),
+            behavior: Some(behavior.text.clone()),
+            at_most_us: behavior.duration_us.map(bound_above),
+            when: behavior.trigger.clone().filter(|_| behavior.is_weak),
+            explained_by: Vec::new(),
+            reason: "TODO: explain why this is acceptable".into(),
+        }
+    }
+
+    /// Whether the entry covers this violation of `check`. The functions are called only if needed.
+    pub fn covers<'a>(
+        &self,
+        (check, cause): (&str, &Cause),
+        circumstances: impl FnOnce() -> &'a Circumstances,
+        behavior: impl FnOnce() -> Option<&'a Behavior>,
+    ) -> bool {
+        let has_fields = || {
+            let found = fields_of(cause);
+            (self.violation.iter())
+                .all(|(key, value)| found.get(key).is_some_and(|own| is_same_text(own, value)))
+        };
+        let is_own = self.property == check;
+        // With `explained_by`, the bound applies to the age of an item at that event.
+        let bound = self.at_most_us.filter(|_| self.explained_by.is_empty());
+        let has_behavior = || match (&self.behavior, bound) {
+            (None, None) => is_own,
+            (text, bound) => behavior().is_some_and(|found| {
+                // One bug stops different work in different runs.
+                let is_consequence = text.is_some() && found.is_stall && !found.is_weak;
+                (is_own || is_consequence)
+                    && text
+                        .as_ref()
+                        .is_none_or(|text| is_same_text(text, &found.text))
+                    && bound.is_none_or(|bound| found.duration_us.is_some_and(|us| us <= bound))
+            }),
+        };
+        has_fields() && has_behavior() && self.applies_in(circumstances())
+    }
+
+    /// Whether the entry applies to an application's violation with these circumstances.
+    pub fn applies_in(&self, circumstances: &Circumstances) -> bool {
+        let needs_fault = !self.explained_by.is_empty();
+        let lacks_fault = needs_fault && circumstances.contains(NO_FAULT);
+        !circumstances.is_empty()
+            && !lacks_fault
+            && self
+                .when
+                .as_ref()
+                .is_none_or(|it| circumstances.contains(it))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn covers(entry: &Acceptance, check: &str, cause: &Cause, behavior: &Behavior) -> bool {
+        let circumstances = Circumstances {
+            texts: vec![NO_FAULT.into()],
+            ..Circumstances::default()
+        };
+        entry.covers((check, cause), || &circumstances, || Some(behavior))
+    }
+
+    #[test]
+    fn an_entry_covers_only_violations_with_all_of_its_fields() {
+        let (exit, any) = (
+            |error: &str| Cause::new("exited").with("error", error),
+            &Behavior::default(),
+        );
+        let mut entry = Acceptance {
+            violation: fields_of(&exit("A")),
+            behavior: None,
+            ..Acceptance::suggested("program", any)
+        };
+        assert!(covers(&entry, "program", &exit("A").with("status", 1), any));
+        assert!(!covers(&entry, "program", &exit("B"), any));
+        assert!(!covers(
+            &entry,
+            "program",
+            &Cause::new("killed").with("error", "A"),
+            any
+        ));
+        assert!(!covers(&entry, "holders", &exit("A"), any));
+        entry.violation.remove("error");
+        assert!(covers(&entry, "program", &exit("B"), any));
+    }
+
+    #[test]
+    fn a_suggested_entry_covers_no_other_behavior_and_no_longer_one() {
+        let lasting = |text: &str, ms: u64| Behavior {
+            duration_us: Some(ms * 1_000),
+            ..Behavior::new(text.into())
+        };
+        let entry = Acceptance::suggested("one-holder", &lasting("late", 44));
+        let covers = |behavior| covers(&entry, "one-holder", &Cause::new("any"), &behavior);
+        assert!(covers(lasting("late", 50)));
+        assert!(!covers(lasting("late", 51)));
+        assert!(!covers(lasting("never", 1)));
+    }
+
+    #[test]
+    fn only_a_stall_with_strong_evidence_is_covered_for_another_property() {
+        for (is_stall, is_weak, expected) in [
+            (true, false, true),
+            (true, true, false),
+            (false, false, false),
+        ] {
+            let behavior = Behavior {
+                is_stall,
+                is_weak,
+                ..Behavior::new("blocked".into())
+            };
+            let entry = Acceptance::suggested("lost-holder", &behavior);
+            assert_eq!(
+                covers(&entry, "lost-watch", &Cause::new("any"), &behavior),
+                expected
+            );
+        }
+    }
+}

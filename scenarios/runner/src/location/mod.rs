@@ -1,0 +1,156 @@
+//! Finds the code of a failed run's bug, and saves it with the run.
+//!
+//! An exception or a blocked thread brings its own stack. For a request or a line, the run is executed
+//! again up to that step, so that no other run pays for stacks.
+
+mod lines;
+mod requests;
+mod sources;
+
+use super::host_files::{self, dump_stacks};
+use super::run::{Finished, RunSettings, run_as};
+use sources::Sources;
+use std::path::Path;
+use std::sync::mpsc;
+use zabsim_driver::outputs::{self, Kind};
+use zabsim_format::format::Scenario;
+use zabsim_format::library::read_bounded;
+use zabsim_simulator::debugger::{Debugger, Hold, StoppedRun};
+use zabsim_simulator::recovery::Basis;
+use zabsim_simulator::{
+    ExternalInput, HostEvent, HostView, Printed, ProgramEvent, ProgramSpec, RecordedInputs,
+    RunContext, parse_seed, read_stacks,
+};
+use zabsim_types::Time;
+use zabsim_types::behavior::{Location, Site, Step};
+use zabsim_types::stack::Stack;
+use zabsim_types::visible::visible_json;
+
+/// The maximum size of the file.
+const BYTES_MAX: u64 = 4 << 20;
+
+/// The state of an execution that was stopped at a site.
+struct Dump {
+    /// The threads of the site's host.
+    threads: Vec<Printed>,
+    /// The inputs with the site's time.
+    inputs: Vec<(Time, ExternalInput)>,
+}
+
+/// Reads the location of the run that is saved in `dir`, if it has one.
+pub fn read(dir: &Path) -> Option<Location> {
+    let text = read_bounded(&dir.join(Location::FILE), BYTES_MAX, "location").ok()?;
+    serde_json::from_str(&text).ok()
+}
+
+/// Writes the location of a run's bug to `dir`, or removes that of an earlier run. The run's hosts
+/// must have been dropped, so that another execution gets the same directory.
+pub(super) fn save(finished: &Finished, dir: &Path) -> Result<(), String> {
+    let file = dir.join(Location::FILE);
+    let Some(location) = locate(finished, dir) else {
+        outputs::remove(&file, Kind::Part);
+        return Ok(());
+    };
+    let json = serde_json::to_string(&location).map_err(|error| error.to_string())?;
+    outputs::write(&file, Kind::Part, visible_json(&json))
+}
+
+fn locate(finished: &Finished, dir: &Path) -> Option<Location> {
+    let site = finished.report.behavior.as_ref()?.site.as_ref()?;
+    let (resolved, _) = finished.generated.resolve().ok()?;
+    let mut stacks = stacks_at(finished, site).unwrap_or_default();
+    let scenario_file = finished.report.scenario_file.as_ref().map(Path::new);
+    let sources = Sources {
+        view: HostView::of(&resolved.programs, &site.host, is_upgraded(finished, site)),
+        saved: dir.join(host_files::DIRECTORY).join(&site.host),
+        scenario_dir: scenario_file.and_then(Path::parent),
+    };
+    sources.add_to(&mut stacks, &finished.redaction);
+    Some(Location {
+        step: site.describe(),
+        stacks,
+    })
+}
+
+/// Whether the host of `site` ran with its `upgrade` settings at that time.
+fn is_upgraded(finished: &Finished, site: &Site) -> bool {
+    let mut names = finished
+        .generated
+        .programs
+        .iter()
+        .flat_map(ProgramSpec::names);
+    let copy = names.position(|name| name == site.host);
+    let events = finished.inputs.iter().flat_map(RecordedInputs::events);
+    let mut own = events.filter(|recorded| Some(recorded.copy) == copy && recorded.at <= site.at);
+    let latest =
+        own.rfind(|recorded| matches!(recorded.event, ProgramEvent::Host(HostEvent::Upgraded(_))));
+    latest.is_some_and(|recorded| *recorded.event == HostEvent::Upgraded(true).into())
+}
+
+fn stacks_at(finished: &Finished, site: &Site) -> Option<Vec<Stack>> {
+    let dump = |earlier, is_request| {
+        let hold = Hold {
+            host: site.host.clone(),
+            at: site.at,
+            earlier,
+            is_request,
+        };
+        dump_at(finished, hold)
+    };
+    match &site.step {
+        Step::Line { text, earlier } => lines::stacks(text, &dump(*earlier, false)?.threads),
+        Step::Request { operation, path } => {
+            let request = requests::Request::find(finished, site.at, operation, path)?;
+            Some(vec![request.stack(&dump(request.earlier(), true)?)?])
+        }
+        Step::Exception(_) | Step::Blocked(_) | Step::Ended(_) => Some(site.stacks().to_vec()),
+    }
+}
+
+/// Returns the times of the inputs between the start of a run and `until`. Unlike their contents,
+/// masking does not change them.
+fn outline(inputs: &[(Time, ExternalInput)], until: Time) -> Vec<Time> {
+    let times = inputs
+        .iter()
+        .map(|(at, _)| *at)
+        .skip_while(|at| *at == Time::ZERO);
+    times.take_while(|at| *at < until).collect()
+}
+
+/// Executes a run again up to `hold`. Returns `None` if the execution differs from the run.
+fn dump_at(finished: &Finished, hold: Hold) -> Option<Dump> {
+    let (report, inputs) = (&finished.report, finished.inputs.as_ref()?);
+    let scenario = Scenario::parse_saved(&report.scenario, &report.scenario_toml).ok()?;
+    // A held thread omits its later inputs.
+    let (at, expected) = (hold.at, outline(&inputs.inputs, hold.at));
+    let ((sender, receiver), host) = (mpsc::channel(), hold.host.clone());
+    let on_stop = move |run: &mut dyn StoppedRun| {
+        if outline(run.inputs(), at) == expected {
+            let earlier = run.inputs().partition_point(|(time, _)| *time < at);
+            let inputs = run.inputs()[earlier..].to_vec();
+            _ = sender.send((inputs, dump_stacks(run, Some(&host))));
+        }
+        None
+    };
+    let mut debugger = Debugger::new(hold.at, Box::new(on_stop));
+    debugger.hold = Some(hold);
+    let mut context = RunContext::default().debugging(debugger);
+    context.extra_runs = finished.extra_runs.clone();
+    let settings = RunSettings {
+        context,
+        basis: Basis::of_saved(inputs),
+        ..RunSettings::default()
+    };
+    run_as(
+        &scenario,
+        &report.scenario,
+        parse_seed(&report.seed).ok()?,
+        settings,
+    );
+    let (inputs, text) = receiver.try_recv().ok()?;
+    let text = finished.redaction.mask().apply(&text);
+    Some(Dump {
+        threads: read_stacks(finished.redaction.redactor.text(&text).lines()),
+        inputs,
+    })
+}
