@@ -34,7 +34,7 @@ run(lambda *_: None)
 def write(project, on_error, faults=(EXPIRE_ALL,), prefix="", restart=None, **keys):
     source = COUNTS.format(file=str(project.directory / "starts")) + prefix
     source += WORKER.format(on_error=on_error)
-    program = app(source, copies=1) | ({"restart": restart} if restart else {})
+    program = app(source, copies=1, copy_on_write=False) | ({"restart": restart} if restart else {})
     project.scenario(program, servers=1, fault=list(faults), **keys)
 
 

@@ -124,7 +124,7 @@ def test_a_changed_file_outside_the_host_discards_the_image(project, real_direct
     counter.write_text("0")
     text = f"count = int(os.read(os.open('{counter}', os.O_RDONLY), 9))\n"
     text += f"open('{counter}', 'w').write(str(count + 1))\nexit()"
-    project.scenario(python_app(project, text, kind="job"))
+    project.scenario(python_app(project, text, kind="job", copy_on_write=False))
     project.hashes("--seeds", "1..12", "--jobs", "1")
     assert counter.read_text() == "12"
 

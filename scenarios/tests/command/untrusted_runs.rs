@@ -1,8 +1,10 @@
 //! Tests that the commands that only read a saved run or a campaign start nothing that it names,
 //! and stay inside its directory.
 
+use rustix::fs::inotify;
 use serde_json::Value;
-use std::fs;
+use std::fs::{self, File};
+use std::io::Read;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,13 +20,24 @@ struct Ran {
 }
 
 /// A temporary directory with a run saved in `saved`.
-struct Saved(TempDir);
+struct Saved {
+    directory: TempDir,
+    /// Receives an event whenever the file `marker` is opened.
+    opens: File,
+}
 
 impl Saved {
-    /// Saves a run of a scenario with these keys. `MARK` stands for a command that creates a file.
+    /// Saves a run of a scenario with these keys. `MARK` stands for a command that opens the marker.
+    /// A simulated command cannot leave a real file.
     fn new(keys: &str) -> Saved {
-        let saved = Saved(tempfile::tempdir().expect("a temporary directory"));
-        let mark = format!("echo ran >> {}", saved.path("marker").display());
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let marker = directory.path().join("marker");
+        fs::write(&marker, "").expect("the directory is writable");
+        let opens = inotify::init(inotify::CreateFlags::NONBLOCK | inotify::CreateFlags::CLOEXEC);
+        let opens = File::from(opens.expect("inotify is available"));
+        inotify::add_watch(&opens, &marker, inotify::WatchFlags::OPEN).expect("the file exists");
+        let saved = Saved { directory, opens };
+        let mark = format!("cat {}", marker.display());
         let text = format!("name = \"saved\"\nduration = \"2s\"\n{keys}").replace("MARK", &mark);
         fs::write(saved.path("saved.toml"), text).expect("the directory is writable");
         let ran = saved.zabsim("run @saved.toml --out @saved");
@@ -34,7 +47,7 @@ impl Saved {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// Runs a command line in which `@NAME` is a path in the temporary directory.
@@ -45,7 +58,7 @@ impl Saved {
         });
         let output = Command::new(env!("CARGO_BIN_EXE_zabsim"))
             .args(words)
-            .current_dir(self.0.path())
+            .current_dir(self.directory.path())
             .output()
             .expect("zabsim starts");
         Ran {
@@ -55,7 +68,7 @@ impl Saved {
     }
 
     fn take_marker(&self) -> bool {
-        fs::remove_file(self.path("marker")).is_ok()
+        (&self.opens).read(&mut [0; 4096]).is_ok()
     }
 
     fn edit_report(&self, change: impl FnOnce(&mut Value)) {

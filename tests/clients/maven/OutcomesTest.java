@@ -25,6 +25,8 @@ class OutcomesTest {
         }
     }
 
+    /** Lets the runs of a test share files. */
+    private static final String SHARED = "copy_on_write = false";
     private static final long STATIC_VALUE = new Random().nextLong();
 
     private long teardownMillis;
@@ -40,7 +42,7 @@ class OutcomesTest {
         Thread.sleep(999_000);
     }
 
-    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 4)
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 4, program = SHARED)
     void passesWithOneSkippedSeed() throws Exception {
         assumeTrue(!isFirstSeed("skipped"));
     }
@@ -55,7 +57,7 @@ class OutcomesTest {
         return Files.readSymbolicLink(outside(link)).equals(token);
     }
 
-    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 4)
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 4, program = SHARED)
     void passesWithNewRandomValuesInEachSeed() throws Exception {
         for (Object value : List.of(STATIC_VALUE, Math.random(), UUID.randomUUID(),
                 ThreadLocalRandom.current().nextLong(), new SplittableRandom().nextInt())) {
@@ -63,7 +65,7 @@ class OutcomesTest {
         }
     }
 
-    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 2)
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 2, program = SHARED)
     void brokenOnlyOnce() throws Exception {
         assert !outside("failed").toFile().mkdir() : "only once";
     }
@@ -74,7 +76,7 @@ class OutcomesTest {
             .getParent().resolveSibling(name);
     }
 
-    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1, program = SHARED)
     void failsOnlyInACampaign() throws Exception {
         if (!isFirstSeed("declared")) {
             fail("a later seed");

@@ -25,7 +25,7 @@ def test_seeds_share_imports_but_no_random_values(setup: str, value: str, distin
 import random, uuid
 {setup}
 
-@quick(seeds=range(3, 6))
+@quick(seeds=range(3, 6), program="copy_on_write = false")
 def test_it():
     with open(__file__ + ".log", "a") as log:
         print({value}, file=log)
@@ -41,7 +41,7 @@ def test_a_shared_checkpoint_hides_no_failure() -> None:
     output = run_source("""
 import os
 
-@quick(seeds=2)
+@quick(seeds=2, program="copy_on_write = false")
 def test_fails_once():
     if not os.path.exists(__file__ + ".failed"):
         os.mkdir(__file__ + ".failed")

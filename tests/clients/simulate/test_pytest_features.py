@@ -79,7 +79,7 @@ def test_broken(host):
     time.sleep(1)
     raise unittest.SkipTest("too late")
 
-@quick(seeds=2)
+@quick(seeds=2, program="copy_on_write = false")
 def test_one_seed_skips():
     token = os.urandom(8).hex()
     try:

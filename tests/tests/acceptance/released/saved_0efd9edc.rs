@@ -149,7 +149,10 @@ fn host_events_reproduce_their_run_and_are_saved_again_without_loss() {
             .map(|line| line.parse::<Value>().expect("valid JSON"))
             .collect()
     };
-    assert_no_value_lost(&lines("cluster"), &lines("again"), inputs::FILE);
+    let mut stored = lines("cluster");
+    // The new file has the current version.
+    stored[0]["schema"] = 2.into();
+    assert_no_value_lost(&stored, &lines("again"), inputs::FILE);
 }
 
 #[test]

@@ -466,7 +466,9 @@ fn a_worker_removes_the_files_of_an_abandoned_run_before_it_exits() {
 #[test]
 fn a_program_that_writes_to_the_real_machine_runs_without_a_checkpoint() {
     let test_dir = TestDir::new();
-    let text = STORE.replace("touch log;", "touch log {here}/{name};");
+    let text = STORE
+        .replace("touch log;", "touch log {here}/{name};")
+        .replace("copies = 2\n", "copies = 2\ncopy_on_write = false\n");
     fs::write(test_dir.path("store.toml"), text + WARM_UP).expect("the file is writable");
     let output = test_dir.assert_exit(0, "campaign store.toml --seeds 1..2 --recheck 100%");
     let warnings = String::from_utf8_lossy(&output.stderr);
