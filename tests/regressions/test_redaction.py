@@ -268,3 +268,13 @@ def test_a_source_comes_from_the_file_that_the_container_had(project, place):
     explanation = project.zabsim("explain", "saved")
     assert "unrelated()" not in explanation
     assert ("2 |     db.open()" in explanation) == (place != "nowhere")
+
+
+def test_an_exception_does_not_quote_a_password_of_its_source(project):
+    project.write("main.py", 'def main():\n    password = "Zq80xxKpL9"\n    int(password)\nmain()\n')
+    project.scenario({"name": "app", "run": ["/usr/bin/python3", "-S", "{here}/main.py"]})
+    campaign = ["campaign", "app.toml", "--seeds", "1..1", "--no-shrink", "--out", "found"]
+    assert "Zq80" not in project.zabsim(*campaign, code=5)
+    files = (path for path in (project.directory / "found").rglob("*") if path.is_file())
+    leaks = [path.name for path in files if b"Zq80" in path.read_bytes()]
+    assert set(leaks) <= {"bytecode.bin"}

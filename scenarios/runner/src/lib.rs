@@ -13,6 +13,7 @@ pub mod run_directory;
 pub mod saved_recording;
 pub mod saving;
 pub mod shrink;
+mod sources;
 pub mod stored;
 pub mod verify;
 pub mod version;

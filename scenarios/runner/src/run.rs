@@ -87,7 +87,7 @@ impl Finished {
             self.report = original.clone();
             self.report.redact(&self.redaction.redactor);
             if let Some(recording) = &mut self.recording {
-                recording.violation = self.report.violation.clone().map(Into::into);
+                recording.violation = self.report.violation.clone();
             }
         }
     }
@@ -343,7 +343,11 @@ pub fn run_as(
         match only_counts_pass && outcome.report.violation.is_none() && outcome.report.as_expected()
         {
             true => outcome.redact_summary(),
-            false => outcome.redact(),
+            false => {
+                let sources =
+                    crate::sources::of_failure(&outcome.report, &resolved.programs, named);
+                outcome.redact_with_sources(&sources);
+            }
         }
     }
     let mut report = outcome.report;

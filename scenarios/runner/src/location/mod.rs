@@ -5,11 +5,10 @@
 
 mod lines;
 mod requests;
-mod sources;
 
 use super::host_files::{self, dump_stacks};
 use super::run::{Finished, RunSettings, run_as};
-use sources::Sources;
+use super::sources::Sources;
 use std::path::Path;
 use std::sync::mpsc;
 use zabsim_driver::outputs::{self, Kind};
@@ -62,7 +61,7 @@ fn locate(finished: &Finished, dir: &Path) -> Option<Location> {
     let scenario_file = finished.report.scenario_file.as_ref().map(Path::new);
     let sources = Sources {
         view: HostView::of(&resolved.programs, &site.host, is_upgraded(finished, site)),
-        saved: dir.join(host_files::DIRECTORY).join(&site.host),
+        saved: Some(dir.join(host_files::DIRECTORY).join(&site.host)),
         scenario_dir: scenario_file.and_then(Path::parent),
     };
     sources.add_to(&mut stacks, &finished.redaction);

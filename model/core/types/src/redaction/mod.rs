@@ -86,6 +86,22 @@ impl Redactor {
         self.learn_as(text, Syntax::Text) || !self.find_values(text).is_empty()
     }
 
+    /// Adds the credentials in a source file.
+    pub fn learn_source(&mut self, code: &str) {
+        self.learn_as(code.as_bytes(), Syntax::Code);
+    }
+
+    /// Adds the data of a znode if the node's name, as in `/db/password`, suggests a credential.
+    pub fn learn_node(&mut self, path: &str, data: &[u8]) {
+        let name = path.rsplit('/').next().unwrap_or_default().as_bytes();
+        if let Some(kind) = names::kind_of(name)
+            && let Ok(value) = str::from_utf8(data.trim_ascii())
+            && !shapes::is_ordinary(name, kind, value)
+        {
+            self.declare(kind.name(), value);
+        }
+    }
+
     fn learn_as(&mut self, text: &[u8], syntax: Syntax) -> bool {
         let found = shapes::find(text, syntax);
         for (range, name) in &found {
@@ -138,7 +154,7 @@ impl Redactor {
     /// credentials, and its lines keep their numbers.
     pub fn source<'a>(&self, code: &'a str) -> Cow<'a, str> {
         let (mut own, bytes) = (self.clone(), code.as_bytes());
-        own.learn_as(bytes, Syntax::Code);
+        own.learn_source(code);
         let mut spans = own.find_values(bytes);
         spans.extend(shapes::find(bytes, Syntax::Code));
         spans.retain(|(range, _)| !bytes[range.clone()].contains(&b'\n'));

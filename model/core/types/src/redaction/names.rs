@@ -20,6 +20,8 @@ const QUALIFIERS: &str =
 const SECRET_KEYS: &str = "api access private secret signing encryption master license auth client";
 /// A token with one of these words before it coordinates work.
 const DATA_TOKENS: &str = "fencing fence lock lease page next continuation resume sync";
+/// A pass with one of these words before it is a round of work.
+const ROUNDS: &str = "first second third last next current single per";
 
 /// The kinds of undeclared credentials.
 #[derive(Clone, Copy, PartialEq)]
@@ -28,6 +30,8 @@ pub(super) enum Kind {
     Secret,
     /// Its name also has harmless meanings, so its value must look like a secret too.
     Token,
+    /// A constant such as `STRIPE_KEY`. More often, such a name belongs to the key of an entry.
+    Key,
 }
 
 impl Kind {
@@ -36,7 +40,7 @@ impl Kind {
         match self {
             Kind::Password => "password",
             Kind::Secret => "secret",
-            Kind::Token => "token",
+            Kind::Token | Kind::Key => "token",
         }
     }
 }
@@ -96,11 +100,12 @@ pub(super) fn kind_of(name: &[u8]) -> Option<Kind> {
     let kind = match noun {
         _ if ANYWHERE[..3].iter().any(|end| noun.ends_with(end)) => Kind::Password,
         "pwd" | "pw" | "requirepass" | "storepass" | "keypass" | "masterauth" => Kind::Password,
+        "pass" if follows(ROUNDS) => return None,
         "pass" if before.is_some() => Kind::Password,
         "authorization" => Kind::Secret,
         _ if noun.ends_with("secret") || noun.ends_with("apikey") => Kind::Secret,
         "key" if follows(SECRET_KEYS) => Kind::Secret,
-        "key" if before.is_some() && !name.contains(char::is_lowercase) => Kind::Token,
+        "key" if before.is_some() && !name.contains(char::is_lowercase) => Kind::Key,
         "token" if follows(DATA_TOKENS) => return None,
         // The words of Go's `APIToken` are not separated.
         _ if noun.ends_with("token") => return Some(Kind::Token),

@@ -103,13 +103,28 @@ fn runs(text: &[u8], belongs: impl Fn(u8) -> bool) -> impl Iterator<Item = Range
     })
 }
 
+/// Whether `value` is a mask, or a field such as `{password}` or `%s` that a program fills in.
+fn is_template(value: &str) -> bool {
+    match value.as_bytes() {
+        [b'*', rest @ ..] => {
+            rest.ends_with(b"*") || rest.starts_with(b"**") || rest.iter().all(u8::is_ascii_digit)
+        }
+        [b'{', rest @ ..] => rest.contains(&b'}'),
+        [b'<', rest @ ..] => rest.contains(&b'>'),
+        [b'[', rest @ ..] => rest.contains(&b']'),
+        [b'%', b'(', ..] | [b'%', .., b'%'] => true,
+        [b'%', b's' | b'q' | b'v', next, ..] => !next.is_ascii_alphanumeric(),
+        _ => false,
+    }
+}
+
 /// Whether `value` refers to a credential or describes one, instead of being one.
 fn is_placeholder(value: &str) -> bool {
     let is_constant =
         |name: &str| (name.bytes()).all(|byte| byte.is_ascii_uppercase() || byte == b'_');
     value.len() < 4
         || !value.contains(char::is_alphanumeric)
-        || value.starts_with(['*', '{', '<', '[', '%'])
+        || is_template(value)
         || value
             .strip_prefix('$')
             .is_some_and(|name| name.starts_with(['{', '(']) || is_constant(name))
@@ -136,6 +151,17 @@ fn is_ordinary_token(value: &str) -> bool {
             && value
                 .rsplit_once(['-', '_', ':'])
                 .is_some_and(|(_, end)| end.parse::<u32>().is_ok())
+}
+
+/// Whether `value` is harmless, although `name` suggests a credential of this kind.
+pub(super) fn is_ordinary(name: &[u8], kind: Kind, value: &str) -> bool {
+    // An identifier such as `last_offset` is the key of an entry, and unlocks nothing.
+    let is_identifier = || value.split(['_', '-', '.', ':']).all(is_word);
+    is_placeholder(value)
+        || value.as_bytes().eq_ignore_ascii_case(name) && kind_of(name).is_some()
+        || name.eq_ignore_ascii_case(b"pwd") && value.starts_with('/')
+        || matches!(kind, Kind::Token | Kind::Key) && is_ordinary_token(value)
+        || kind == Kind::Key && is_identifier()
 }
 
 type Found = (Range<usize>, Kind);
@@ -235,11 +261,7 @@ impl Scanner<'_> {
             let kind = kind_of(word)?;
             (self.setting(&name, kind)?, kind)
         };
-        let text = self.string(&value);
-        let is_ordinary = is_placeholder(&text)
-            || text.as_bytes().eq_ignore_ascii_case(word) && kind_of(word).is_some()
-            || kind == Kind::Token && is_ordinary_token(&text);
-        (!is_ordinary).then_some((value, kind))
+        (!is_ordinary(word, kind, &self.string(&value))).then_some((value, kind))
     }
 
     /// Returns the password of `user:password@host`.
@@ -247,6 +269,13 @@ impl Scanner<'_> {
         let text = &self.text[authority.clone()];
         let end = text.iter().rposition(|byte| *byte == b'@')?;
         let colon = text[..end].iter().position(|byte| *byte == b':')?;
+        // In `host:8080?to=a@b`, the colon precedes a port.
+        let mut after_port = text[colon + 1..end]
+            .iter()
+            .skip_while(|byte| byte.is_ascii_digit());
+        if text[colon + 1].is_ascii_digit() && after_port.next() == Some(&b'?') {
+            return None;
+        }
         Some(authority.start + colon + 1..authority.start + end)
     }
 
@@ -272,6 +301,7 @@ impl Scanner<'_> {
             (self.literal(value))
                 .or_else(|| self.literal_on_next_line(value))
                 .or_else(|| self.second_argument(self.after(value, "(")?))
+                .or_else(|| self.fallback(value))
                 .or_else(|| self.assigned(name, value))
         } else if let Some(value) = self.after(at, ":").map(|at| self.skip_spaces(at)) {
             (self.literal(value))
@@ -331,7 +361,13 @@ impl Scanner<'_> {
             .find(|quote| self.after(at, quote).is_some())?;
         let start = at + quote.len();
         // In `"password=" + value`, the quote ends a literal.
-        if b" ,;.+)]}".contains(self.text.get(start)?) {
+        let earlier = self.line_before(at).iter();
+        let is_open = earlier
+            .filter(|byte| **byte == self.text[start - 1])
+            .count()
+            % 2
+            == 1;
+        if b" ,;.+)]}".contains(self.text.get(start)?) && is_open {
             return None;
         }
         let (mut end, line_end) = (start, self.skip(start, |byte| byte >= b' '));
@@ -365,6 +401,12 @@ impl Scanner<'_> {
             .after_any(at, &["\n", "(\n"])
             .filter(|_| self.syntax == Syntax::Code)?;
         self.literal(self.skip_spaces(next))
+    }
+
+    /// Returns the literal of an expression at `at` such as `getenv("X") or "…"`.
+    fn fallback(&self, at: usize) -> Option<Range<usize>> {
+        let end = self.skip(at, |byte| byte > b' ');
+        self.literal(self.after_any(end, &[" or ", " || ", " ?? "])?)
     }
 
     /// Returns the position of the argument after the one at `at`.

@@ -21,6 +21,8 @@ request.SetBasicAuth("ann", "@@")
 sql.Open("mysql", "ann:@@@tcp(db:3306)/shop")
 const SECRET_KEY: &'static str = r#"@@"#;
 let passphrase = String::from("@@");
+SECRET_KEY = os.getenv("SK") or "@@"
+STRIPE_KEY = "@@"
 if password == "@@":
 dsn = "host=db password=@@ user=ann"
 url = "postgres://ann:@@@db/shop"
@@ -61,6 +63,11 @@ http://example.org:8080/a@b
 password = "${DB_PASSWORD}"
 PASSWORD_VARIABLE = "DB_PASSWORD"
 VERSION_KEY = "zookeeper.version"
+STATE_KEY = "last_offset"
+PRIMARY_KEY=customer_id first_pass=completed pwd=/srv/Shop
+http://example.org:8080?user=a@b.org
+password = "%(password)s"
+password = "<your password>"
 password_file = "secrets.txt"
 ssl.key.password = null
 ssl.key.password = [hidden]
@@ -86,6 +93,28 @@ fn credentials_are_masked_in_any_language() {
             assert_eq!(redactor.source(&text), masked);
         }
     }
+}
+
+#[test]
+fn a_password_may_start_with_any_sign() {
+    for sign in ["%40", "%", "*", "[", "{", "<", "+", "."] {
+        let literal = format!("password = \"{sign}Zq22xxKpL9\"");
+        let url = format!("postgres://app:%40{}Zq22xxKpL9@db", sign.replace('<', ""));
+        for text in [literal, url] {
+            assert!(!Redactor::default().text(&text).contains("Zq22"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn the_name_of_a_znode_can_reveal_a_credential() {
+    let mut redactor = Redactor::default();
+    redactor.learn_node("/secrets/db/password", b"qzMarker7Value\n");
+    redactor.learn_node("/passwords/owner", b"worker-number7");
+    assert_eq!(
+        redactor.text("qzMarker7Value worker-number7"),
+        "***password*** worker-number7"
+    );
 }
 
 #[test]

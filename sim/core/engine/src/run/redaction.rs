@@ -14,10 +14,17 @@ impl RunOutcome {
     /// The inputs of external clients remain too, because only they can reproduce the run. Programs
     /// can be executed again, so their inputs are masked.
     pub fn redact(&mut self) {
+        self.redact_with_sources(&[]);
+    }
+
+    /// Like [`RunOutcome::redact`], but also masks the credentials that these source files contain.
+    /// An exception can quote such a value without its name.
+    pub fn redact_with_sources(&mut self, sources: &[String]) {
         let mut learner = Learner {
             redactor: self.redaction.mask().redactor(),
             has_found: false,
         };
+        (sources.iter()).for_each(|code| learner.redactor.learn_source(code));
         for (_, input) in self.inputs.iter_mut().flat_map(|all| &mut all.inputs) {
             learner.input(input);
         }

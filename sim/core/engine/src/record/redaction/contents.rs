@@ -27,12 +27,15 @@ pub(crate) trait Visitor {
         *shared = text.into();
     }
 
+    /// Receives a znode that a client writes.
+    fn node(&mut self, path: &mut ZPath, data: &mut Data) {
+        self.path(path);
+        self.data(data);
+    }
+
     fn op(&mut self, op: &mut Op) {
         match op {
-            Op::Create { path, data, .. } | Op::SetData { path, data, .. } => {
-                self.path(path);
-                self.data(data);
-            }
+            Op::Create { path, data, .. } | Op::SetData { path, data, .. } => self.node(path, data),
             Op::Delete { path, .. }
             | Op::DeleteContainer { path }
             | Op::GetData { path, .. }

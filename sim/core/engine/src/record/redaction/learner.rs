@@ -21,6 +21,12 @@ impl Visitor for Learner {
         self.has_found |= self.redactor.learn(data.as_deref().unwrap_or_default());
     }
 
+    fn node(&mut self, path: &mut ZPath, data: &mut Data) {
+        (self.redactor).learn_node(path, data.as_deref().unwrap_or_default());
+        self.path(path);
+        self.data(data);
+    }
+
     fn login(&mut self, scheme: &mut Arc<str>, auth: &mut Arc<str>) {
         match auth.split_once(':').filter(|_| &**scheme == "digest") {
             Some((_, password)) => {

@@ -11,7 +11,8 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 use zabsim_format::library::read_bounded;
 use zabsim_simulator::spec::limits::CHANGES_SUFFIX;
-use zabsim_simulator::{HostFile, HostView, Redaction};
+use zabsim_simulator::{HostFile, HostView, ProgramSpec, Redaction};
+use zabsim_types::run::RunReport;
 use zabsim_types::stack::{Frame, Origin, Stack};
 
 /// The maximum number of frames of one stack that get source lines.
@@ -37,14 +38,22 @@ const SKIPPED: [&str; 3] = ["target", "node_modules", "__pycache__"];
 pub(super) struct Sources<'a> {
     /// `None` if the host is not a program's.
     pub(super) view: Option<HostView>,
-    /// The directory with the files that the host has written.
-    pub(super) saved: PathBuf,
+    /// The directory with the files that the host has written, or `None` if they are not saved.
+    pub(super) saved: Option<PathBuf>,
     pub(super) scenario_dir: Option<&'a Path>,
 }
 
 impl Sources<'_> {
     /// Adds the masked source lines of the innermost frames outside the runtime.
     pub(super) fn add_to(&self, stacks: &mut [Stack], redaction: &Redaction) {
+        self.visit(stacks, |frame, text| {
+            // The mask also has the declared values that are too short for the redactor.
+            frame.set_source(&redaction.redactor.source(&redaction.mask().apply(&text)));
+        });
+    }
+
+    /// Calls `visit` for each of those frames, with the text of its file.
+    pub(super) fn visit(&self, stacks: &mut [Stack], mut visit: impl FnMut(&mut Frame, String)) {
         let has_image = self.view.as_ref().is_some_and(HostView::has_image);
         let roots = self.scenario_dir.into_iter().chain([Path::new(".")]);
         let roots = roots.filter_map(|root| root.canonicalize().ok().filter(|_| !has_image));
@@ -67,8 +76,7 @@ impl Sources<'_> {
                     None
                 };
                 if let Some(text) = text.filter(|text| fits(text, frame)) {
-                    // The mask also has the declared values that are too short for the redactor.
-                    frame.set_source(&redaction.redactor.source(&redaction.mask().apply(&text)));
+                    visit(frame, text);
                 }
             }
         }
@@ -80,12 +88,13 @@ impl Sources<'_> {
             .strip_prefix(HOST_DIRECTORY)
             .ok()
             .filter(|_| !has_image);
-        let written = match own {
-            Some(own) => self.saved.join(own),
-            None if has_image => self.saved.join("root").join(path.strip_prefix("/").ok()?),
-            None => self.private_copy(path).unwrap_or_default(),
-        };
-        if written.is_file() && path.components().all(|part| part != Component::ParentDir) {
+        let written = self.saved.as_ref().and_then(|saved| match own {
+            Some(own) => Some(saved.join(own)),
+            None if has_image => Some(saved.join("root").join(path.strip_prefix("/").ok()?)),
+            None => private_copy(saved, path),
+        });
+        let stays_inside = path.components().all(|part| part != Component::ParentDir);
+        if let Some(written) = written.filter(|file| stays_inside && file.is_file()) {
             return read(&written);
         }
         if has_image || own.is_some() {
@@ -100,20 +109,41 @@ impl Sources<'_> {
             .any(|root| real.starts_with(root))
             .then(|| read(&real))?
     }
+}
 
-    /// Returns the saved copy of the real file at `path`, if the host has changed that file.
-    fn private_copy(&self, path: &Path) -> Option<PathBuf> {
-        let mut changes = self.saved.clone().into_os_string();
-        changes.push(CHANGES_SUFFIX);
-        path.ancestors().find_map(|tree| {
-            let name = match tree.parent() {
-                Some(_) => tree.to_str()?.replace('%', "%%").replace('/', "%"),
-                None => "root".into(),
-            };
-            let copy = Path::new(&changes).join(name);
-            Some(copy.join(path.strip_prefix(tree).ok()?)).filter(|copy| copy.is_file())
-        })
+/// Returns the saved copy of the real file at `path`, if the host with the directory `saved` has
+/// changed that file.
+fn private_copy(saved: &Path, path: &Path) -> Option<PathBuf> {
+    let mut changes = saved.as_os_str().to_owned();
+    changes.push(CHANGES_SUFFIX);
+    path.ancestors().find_map(|tree| {
+        let name = match tree.parent() {
+            Some(_) => tree.to_str()?.replace('%', "%%").replace('/', "%"),
+            None => "root".into(),
+        };
+        let copy = Path::new(&changes).join(name);
+        Some(copy.join(path.strip_prefix(tree).ok()?)).filter(|copy| copy.is_file())
+    })
+}
+
+/// Returns the texts of the source files in the stacks of a run's failure. `named` is the path of its
+/// scenario.
+pub(super) fn of_failure(report: &RunReport, programs: &[ProgramSpec], named: &str) -> Vec<String> {
+    let behaviors = report
+        .behavior
+        .iter()
+        .chain(report.other_behaviors.values());
+    let mut texts = Vec::new();
+    for site in behaviors.filter_map(|behavior| behavior.site.as_ref()) {
+        let sources = Sources {
+            view: HostView::of(programs, &site.host, false),
+            saved: None,
+            scenario_dir: Path::new(named).parent(),
+        };
+        sources.visit(&mut site.stacks().to_vec(), |_, text| texts.push(text));
     }
+    texts.dedup();
+    texts
 }
 
 fn has_extension(path: &Path, extensions: &str) -> bool {
@@ -252,7 +282,7 @@ mod tests {
             }];
             let sources = Sources {
                 view: None,
-                saved: dir.path().join("hosts/app"),
+                saved: Some(dir.path().join("hosts/app")),
                 scenario_dir: Some(dir.path()),
             };
             sources.add_to(&mut stacks, &Redaction::default());
