@@ -2,6 +2,7 @@
 
 import json
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -97,6 +98,12 @@ def test_a_program_that_changes_nothing_gets_no_warning(project, data):
 def test_a_lock_on_a_real_file_is_private(project, data):
     program = shell("flock -n $D/a sleep 2; echo locked", data, copies=2)
     assert project.run(program) == ["locked"] * 2
+    assert not (project.directory / "saved/hosts").exists()
+
+
+def test_a_lock_outlasts_the_copying_of_its_file(project, data):
+    script = "flock $D/a sh -c 'echo new >> $D/a; flock -n $D/a true || echo held'"
+    assert project.run(shell(script, data)) == ["held"]
 
 
 def test_only_an_explicit_key_writes_through(project):
@@ -115,7 +122,9 @@ def test_a_run_of_an_earlier_release_keeps_writing_through(project, schema, exis
     (saved / "run.json").write_text(json.dumps(report))
     inputs = (saved / "inputs.jsonl").read_text()
     (saved / "inputs.jsonl").write_text(inputs.replace('"schema":2', f'"schema":{schema}', 1))
-    project.zabsim("replay", "saved")
+    replay = [*project.command, "replay", "saved"]
+    done = subprocess.run(replay, cwd=project.directory, capture_output=True, text=True, check=True)
+    assert ("can change real files" in done.stderr) == exists
     assert result.exists() == exists
 
 

@@ -32,6 +32,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     };
     let saved = SavedRun::read(&arguments.run, execution)?;
     if arguments.search.cause {
+        saved.warn_of_real_writes(output);
         return cause::explain(&saved, &arguments.run, &arguments.search, output);
     }
     // Rerun the simulation, and record only a short window in detail. An explanation uses only

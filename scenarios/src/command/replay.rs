@@ -19,6 +19,7 @@ pub(super) struct Arguments {
 
 pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let run = SavedRun::read(&arguments.file, Execution::ALLOWED)?;
+    run.warn_of_real_writes(output);
     if run.is_from_test()
         && let Some(failure) = CargoFailure::open(&run.file, output)?
     {

@@ -10,6 +10,7 @@
 
 pub(super) mod excerpt;
 
+use super::Output;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -263,6 +264,21 @@ impl SavedRun {
             context,
             input: (!self.scenario.programs.is_empty()).then_some(InputSource::Programs),
             ..RunSettings::default()
+        }
+    }
+
+    /// Warns if the run's programs change real files only because an earlier release saved it. Call
+    /// it before executing them, or before storing their scenario elsewhere.
+    pub(super) fn warn_of_real_writes(&self, output: &mut Output<'_>) {
+        let as_written = Scenario::parse_saved("", &self.report.scenario_toml);
+        let written = as_written.iter().flat_map(|scenario| &scenario.programs);
+        let mut pairs = written.zip(&self.scenario.programs);
+        if pairs.any(|(written, read)| written.host.copy_on_write && !read.host.copy_on_write) {
+            output.warning(&format!(
+                "an earlier release saved this run, so its programs can change real files, as with \
+                 `copy_on_write = false`\nhint: to use private copies, run `zabsim run {}`",
+                shell_word(self.file.with_file_name("scenario.toml"))
+            ));
         }
     }
 

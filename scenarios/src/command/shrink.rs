@@ -310,6 +310,7 @@ fn load_failure(arguments: &Arguments, output: &mut Output<'_>) -> Result<Failur
         });
     }
     let run = SavedRun::read(path, Execution::ALLOWED)?;
+    run.warn_of_real_writes(output);
     run.require_scenario()?;
     if run.has_external_clients() {
         return Err(format!(

@@ -320,12 +320,14 @@ fn saved_source(path: &Path, has_replacement: bool, output: &mut Output<'_>) -> 
     let saved = is_run
         .then(|| SavedRun::read(path, Execution::FORBIDDEN))?
         .ok()?;
+    saved.warn_of_real_writes(output);
     let file = saved.report.scenario_file.as_ref()?;
+    // `saved.scenario` may have the defaults of an earlier release.
     if !has_replacement
+        && let Ok(stored) = Scenario::parse_saved(file, &saved.report.scenario_toml)
         && let Ok(current) = super::survey::load(file.as_ref(), output)
-        && current.plan.name == saved.scenario.plan.name
-        && (&current.programs, &current.accepted)
-            != (&saved.scenario.programs, &saved.scenario.accepted)
+        && current.plan.name == stored.plan.name
+        && (&current.programs, &current.accepted) != (&stored.programs, &stored.accepted)
     {
         output.warning(&format!(
             "the settings of {file} have changed since this failure, but the saved ones are being \

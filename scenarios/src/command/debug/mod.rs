@@ -61,6 +61,7 @@ pub(super) struct Arguments {
 /// Runs `zabsim debug`, and returns the exit code.
 pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let mut saved = SavedRun::read(&arguments.run, Execution::ALLOWED)?;
+    saved.warn_of_real_writes(output);
     if saved.is_from_test() && saved.report.inputs.is_some() {
         if let Some(failure) = CargoFailure::open(&saved.file, output)? {
             let (scenario, directory) = failure.scenario(&saved.report.trace_hash)?;

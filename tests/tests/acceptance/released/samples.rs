@@ -40,6 +40,7 @@ impl SampleCopy {
         let errors = ran
             .err
             .lines()
+            .filter(|line| !line.starts_with("warning: an earlier release saved this run"))
             .filter(|line| !line.starts_with("note: ") && !line.starts_with("hint: "));
         assert_eq!(errors.collect::<Vec<_>>(), [""; 0], "{command_line}");
         assert_eq!(ran.code, 0, "{command_line}: {}", ran.out);

@@ -26,6 +26,7 @@ enum Obstacle {
     /// The path has something other than this output of zabsim.
     Foreign(&'static str),
     Link,
+    Device,
     Changed,
     FailedRecording,
 }
@@ -48,6 +49,7 @@ impl Refusal {
                 format!("already exists and is not {noun} that zabsim wrote")
             }
             Obstacle::Link => "already exists as a symbolic link".into(),
+            Obstacle::Device => "is a device".into(),
             Obstacle::Changed => "was changed after zabsim wrote it".into(),
             Obstacle::FailedRecording => {
                 "has a failed recording of external clients, which cannot be recreated".into()
@@ -58,12 +60,11 @@ impl Refusal {
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} {}\nhint: move or delete it, or write the output elsewhere",
-            self.path.display(),
-            self.reason()
-        )
+        let hint = match self.obstacle {
+            Obstacle::Device => "write the output to a regular file",
+            _ => "move or delete it, or write the output elsewhere",
+        };
+        write!(f, "{} {}\nhint: {hint}", self.path.display(), self.reason())
     }
 }
 
@@ -87,6 +88,9 @@ pub(super) fn decide(file: &Path, kind: Option<Kind>, manifest: &Manifest) -> Re
     let bytes = match file.symlink_metadata() {
         // The write reports a path that cannot be reached.
         Err(_) => return Ok(()),
+        Ok(metadata) if !metadata.is_file() && parent(file) == Path::new("/dev") => {
+            return refuse(file, Obstacle::Device);
+        }
         Ok(metadata) if metadata.is_symlink() => return refuse(file, Obstacle::Link),
         Ok(metadata) if !metadata.is_file() => return refuse(file, foreign),
         Ok(metadata) => metadata.len(),

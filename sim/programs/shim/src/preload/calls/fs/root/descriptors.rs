@@ -56,8 +56,10 @@ impl Task {
             Ok(Kind::Native(file)) if self.is_lower(file.identity.area) => &file.identity,
             _ => return Ok(()),
         };
-        let locks =
-            call == nr::fcntl && matches!(command, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW);
+        // Without an image, a descriptor that can take a write lock already refers to a copy.
+        let locks = self.image().is_some()
+            && call == nr::fcntl
+            && matches!(command, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW);
         if !locks && !self.fs.root.copied.contains(&file.key) {
             return Ok(());
         }
@@ -87,13 +89,23 @@ impl Task {
         })
     }
 
+    /// Whether `fd` refers to one of the host's copies of the machine's files.
+    fn is_open_copy(&self, fd: i32) -> bool {
+        let native = || fs::read_link(AT_FDCWD, &fs::descriptor_path(fd));
+        self.has_copies() && native().is_ok_and(|path| self.is_copy(&path))
+    }
+
     /// Attempts `flock` without blocking. Linux cannot hold the lock of a lower file, because the
     /// file may be shared with other runs, and may be copied later.
     pub fn try_flock(&mut self, fd: i32, operation: usize) -> SysResult {
         let (id, file) = (self.file_id(fd)?, self.native_file(fd, EINVAL)?);
-        if self.setup.root.is_none() || self.is_in_volume(&file.path) {
+        let is_emulated = match self.image() {
+            Some(_) => !self.is_in_volume(&file.path),
+            None => self.is_lower(file.area) || self.is_open_copy(fd),
+        };
+        if !is_emulated {
             if self.is_lower(file.area) {
-                self.changeable(self.descriptor_path(fd)?)?;
+                self.copy_up(&file.path)?;
             }
             return native!(flock, fd, operation | LOCK_NB);
         }
