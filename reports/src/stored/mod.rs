@@ -19,8 +19,8 @@ use zabsim_types::timeline::{HoldKind, TimelineEvent};
 /// `at-least-once` check.
 const PROCESSED: &str = " worked on";
 
-/// Derives the typed data that a report lacks if an earlier release stored it, or if it was
-/// converted from the released type. Call it once, when the report is loaded.
+/// Derives the typed data that a report lacks if an earlier release stored it. Call it once,
+/// when the report is loaded.
 pub fn upgrade(report: &mut RunReport) {
     match report.cause() {
         Some(cause) if lacks_facts(&cause) => {

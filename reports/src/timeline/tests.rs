@@ -13,7 +13,7 @@ fn lines(
 ) -> Vec<String> {
     let mut report = crate::text::tests::report();
     (report.timeline, report.clients) = (timeline.to_vec(), 6);
-    report.violation = violation.cloned().map(Into::into);
+    report.violation = violation.cloned();
     crate::stored::upgrade(&mut report);
     super::lines(&report, detail, true)
 }

@@ -35,7 +35,7 @@ pub fn run_for_test(
     run_with(options, mode, &mut std::io::sink(), on_failure).map(|(ended, _)| ended)
 }
 
-/// The settings that the released [`CampaignOptions`] has no fields for.
+/// The settings that [`CampaignOptions`] has no fields for.
 #[derive(Clone, Copy)]
 pub(super) struct Mode<'a> {
     /// Whether runs with real processes may continue from a checkpoint.

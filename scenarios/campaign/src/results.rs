@@ -80,7 +80,7 @@ pub fn read_insights(dir: &Path) -> Result<Insights, String> {
     })
 }
 
-/// The keys of `summary.json` that the released [`Summary`] has no fields for. `--after` needs them
+/// The keys of `summary.json` that [`Summary`] has no fields for. `--after` needs them
 /// in that file, because nightly jobs keep no other.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct SummaryAdditions {
@@ -154,7 +154,7 @@ impl Results {
         self.with_additions(&self.summary)
     }
 
-    /// Returns a released `summary` of these results, with the keys that it has no fields for.
+    /// Returns a `summary` of these results, with the keys that it has no fields for.
     pub fn with_additions(&self, summary: impl Serialize) -> impl Serialize {
         let insights = &self.insights;
         let groups = insights

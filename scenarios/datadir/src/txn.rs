@@ -1,5 +1,5 @@
 //! Decodes logged transactions, with every field that recovery needs. The wire codec's `Txn` lacks
-//! several of those fields, and cannot gain them because it is part of the released API.
+//! several of those fields.
 //!
 //! Source: `SerializeUtils.deserializeTxn` and `zookeeper.jute` in ZooKeeper 3.9.
 

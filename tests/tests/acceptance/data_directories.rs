@@ -312,14 +312,10 @@ fn zoo_cfg_supplies_the_defaults_of_a_scenario() {
 }
 
 #[test]
-fn the_released_scenario_ignores_the_newer_settings_of_a_zoo_cfg() {
-    let bounded = format!("{ZOO_CFG}maxSessionTimeout=90000\nskipACL=yes\nauthProvider.1=Own\n");
-    assert_eq!(
-        scenario_with(bounded.as_bytes(), ""),
-        scenario_with(ZOO_CFG.as_bytes(), "")
-    );
-    let error = scenario_with(ZOO_CFG.as_bytes(), "max_session_timeout = '90s'");
-    assert!(error.expect_err("a newer key").contains("newer than"));
+fn a_zoo_cfg_sets_the_bound_on_session_timeouts() {
+    let bounded = format!("{ZOO_CFG}maxSessionTimeout=90000\n");
+    let scenario = scenario_with(bounded.as_bytes(), "").expect("a valid scenario");
+    assert_eq!(scenario.plan.ensemble.max_session_timeout_us, 90_000_000);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 use std::time::Duration;
 use zabsim::client::Client;
-use zabsim_types::{CreateMode, Time};
+use zabsim::types::{CreateMode, Time};
 
 const LEASE: Duration = Duration::from_secs(4);
 const STEP: Duration = Duration::from_millis(50);

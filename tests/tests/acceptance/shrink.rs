@@ -306,7 +306,7 @@ fn a_scenario_that_does_not_match_its_comments_is_not_adopted() {
         1,
     );
     fs::write(test_dir.file("other.toml"), other).expect("the directory is writable");
-    let fixed = minimal.replacen("wipe", "crash", 1);
+    let fixed = minimal.replacen("{ wipe", "{ crash", 1);
     fs::write(test_dir.file("fixed.toml"), fixed).expect("the directory is writable");
     for (file, reason) in [
         ("other.toml", "is labeled with fingerprint"),

@@ -1,7 +1,4 @@
 //! The operations on a [`Model`] that only a backtracking search for a log needs.
-//!
-//! They are functions instead of methods, because `Model` is a released type and these are not part
-//! of its API.
 
 use super::model::{Mark, Model};
 use zabsim_types::Zxid;

@@ -1,5 +1,5 @@
 //! The operations from which the `zabsim` crate builds its models and its strategies. They are
-//! functions, so that they add no method to the released [`Sim`].
+//! functions, so that they add no method to the documented [`Sim`].
 
 use super::sim::Sim;
 use crate::record::test_record::TestCheck;

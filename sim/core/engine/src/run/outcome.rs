@@ -74,7 +74,7 @@ impl RunOutcome {
     /// Calls [`RunReport::decide`], and updates the recording.
     pub fn decide(&mut self, findings: Vec<Finding>, expected: Verdict) {
         self.report.decide(findings, expected);
-        let violation = self.report.violation.clone().map(Into::into);
+        let violation = self.report.violation.clone();
         if let Some(recording) = &mut self.recording
             && recording.violation != violation
         {

@@ -55,7 +55,7 @@ pub(super) fn conclude(
             simulator.servers.len() as u8,
             simulator.clients.len() as u32,
         );
-        let violation = decisive.map(|finding| finding.violation().into());
+        let violation = decisive.map(|finding| finding.violation());
         let mut recording = recorder.finish(
             simulator.now,
             lanes,

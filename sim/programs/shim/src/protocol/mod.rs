@@ -17,6 +17,8 @@ pub mod inspection;
 mod messages;
 mod pod;
 mod preemption;
+#[cfg(not(preloaded))]
+mod public_events;
 mod ranges;
 mod relocation;
 mod standby;

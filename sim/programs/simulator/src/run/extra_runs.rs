@@ -33,7 +33,7 @@ pub struct ExtraRuns {
     pub on_progress: Option<Listener>,
 }
 
-// Released types contain the cache. A panic leaves a result unset, and the listener has no state here.
+// Public types contain the cache. A panic leaves a result unset, and the listener has no state here.
 impl UnwindSafe for ExtraRuns {}
 impl RefUnwindSafe for ExtraRuns {}
 

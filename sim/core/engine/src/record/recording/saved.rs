@@ -34,7 +34,7 @@ pub fn recording_of_saved_run(report: &RunReport, history: &[HistoryEvent]) -> R
     let clients = history.iter().map(|event| event.process.0);
     let lanes = (report.servers as u8, clients.fold(report.clients, u32::max));
     let end = Time::from_ms(report.virtual_ms);
-    let violation = report.violation.clone().map(Into::into);
+    let violation = report.violation.clone();
     recorder.finish(end, lanes, history, violation, &[])
 }
 

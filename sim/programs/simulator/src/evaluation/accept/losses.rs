@@ -71,7 +71,7 @@ pub(crate) fn remove_accepted(
             Some(entry) => accepted.push(AcceptedLoss {
                 property: loss.property.name(),
                 entry,
-                violation: own.map(|_| finding.violation().into()),
+                violation: own.map(|_| finding.violation()),
                 behavior: behavior.map(|behavior| behavior.text),
             }),
             None => losses.push(loss.clone()),

@@ -55,7 +55,7 @@ fn add_use(
             .behaviors
             .extend(strong.map(|behavior| behavior.text));
     }
-    accepted.add(finding.violation().into());
+    accepted.add(finding.violation());
 }
 
 /// Describes how a lost item exceeds the entries for documented losses, if its property has any.
