@@ -65,8 +65,8 @@ def test_runs_share_the_imports_of_python(project, has_copies):
     program = python_app(project, text + "\ntime.sleep(1); open('/new', 'w').close()" * has_copies)
     project.scenario(program, duration="60s", fault=RESTARTS)
     opens = count_opens(table, lambda: project.hashes("--seeds", "1..10", "--jobs", "1"))
-    # A host has other images before and after its first copy.
-    assert opens == 5 * (1 + has_copies), "one for each hash seed, instead of three in each run"
+    # The times of the copies differ between runs, so only the restarts of one run share that image.
+    assert opens == 5 + 10 * has_copies, "one for each hash seed, instead of three in each run"
 
 
 @pytest.mark.parametrize(("finalizer", "opens"), [("pass", 5), ("time.monotonic()", 7)])
