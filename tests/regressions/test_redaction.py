@@ -271,7 +271,8 @@ def test_a_source_comes_from_the_file_that_the_container_had(project, place):
 
 
 def test_an_exception_does_not_quote_a_password_of_its_source(project):
-    project.write("main.py", 'def main():\n    password = "Zq80xxKpL9"\n    int(password)\nmain()\n')
+    source = 'def main():\n    password = "Zq80xxKpL9"\n    int(password)\nmain()\n'
+    project.write("main.py", source)
     project.scenario({"name": "app", "run": ["/usr/bin/python3", "-S", "{here}/main.py"]})
     campaign = ["campaign", "app.toml", "--seeds", "1..1", "--no-shrink", "--out", "found"]
     assert "Zq80" not in project.zabsim(*campaign, code=5)

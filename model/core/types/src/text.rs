@@ -240,7 +240,7 @@ pub fn rounded_duration(us: u64) -> String {
 }
 
 /// Parses a duration such as `250ms`, `1.5s` or `1m30s` into microseconds. Rounds to the nearest
-/// microsecond, and saturates on overflow. Returns `None` if the text is invalid.
+/// microsecond, but not to zero, and saturates on overflow. Returns `None` if the text is invalid.
 pub fn parse_duration(text: &str) -> Option<u64> {
     let is_numeric = |letter: char| letter.is_ascii_digit() || letter == '.';
     let (mut rest, mut total_us) = (text.strip_prefix('+').unwrap_or(text), 0.0);
@@ -258,7 +258,7 @@ pub fn parse_duration(text: &str) -> Option<u64> {
         // A whole number of microseconds is exact up to 285 years.
         total_us += number.parse::<f64>().ok()? * unit_us;
         if tail.is_empty() {
-            return Some(total_us.round() as u64);
+            return Some((total_us.round() as u64).max(u64::from(total_us > 0.0)));
         }
         rest = tail;
     }
@@ -549,7 +549,7 @@ mod tests {
         for text in ["90s", "1m30s", "1.5m", ".025h", "+90000ms", "89s1000000us"] {
             assert_eq!(parse_duration(text), Some(90_000_000), "{text}");
         }
-        for (text, us) in [("0.000001s", 1), ("1500ns", 2), ("1d", 86_400_000_000)] {
+        for (text, us) in [("1ns", 1), ("0s", 0), ("1500ns", 2), ("1d", 86_400_000_000)] {
             assert_eq!(parse_duration(text), Some(us), "{text}");
         }
         assert_eq!(parse_duration("99999999999999999999s"), Some(u64::MAX));
