@@ -92,7 +92,8 @@ LISTENER=SECOND nc -ll -p $SECOND -e sh /serve $1 &
 sleep 8
 passed=no; [ ! -e /tmp/passed ] || passed=yes
 echo "$1 $HOST $passed"
-while read -r line; do printf '%s\\n' "$1 $line"; done </tmp/requests
+# zabsim would mask the value of this header.
+sed -e "s/^/$1 /" -e s/Authorization:/Renamed:/ /tmp/requests
 : >/tmp/reported
 wait
 """
@@ -124,6 +125,7 @@ def test_http_probes_behave_as_the_kubelets(project):
     simulated = {}
     for index, name in enumerate(probe_cases.CASES):
         summary, *log = (line.split(" ", 1)[1] for line in lines if line.startswith(f"{index} "))
+        log = [line.replace("Renamed:", "Authorization:") for line in log]
         host, passed = summary.split()
         variables = PROBED_VARIABLES | {"HOST": host}
         simulated |= probe_cases.observations(name, passed == "yes", log, variables)

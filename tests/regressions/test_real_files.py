@@ -132,7 +132,7 @@ def test_a_run_of_an_earlier_release_keeps_writing_through(project, schema, exis
 def test_a_full_disk_rejects_lines_of_a_log_but_checks_see_each_once(project, log):
     project.write("main.py", """import os, sys, time
 os.symlink(sys.path[0], "link")
-log = open(sys.argv[1], "a")
+log = open(sys.argv[1], "a", buffering=65536)
 for second in range(6):
     try:
         print(second, "x" * 3000, file=log, flush=True)

@@ -203,7 +203,7 @@ def test_a_verdict_does_not_depend_on_the_other_seeds(project):
 def test_the_workers_of_a_campaign_share_one_control_run(project, real_directory):
     counter = real_directory(Path.home()) / "starts"
     program = app(f"open({str(counter)!r}, 'a').write('.')\nrun(lambda *_: None)", copies=1)
-    project.scenario(program, servers=1, fault=[EXPIRE_ALL])
+    project.scenario(program | {"copy_on_write": False}, servers=1, fault=[EXPIRE_ALL])
     project.zabsim("campaign", "app.toml", "--seeds", "1..4", "--jobs", "2", "--recheck", "0%")
     assert counter.read_text() == "." * 5
 
