@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use zabsim_model::checks::first_violation;
+use zabsim_simulator::Injected;
 use zabsim_simulator::spec::{Action, ProgramFault};
 use zabsim_simulator::{ExternalInput, Live};
 use zabsim_support::USAGE;
@@ -338,10 +339,10 @@ fn deadline_after(now: Time, duration: Duration) -> Time {
 
 /// Converts the result of a simulator input to a response. `result` is `None` if the command had no
 /// target, in which case `rejection` is the error message.
-fn input_response(result: Option<Result<String, String>>, rejection: &str) -> Response {
+fn input_response(result: Option<Injected>, rejection: &str) -> Response {
     match result {
-        Some(Ok(what)) => Response::done(what),
-        Some(Err(reason)) => Response::refused(reason),
+        Some(Injected::Applied(what)) => Response::done(what),
+        Some(Injected::Refused(reason)) => Response::refused(reason),
         None => Response::refused(rejection),
     }
 }

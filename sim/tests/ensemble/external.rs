@@ -6,6 +6,7 @@ mod record_limit;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
+use zabsim_engine::environment::external::Injected;
 use zabsim_simulator::spec::{Action, Plan, Target, Unsynced};
 use zabsim_simulator::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Live, RunOptions, RunOutcome,
@@ -502,7 +503,7 @@ fn a_requested_fault_is_part_of_the_run() {
         let reported = clients.live.input(Time::ZERO, fault);
         assert!(
             reported.is_some_and(
-                |reported| reported.is_ok_and(|description| description.contains("crashes"))
+                |reported| matches!(reported, Injected::Applied(text) if text.contains("crashes"))
             ),
             "the result describes the fault"
         );
@@ -557,7 +558,10 @@ fn a_stall_survives_a_reconnect() {
         let stalled = vec![1];
         let stall = ExternalInput::Fault(Action::ClientStall { clients: stalled }, None);
         let reported = clients.live.input(Time::ZERO, stall);
-        assert_eq!(reported, Some(Ok("holds requests from c1".to_string())));
+        assert_eq!(
+            reported,
+            Some(Injected::Applied("holds requests from c1".into()))
+        );
         let again = clients.live.open(Time::ZERO, ServerId(2));
         clients.send_frame(again, connect_frame(Some(&session)));
         assert_eq!(clients.receive(again), []);

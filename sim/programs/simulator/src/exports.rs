@@ -18,8 +18,8 @@ pub use zabsim_engine::directed::sim::Sim;
 pub use zabsim_engine::directed::task::Task;
 pub use zabsim_engine::environment::executor::{BoxFuture, is_inside_runtime};
 pub use zabsim_engine::environment::external::{
-    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEnd, ProgramEvent,
-    ProgramOrder, RecordedInputs, ServerView,
+    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Injected, ProgramEnd,
+    ProgramEvent, ProgramOrder, RecordedInputs, ServerView,
 };
 pub use zabsim_engine::environment::host_event::{ClaimChange, HostEvent};
 pub use zabsim_engine::environment::program::{Program, ProgramContext, Stopping};

@@ -12,7 +12,10 @@ fn claim(clients: &mut Clients<'_, '_>, who: &str, end: Option<ClaimEnd>) -> Opt
         end,
         grace_us: None,
     };
-    clients.live.input(Time::ZERO, claim)?.ok()
+    match clients.live.input(Time::ZERO, claim)? {
+        Injected::Applied(text) => Some(text),
+        Injected::Refused(_) => None,
+    }
 }
 
 /// A claimant can request a longer grace period in which to notice that its session ended.

@@ -137,14 +137,19 @@ fn execute(
             .clients
             .set_executor(executor::for_test(first_seed));
         if let Some(faults) = faults {
-            simulator.aim_at_processes(faults.selection, faults.replaces_faults);
+            simulator.clients.aim_at_processes(
+                simulator.seed,
+                &simulator.plan,
+                faults.selection,
+                faults.replaces_faults,
+            );
         }
         simulator.start(Vec::new());
         let test = start(code, first_seed);
         if let Err(ending) = simulator.run_test(test.channel, test.body, mode, TEST_US_MAX) {
             return ending;
         }
-        if simulator.has_test_processes() {
+        if simulator.clients.has_test_processes() {
             let control = local
                 .filter(|_| !is_control)
                 .map(|create| move |until| control_run(create, (plan, first_seed), until));

@@ -25,6 +25,15 @@ use zabsim_types::{
     ClaimEnd, ClientFrame, Op, ProgramId, ServerFrame, ServerId, SessionId, Time, Zxid,
 };
 
+/// The result of a fault or command that a test or an operator has requested.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Injected {
+    /// It took effect, or waits for a crash. The text describes the effect.
+    Applied(String),
+    /// Every effect was refused. The text has the reasons.
+    Refused(String),
+}
+
 /// Identifies an external connection. IDs start at 1 and follow the order of opening.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,

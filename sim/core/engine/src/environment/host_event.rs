@@ -299,6 +299,7 @@ pub enum CloudFault {
 
 /// An instruction to start or end a fault of the hosts' network. Hosts are given by index. An
 /// `injection` ID identifies one firing of a fault.
+#[derive(Clone, Copy)]
 #[expect(
     missing_docs,
     reason = "each variant's documentation covers its fields"

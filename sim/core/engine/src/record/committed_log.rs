@@ -28,10 +28,8 @@ pub struct Log {
     unreadable: Option<String>,
     /// The zxid of the last transaction that built-in servers committed.
     last: Zxid,
-    /// The sessions that are open after the first `searched` committed transactions.
+    /// The sessions whose creation is committed and whose close is not.
     open: BTreeSet<SessionId>,
-    /// The number of committed transactions that `open` reflects.
-    searched: usize,
     /// Scratch space for following the links to predecessors, kept to reuse its allocation.
     chain: Vec<Proposal>,
     /// The earlier ensembles of this run, oldest first. When all servers lose their data, they form
@@ -83,8 +81,13 @@ impl Log {
         }
     }
 
-    /// Appends a transaction that real servers committed. Calls must be in zxid order.
+    /// Appends a committed transaction. Calls must be in zxid order.
     pub(crate) fn add(&mut self, txn: CommittedTxn) {
+        match txn.what {
+            TxnKind::CreateSession { .. } => _ = self.open.insert(txn.session),
+            TxnKind::CloseSession => _ = self.open.remove(&txn.session),
+            _ => {}
+        }
         self.committed.txns.push(txn);
     }
 
@@ -102,7 +105,7 @@ impl Log {
         while let Some(Proposal { txn, decoded }) = self.chain.pop() {
             self.last = txn.zxid;
             match decoded.map_or_else(|| Txn::decode(txn.payload()), Ok) {
-                Ok(decoded) => self.committed.txns.push(to_committed(txn.zxid, decoded)),
+                Ok(decoded) => self.add(to_committed(txn.zxid, decoded)),
                 Err(error) => {
                     let reason = || format!("{}: {error}", txn.zxid);
                     self.unreadable.get_or_insert_with(reason);
@@ -113,8 +116,7 @@ impl Log {
 
     /// Whether the creation of `session` is committed and its close is not. This is always false
     /// for a local session, which has no transactions.
-    pub(crate) fn is_open(&mut self, session: SessionId) -> bool {
-        self.update_open_sessions();
+    pub(crate) fn is_open(&self, session: SessionId) -> bool {
         self.open.contains(&session)
     }
 
@@ -124,8 +126,7 @@ impl Log {
     }
 
     /// Returns all open sessions.
-    pub(crate) fn all_open(&mut self) -> Vec<SessionId> {
-        self.update_open_sessions();
+    pub(crate) fn all_open(&self) -> Vec<SessionId> {
         self.open.iter().copied().collect()
     }
 
@@ -142,22 +143,7 @@ impl Log {
 
     /// Drops the committed transactions but keeps the set of open sessions.
     pub(crate) fn drop_committed(&mut self) {
-        self.update_open_sessions();
         self.committed.txns.clear();
-        self.searched = 0;
-    }
-
-    /// Applies the transactions that were committed since the last call to the set of open
-    /// sessions.
-    fn update_open_sessions(&mut self) {
-        for txn in &self.committed.txns[self.searched..] {
-            match txn.what {
-                TxnKind::CreateSession { .. } => self.open.insert(txn.session),
-                TxnKind::CloseSession => self.open.remove(&txn.session),
-                _ => false,
-            };
-        }
-        self.searched = self.committed.txns.len();
     }
 
     /// Returns the committed log, or the zxid and error of the first transaction that cannot be

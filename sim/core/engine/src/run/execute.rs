@@ -78,7 +78,9 @@ pub fn simulate(plan: &Plan, seed: u64, mut options: RunOptions, driver: Driver<
         );
         simulator.set_branches(branches);
         if let Some(start) = options.starting_tree {
-            simulator.start_from(start);
+            simulator
+                .servers
+                .start_from(&simulator.plan, &mut simulator.checks, start);
         }
         if let Some(extension) = &mut extension {
             extension.attach(&mut simulator);

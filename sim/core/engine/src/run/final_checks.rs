@@ -37,7 +37,9 @@ impl FinalChecks {
         extension: Option<&dyn Extension>,
     ) -> FinalChecks {
         let mut checks = FinalChecks::default();
-        checks.findings.extend(simulator.history_limit_violation());
+        checks
+            .findings
+            .extend(simulator.recorder.history_limit_violation());
         // Skip the final checks after a panic, because the servers' state is unreliable, and after
         // recording has stopped, because the history is incomplete. The checks' earlier results
         // remain valid.
@@ -80,7 +82,7 @@ impl FinalChecks {
         // A violation in the clients' history takes precedence over one that the backend found.
         (self.findings).extend(backend.report_checks(simulator, &mut self.reports));
         // A fault of the servers or an overlap of claims may explain a finding of the test's own.
-        for (entry, finding) in simulator.perform_test_checks() {
+        for (entry, finding) in simulator.clients.perform_test_checks() {
             self.reports.push(entry);
             self.findings.extend(finding);
         }
@@ -174,7 +176,7 @@ impl FinalChecks {
             }
             Ending::Finished { .. } | Ending::LivenessWaived(_) => None,
         });
-        findings.extend(simulator.program_findings());
+        findings.extend(simulator.clients.program_findings(simulator.now));
         findings
     }
 }

@@ -84,21 +84,25 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
             // event has been delivered.
             quiet_end: !ensemble.is_opaque()
                 && *ending == Ending::Finished { all_returned: true }
-                && !simulator.may_owe_events(),
+                && !simulator.inspector().may_owe_events(),
             staleness: Some(Staleness {
                 bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
-                unrest: simulator.disrupted_periods(),
+                unrest: simulator
+                    .faults
+                    .disrupted_periods(simulator.now, &simulator.clients),
             }),
             settings: model_settings(&simulator.plan),
             identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
-            unaware: simulator.unaware(),
+            unaware: simulator
+                .clients
+                .unaware(simulator.now, &simulator.recorder),
             own_writes_first: simulator.plan.ensemble.real_servers.is_none(),
             events_name_changes: simulator.plan.ensemble.real_servers.as_ref().is_none_or(
                 |servers| !servers.mixes_versions() && name_changes(simulator.recorder.history()),
             ),
             ..Options::default()
         };
-    for (client, address) in simulator.client_addresses() {
+    for (client, address) in simulator.clients.client_addresses() {
         options.set_client_address(client, address);
     }
     options
@@ -127,7 +131,7 @@ pub fn check_segment(
         );
         return (all.into_iter().map(|item| item.report).collect(), false);
     }
-    let ends_segment = simulator.is_quiescent();
+    let ends_segment = simulator.inspector().is_quiescent();
     let (history, log) = (
         simulator.recorder.history(),
         simulator.servers.log().committed_so_far(),
@@ -171,7 +175,7 @@ pub(super) fn check_history(
     let witness = log.insert(witness);
     let all = match lost.is_empty() {
         true => {
-            let tree = simulator.initial_tree().map(|tree| &**tree);
+            let tree = simulator.servers.initial_tree().map(|tree| &**tree);
             let access = simulator.plan.ensemble.access_control();
             diagnose_run(
                 Start { tree, access },

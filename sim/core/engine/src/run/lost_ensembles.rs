@@ -41,8 +41,10 @@ pub(super) fn check(
             ..options.clone()
         };
         let mut pieces = match lost.get(ensemble) {
-            Some(lost) => simulator.pieces_from(lost.start.as_ref()),
-            None => simulator.new_pieces(),
+            Some(lost) => simulator
+                .servers
+                .pieces_from(&simulator.plan, lost.start.as_ref()),
+            None => simulator.servers.new_pieces(&simulator.plan),
         };
         let (reports, _) = pieces.diagnose(&events, log, &options, since, false);
         for mut found in reports {

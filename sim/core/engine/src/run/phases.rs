@@ -13,11 +13,19 @@ const USUAL_TIMEOUT_TICKS: u64 = 20;
 
 /// Runs the safety phase for its planned duration, and then the remaining phases.
 pub(super) fn run_phases(simulator: &mut Simulator) -> Ending {
-    simulator.run_until(simulator.clients_start().plus(simulator.plan.safety_us));
-    while let turns @ 1.. = simulator.pending_turns() {
+    simulator.run_until(
+        simulator
+            .branches
+            .clients_start()
+            .plus(simulator.plan.safety_us),
+    );
+    while let turns @ 1.. = simulator
+        .faults
+        .pending_turns(&simulator.plan, simulator.hosts.as_deref())
+    {
         let deadline = simulator.now.plus(TURN_US_MAX);
         if !run_while(simulator, deadline, 1_000_000, |it| {
-            it.pending_turns() == turns
+            it.faults.pending_turns(&it.plan, it.hosts.as_deref()) == turns
         }) {
             break;
         }
@@ -40,7 +48,7 @@ pub fn finish(simulator: &mut Simulator) -> Ending {
         }
         // A run that was cut short by the history limit is not stuck. Its clients may be waiting
         // for scripted operations whose time the run never reached.
-        Ending::Stuck(_) if simulator.history_limit_violation().is_some() => {
+        Ending::Stuck(_) if simulator.recorder.history_limit_violation().is_some() => {
             Ending::LivenessWaived("the run ended early at the history limit".to_string())
         }
         ending => ending,
@@ -53,12 +61,18 @@ fn settle(simulator: &mut Simulator) -> Ending {
     let tick_us = u64::from(simulator.plan.ensemble.tick_ms) * 1_000;
     let limit_us =
         (LIVENESS_TICKS + NOTIFY_TICKS_MAX) * tick_us + long_timeouts_us(&simulator.plan);
-    let deadline = (simulator.now).plus(limit_us.max(simulator.pod_recovery_us()));
+    let deadline = (simulator.now).plus(
+        limit_us.max(
+            simulator
+                .servers
+                .pod_recovery_us(simulator.hosts.as_deref()),
+        ),
+    );
     if !run_while(simulator, deadline, tick_us / 2, |simulator| {
-        !simulator.all_finished()
-    }) && let Some(problem) = simulator.diagnose_stuck()
+        !simulator.inspector().all_finished()
+    }) && let Some(problem) = simulator.inspector().diagnose_stuck()
     {
-        let ending = match simulator.blocked_reconfiguration() {
+        let ending = match simulator.faults.blocked_reconfiguration(&simulator.servers) {
             Some(reason) => Ending::LivenessWaived(reason),
             None => Ending::Stuck(problem),
         };
@@ -69,9 +83,13 @@ fn settle(simulator: &mut Simulator) -> Ending {
     // A client that has finished may still be connected, and the checks expect its watch events.
     let settled = run_while(simulator, deadline, tick_us / 2, |simulator| {
         let mut servers = 0..simulator.servers.len() as u32;
-        !simulator.has_settled()
+        !simulator
+            .clients
+            .has_settled(&simulator.plan, &simulator.servers)
             || servers.any(|server| simulator.net.has_notification_in_flight(server))
-    }) || simulator.has_settled();
+    }) || simulator
+        .clients
+        .has_settled(&simulator.plan, &simulator.servers);
     if let Some(ending) = simulator.control.early_ending() {
         return ending;
     }
@@ -81,7 +99,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
             "all clients finished, but the servers did not converge"
         );
         let found = found.with_presentation(|presentation| presentation.timed_out = true);
-        return Ending::Stuck(simulator.with_server_waits(found));
+        return Ending::Stuck(simulator.servers.with_server_waits(found));
     }
     Ending::Finished {
         all_returned: simulator

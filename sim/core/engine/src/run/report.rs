@@ -25,12 +25,14 @@ pub(super) fn conclude(
     extension: Option<&dyn Extension>,
     started: Instant,
 ) -> RunOutcome {
-    let starting_tree = simulator.initial_tree().cloned();
+    let starting_tree = simulator.servers.initial_tree().cloned();
     let server_logs = extension.map_or_else(BTreeMap::new, |extension| {
         extension.stop_hosts(&mut simulator)
     });
-    simulator.capture_landmarks();
-    simulator.capture_process_opportunities();
+    simulator.observer().capture_landmarks();
+    simulator
+        .clients
+        .capture_process_opportunities(&simulator.recorder);
     let checks_started = real_time::now();
     let options = check_options(&simulator, &ending);
     let mut checks = FinalChecks::run(&mut simulator, &options, &mut ending, extension);
@@ -39,12 +41,12 @@ pub(super) fn conclude(
     let findings = checks.take_findings(&simulator, &options, ending, extension);
     let decisive = Finding::decisive(&findings);
     let orders = simulator.clients.take_past_orders();
-    let untriggered = simulator.untriggered();
+    let untriggered = simulator.faults.untriggered(&simulator.plan);
     let overloads = std::mem::take(&mut simulator.faults.pure_overloads);
     let (events, virtual_ms) = (simulator.recorder.trace().events(), simulator.now.as_ms());
     let mut records = simulator.recorder.take_records();
     records.reached.extend(history_marks(&records.history));
-    let programs = simulator.program_lanes();
+    let programs = simulator.clients.program_lanes();
     let mut timeline = std::mem::take(&mut records.timeline);
     if let Some(finding) = decisive.filter(|finding| finding.verdict == Verdict::Fail) {
         timeline.extend(named_writes(finding, &records.history, &programs));
@@ -68,14 +70,17 @@ pub(super) fn conclude(
     });
     let inputs = simulator.clients.finish_inputs();
     // External clients and a test's clients are not in the plan.
-    let clients = match inputs.is_some() || simulator.has_test_driver() {
+    let clients = match inputs.is_some() || simulator.clients.has_test_driver() {
         true => distinct_clients(&simulator, &programs),
         false => simulator.plan.clients,
     };
     let (plan, seed) = (simulator.plan.clone(), simulator.branches.run_seed);
     let redaction = std::mem::take(&mut simulator.recorder.redaction);
     let capture = simulator.recorder.trace().capture.clone();
-    let (test, is_test) = (simulator.take_test_record(), simulator.has_test_driver());
+    let (test, is_test) = (
+        simulator.clients.take_test_record(&simulator.faults),
+        simulator.clients.has_test_driver(),
+    );
     let (hash, lines) = simulator.finish();
     let wall = started.elapsed();
     let mut report = RunReport::default();
@@ -168,7 +173,7 @@ fn add_clients(
 ) -> Vec<TimelineEntry> {
     let crashed = simulator.clients.iter().filter(|client| !client.alive);
     let crashed = crashed.map(|client| client.id).collect();
-    timeline.extend(simulator.peer_connection_entries());
+    timeline.extend(simulator.clients.peer_connection_entries(simulator.now));
     timeline.extend(claims::lines(history, &options.unaware));
     client_timeline::merge(timeline, history, &crashed, programs)
 }

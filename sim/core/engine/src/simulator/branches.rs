@@ -8,6 +8,8 @@ use super::Simulator;
 use super::host_interface::HostSet;
 use crate::environment::event_queue::Event;
 use crate::environment::program::Program;
+use crate::simulator::control::Control;
+use crate::simulator::faults::Faults;
 use crate::spec::seed::short_seed;
 use crate::spec::{BranchPoint, Branching};
 use std::collections::VecDeque;
@@ -109,30 +111,66 @@ impl Branches {
     }
 }
 
+impl Branches {
+    /// Returns the time at which the clients start, which is the end of the warm-up in a run
+    /// without programs. The result is valid only until the warm-up ends.
+    pub fn clients_start(&self) -> Time {
+        let warm_up_us = self.warm_up_us;
+        Time(warm_up_us.filter(|_| !self.has_programs).unwrap_or(0))
+    }
+
+    /// Updates `Branches::next_at`.
+    fn schedule_branch_point(&mut self, faults: &Faults) {
+        let next = faults.origin().zip(self.next_us());
+        self.next_at = next.map_or(NEVER, |(origin, us)| origin.plus(us));
+    }
+
+    /// Takes or restores a checkpoint if that is useful at `position`. A failure halts this
+    /// execution, and the cache then executes the run again.
+    fn visit_checkpoint(
+        &mut self,
+        control: &mut Control,
+        hosts: &mut Option<Box<dyn HostSet>>,
+        position: Position,
+    ) {
+        let execution = self.checkpoints.take().filter(|_| !control.is_halted());
+        let (Some(hosts), Some(mut execution)) = (hosts, execution) else {
+            return;
+        };
+
+        if execution.visit(position, &mut **hosts) {
+            self.checkpoints = Some(execution);
+        } else {
+            control.halt_at_limitation("the hosts", "they cannot continue from a checkpoint");
+        }
+    }
+
+    /// Makes the run take and restore checkpoints. Call it before anything starts.
+    pub fn use_checkpoints(&mut self, faults: &Faults, visitor: Box<dyn CheckpointVisitor>) {
+        self.checkpoints = Some(visitor);
+        self.schedule_branch_point(faults);
+    }
+
+    /// Takes no further checkpoint, because the programs have ended.
+    pub fn end_checkpoints(&mut self, faults: &Faults) {
+        self.checkpoints = None;
+        self.schedule_branch_point(faults);
+    }
+}
+
 impl Simulator {
     /// Schedules the run's warm-up and its first branch point. Call it before anything starts.
     pub(crate) fn set_branches(&mut self, branches: Branches) {
         self.branches = branches;
-        self.schedule_branch_point();
+        self.branches.schedule_branch_point(&self.faults);
         let Some(warm_up_us) = self.branches.warm_up_us else {
             return;
         };
         self.postpone_faults();
         if !self.branches.has_programs {
-            self.unschedule_ops();
+            self.clients.unschedule_ops(&mut self.queue);
             self.queue.push(Time(warm_up_us), Event::EndWarmUp);
         }
-    }
-
-    /// Returns the time at which the clients start, which is the end of the warm-up in a run
-    /// without programs. The result is valid only until the warm-up ends.
-    pub fn clients_start(&self) -> Time {
-        let warm_up_us = self.branches.warm_up_us;
-        Time(
-            warm_up_us
-                .filter(|_| !self.branches.has_programs)
-                .unwrap_or(0),
-        )
     }
 
     /// Starts the clients' `programs`, or the warm-up that precedes them.
@@ -140,7 +178,7 @@ impl Simulator {
         if self.branches.warm_up_us.is_some() && !self.branches.has_programs {
             self.branches.waiting = programs;
             if let Some(driver) = self.host_driver() {
-                driver.start_warm_up_clients(self, self.clients_start());
+                driver.start_warm_up_clients(self, self.branches.clients_start());
             }
             return;
         }
@@ -153,7 +191,7 @@ impl Simulator {
     pub(super) fn postpone_faults(&mut self) {
         self.faults.postpone(&mut self.queue);
         self.update_random_preemptions();
-        self.schedule_branch_point();
+        self.branches.schedule_branch_point(&self.faults);
     }
 
     /// Starts the warm-up's timer or the faults, now that every program has become ready.
@@ -168,32 +206,28 @@ impl Simulator {
     fn begin_faults(&mut self) {
         self.faults.begin(&mut self.queue, self.now);
         self.update_random_preemptions();
-        self.schedule_branch_point();
+        self.branches.schedule_branch_point(&self.faults);
     }
 
     /// Ends the warm-up, and starts everything that has waited for it.
     pub(super) fn end_warm_up(&mut self) {
         self.branches.warm_up_us = None;
-        self.log_text(Topic::Phase, "", "the warm-up ends".to_string());
+        self.recorder
+            .log_text(self.now, Topic::Phase, "", "the warm-up ends".to_string());
         if let Some(hosts) = &mut self.hosts {
             hosts.end_warm_up(&self.plan);
         }
-        self.visit_checkpoint(Position::WarmUpEnd);
+        self.branches
+            .visit_checkpoint(&mut self.control, &mut self.hosts, Position::WarmUpEnd);
         self.branch();
         self.begin_faults();
         if self.branches.has_programs {
             return;
         }
-        self.schedule_timed_ops();
-        self.recreate_clients();
+        self.client_context().schedule_timed_ops();
+        self.client_context().recreate_clients();
         let programs = take(&mut self.branches.waiting);
         self.start_clients(programs);
-    }
-
-    /// Updates `Branches::next_at`.
-    fn schedule_branch_point(&mut self) {
-        let next = self.faults.origin().zip(self.branches.next_us());
-        self.branches.next_at = next.map_or(NEVER, |(origin, us)| origin.plus(us));
     }
 
     /// Passes the branch points before `time`. Call it before virtual time advances to `time`.
@@ -211,50 +245,19 @@ impl Simulator {
         if let Some(us) = self.branches.next_checkpoint_us()
             && self.branches.next_us() == Some(us)
         {
-            self.visit_checkpoint(Position::At(us));
-            return self.schedule_branch_point();
+            self.branches
+                .visit_checkpoint(&mut self.control, &mut self.hosts, Position::At(us));
+            return self.branches.schedule_branch_point(&self.faults);
         }
         self.now = self.now.max(self.branches.next_at);
         self.branches.points.pop_front();
-        self.schedule_branch_point();
+        self.branches.schedule_branch_point(&self.faults);
         let parent_seed = self.branches.seed;
         self.branch();
         if self.branches.seed != parent_seed {
             let text = format!("the run branches from seed {}", short_seed(parent_seed));
-            self.log_text(Topic::Phase, "", text);
+            self.recorder.log_text(self.now, Topic::Phase, "", text);
         }
-    }
-
-    /// Takes or restores a checkpoint if that is useful at `position`. A failure halts this
-    /// execution, and the cache then executes the run again.
-    fn visit_checkpoint(&mut self, position: Position) {
-        let execution = self
-            .branches
-            .checkpoints
-            .take()
-            .filter(|_| !self.control.is_halted());
-        let (Some(hosts), Some(mut execution)) = (&mut self.hosts, execution) else {
-            return;
-        };
-
-        if execution.visit(position, &mut **hosts) {
-            self.branches.checkpoints = Some(execution);
-        } else {
-            self.control
-                .halt_at_limitation("the hosts", "they cannot continue from a checkpoint");
-        }
-    }
-
-    /// Makes the run take and restore checkpoints. Call it before anything starts.
-    pub fn use_checkpoints(&mut self, visitor: Box<dyn CheckpointVisitor>) {
-        self.branches.checkpoints = Some(visitor);
-        self.schedule_branch_point();
-    }
-
-    /// Takes no further checkpoint, because the programs have ended.
-    pub fn end_checkpoints(&mut self) {
-        self.branches.checkpoints = None;
-        self.schedule_branch_point();
     }
 
     /// Continues with the next seed.

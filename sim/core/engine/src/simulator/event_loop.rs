@@ -14,7 +14,7 @@ impl Simulator {
             return;
         }
         while self.handle_next(until) {
-            if self.control.is_halted() || self.is_history_full() {
+            if self.control.is_halted() || self.recorder.is_history_full(&self.faults) {
                 return;
             }
         }
@@ -29,10 +29,14 @@ impl Simulator {
             return;
         }
         while self.handle_next(until) {
-            if self.control.is_halted() || self.is_record_full() || self.is_history_full() {
+            if self.control.is_halted()
+                || self.clients.is_record_full()
+                || self.recorder.is_history_full(&self.faults)
+            {
                 return;
             }
-            self.drop_unrecorded_data();
+            self.recorder
+                .drop_unrecorded_data(&mut self.servers, &mut self.clients);
         }
         self.pass_branch_points(until);
         self.now = self.now.max(until);
@@ -52,13 +56,15 @@ impl Simulator {
         self.now = at;
         self.clients.begin_event();
         self.handle(event);
-        self.count_history();
+        self.observer().count_history();
         true
     }
 
     /// Whether the run accepts no more external input.
     pub fn is_over(&self) -> bool {
-        self.control.is_halted() || self.is_record_full() || self.is_history_full()
+        self.control.is_halted()
+            || self.clients.is_record_full()
+            || self.recorder.is_history_full(&self.faults)
     }
 
     /// Dispatches an event to its handler, and then runs the programs that it woke.
@@ -93,7 +99,9 @@ impl Simulator {
                 server,
                 incarnation,
             } => self.restart_due(usize::from(server), incarnation),
-            Event::ServeRequest { server } => _ = self.serve_request(usize::from(server)),
+            Event::ServeRequest { server } => {
+                _ = self.inject(|injector| injector.serve_request(usize::from(server)))
+            }
             // A replay has no events for the hosts of programs. Return early for those events, so
             // that the code after this `match` runs equally often in the original run and in a
             // replay.
@@ -110,24 +118,35 @@ impl Simulator {
             Event::ClientTimer { client, generation } => {
                 self.client_timer(client as usize, generation);
             }
-            Event::WakeClient { client, sleep_id } => self.wake_client(client as usize, sleep_id),
+            Event::WakeClient { client, sleep_id } => {
+                self.client_context().wake_client(client as usize, sleep_id)
+            }
             Event::ReopenSession { client } => self.reopen_session(client as usize),
-            Event::WakeTest { request_id } => self.wake_test(request_id),
+            Event::WakeTest { request_id } => self.clients.wake_test(self.now, request_id),
             Event::PollProcesses => self.poll_processes(),
             Event::UpdateProcess { index } => self.update_process(index as usize),
             Event::ScriptedOp { op } => self.scripted_op_due(op as usize),
             Event::FireFault { fault } => self.fire_fault(fault as usize, Ends::default()),
-            Event::EndFault { injection } => self.undo(injection as usize),
-            Event::ContinueFault { injection } => self.continue_injection(injection as usize),
-            Event::CloseDuplicate { link } => self.expire_duplicate(link),
+            Event::EndFault { injection } => {
+                self.inject(|injector| injector.undo(injection as usize))
+            }
+            Event::ContinueFault { injection } => {
+                self.inject(|injector| injector.continue_injection(injection as usize))
+            }
+            Event::CloseDuplicate { link } => {
+                self.client_context().close_duplicate(link);
+                self.inject(|injector| injector.forget_duplicate(link));
+            }
             Event::EndWarmUp => self.end_warm_up(),
         }
-        self.end_claims_with_sessions();
-        self.begin_early_expiry_spans();
-        self.complete_leader_requests();
+        self.client_context().end_claims_with_sessions();
+        self.clients
+            .begin_early_expiry_spans(self.now, &self.plan, &self.servers);
+        self.clients
+            .complete_leader_requests(self.now, &self.servers);
         self.run_programs();
         self.record_server_states();
-        self.check_waits();
+        self.checker().check_waits();
         self.schedule_hosts();
     }
 
@@ -143,8 +162,8 @@ impl Simulator {
         let arrival = self
             .net
             .arrive(&mut self.queue, self.now, link, direction, alive);
-        let arrival = match self.has_overload() {
-            true => arrival.and_then(|it| self.queue_if_overloaded(it)),
+        let arrival = match self.faults.has_overload() {
+            true => arrival.and_then(|it| self.inject(|injector| injector.queue_if_overloaded(it))),
             false => arrival,
         };
         if let Some(arrival) = arrival {

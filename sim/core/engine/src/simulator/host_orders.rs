@@ -3,7 +3,7 @@
 
 use super::Simulator;
 use super::host_interface::HostDriver;
-use crate::environment::host_event::{HostOrder, NetworkOrder};
+use crate::environment::host_event::HostOrder;
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
 use zabsim_types::seed_cycles;
 
@@ -34,20 +34,6 @@ impl Simulator {
         if let Some(hosts) = &mut self.hosts {
             hosts.order_host(&mut self.queue, self.now, host, order);
         }
-    }
-
-    /// Applies a network fault, and returns the number of connections that it has reset.
-    pub fn order_network(&mut self, order: NetworkOrder<'_>) -> usize {
-        if self.has_test_processes() {
-            self.order_nodes(&order);
-        }
-        let hosts = self.hosts.as_mut();
-        let Some(resets) = hosts.and_then(|it| it.order_network(self.now, order, &self.servers))
-        else {
-            return 0;
-        };
-        self.schedule_hosts();
-        resets
     }
 
     /// Turns the random preemptions on or off, as the phase of the run and its seed require.

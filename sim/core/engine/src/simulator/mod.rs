@@ -1,9 +1,9 @@
 //! The simulator, which consists of an event loop and subsystems.
 //!
 //! Each directory is a subsystem, and its state is one field of [`Simulator`]. The fields of that
-//! state are private to the directory. A handler that involves several subsystems is a method of
-//! `Simulator`, because calls can nest: a server's effect can trigger a fault that crashes that
-//! server. The handler is in the directory whose state it changes, and uses methods for the others.
+//! state are private to the directory. Most handlers borrow only what they use (`contexts.rs`). A
+//! handler is a method of `Simulator` only if its calls can nest: a server's effect can trigger a
+//! fault that crashes that server.
 //!
 //! The simulator handles each event to completion before it takes the next. A process receives an
 //! input and produces *effects*, such as sends and disk writes. The simulator performs the effects
@@ -20,6 +20,7 @@ mod branches;
 
 mod checks;
 pub mod clients;
+mod contexts;
 mod control;
 mod event_loop;
 mod faults;
@@ -33,8 +34,10 @@ mod stops;
 pub(crate) use branches::Branches;
 pub use branches::CheckpointVisitor;
 pub use branches::Position;
+pub use checks::StepChecks;
 pub use clients::put_in_order;
 pub(crate) use clients::{TestMode, test_requests};
+pub use contexts::{Checker, ClientContext, Injector, Inspector, Observer};
 pub(crate) use control::Ending;
 pub use faults::TURN_US_MAX;
 pub use phases::LAST_READS;
@@ -47,7 +50,6 @@ use crate::environment::network::Net;
 use crate::environment::program::Program;
 use crate::environment::server_process::Software;
 use crate::spec::Plan;
-use checks::StepChecks;
 use clients::Clients;
 use control::Control;
 use faults::Faults;
@@ -129,9 +131,9 @@ impl Simulator {
             plan,
         };
         for _ in 0..simulator.plan.clients {
-            simulator.new_client();
+            simulator.client_context().new_client();
         }
-        simulator.schedule_timed_ops();
+        simulator.client_context().schedule_timed_ops();
         simulator.faults.schedule(&mut simulator.queue);
         simulator
     }

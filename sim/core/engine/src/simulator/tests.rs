@@ -331,7 +331,7 @@ fn a_crash_between_two_effects_performs_only_the_first() {
             let next = simulator.queue.next_at().expect("an event is pending");
             simulator.run_until(next);
         }
-        simulator.crash_after(
+        simulator.servers.crash_after(
             0,
             crate::environment::server_process::PendingCrash {
                 after_effects,
@@ -465,13 +465,17 @@ fn an_observation_that_violates_an_invariant_ends_the_run() {
         false,
     );
     let ticket = zab::Ticket(7);
-    simulator.check_completion(0, &zab::Input::DiskDone { ticket });
+    simulator
+        .checker()
+        .check_completion(0, &zab::Input::DiskDone { ticket });
     assert_eq!(simulator.control.early_ending(), None);
     let history = zab::Zxid::ZERO;
     let epoch = zab::Epoch(1);
     let established = zab::Note::Established { epoch, history };
     for server in [0, 1] {
-        simulator.check_observation(server, &zabsim_invariants::Observed::Zab(&established));
+        simulator
+            .checker()
+            .check_observation(server, &zabsim_invariants::Observed::Zab(&established));
     }
     assert_eq!(
         simulator.control.early_ending(),

@@ -158,13 +158,13 @@ impl Hosts {
     }
 
     /// Returns the hosts of a run, or `None` if it has no real processes.
-    pub(crate) fn of(simulator: &Simulator) -> Option<&Hosts> {
-        (simulator.hosts.as_deref()? as &dyn Any).downcast_ref()
+    pub(crate) fn of(hosts: Option<&dyn HostSet>) -> Option<&Hosts> {
+        (hosts? as &dyn Any).downcast_ref()
     }
 
     /// Like [`Hosts::of`], for changing them.
-    pub(crate) fn of_mut(simulator: &mut Simulator) -> Option<&mut Hosts> {
-        simulator.hosts.as_deref_mut().map(Hosts::downcast)
+    pub(crate) fn of_mut(hosts: &mut Option<Box<dyn HostSet>>) -> Option<&mut Hosts> {
+        hosts.as_deref_mut().map(Hosts::downcast)
     }
 
     /// Recovers the hosts from the simulator's view of them.

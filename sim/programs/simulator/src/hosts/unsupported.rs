@@ -57,10 +57,10 @@ impl HostsCheckpoint {
 }
 
 impl Hosts {
-    pub(crate) fn of(_: &Simulator) -> Option<&Hosts> {
+    pub(crate) fn of(_: Option<&dyn HostSet>) -> Option<&Hosts> {
         None
     }
-    pub(crate) fn of_mut(_: &mut Simulator) -> Option<&mut Hosts> {
+    pub(crate) fn of_mut(_: &mut Option<Box<dyn HostSet>>) -> Option<&mut Hosts> {
         None
     }
     pub(crate) fn downcast(_: &mut dyn HostSet) -> &mut Hosts {

@@ -99,7 +99,7 @@ impl FailureWatch {
         let is_claim = |it: &&HistoryEvent| matches!(it.kind, HistoryKind::Claim(_));
         self.claims
             .extend(history.iter().skip(examined.1).filter(is_claim).cloned());
-        let supervisor = Hosts::of(simulator)
+        let supervisor = Hosts::of(simulator.hosts.as_deref())
             .expect("the run has hosts")
             .supervisor();
         if supervisor.has_crash_loop() {
@@ -152,7 +152,12 @@ impl FailureWatch {
         if simulator.plan.ensemble.is_opaque() || simulator.plan.data_loss_allowed || has_new_log {
             return false;
         }
-        let overlap = first_overlap(&self.claims, &simulator.unaware());
+        let overlap = first_overlap(
+            &self.claims,
+            &simulator
+                .clients
+                .unaware(simulator.now, &simulator.recorder),
+        );
         let complete_at = overlap.map(|(at, until)| until.min(at.plus(OVERLAP_US_MAX)));
         self.next_search = (count + 1 + count / CLAIMS_PER_SEARCH, complete_at);
         complete_at.is_some_and(|at| at <= now)

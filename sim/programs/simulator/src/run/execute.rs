@@ -69,7 +69,7 @@ pub(crate) fn simulate_live(
                 simulator.allow_external(external.settings, &DigestMd5);
                 simulator.start(programs);
                 drive(simulator, resources);
-                simulator.close_all_external();
+                simulator.client_context().close_all_external();
                 finish(simulator)
             };
             simulate(&plan, seed, options, Box::new(driver))

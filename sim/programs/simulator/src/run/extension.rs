@@ -55,7 +55,9 @@ impl Extension for HostExtension {
             simulator.clients.set_codec(Box::<WireCodec>::default());
         }
         if let Some(execution) = self.execution.take() {
-            simulator.use_checkpoints(Box::new(execution));
+            simulator
+                .branches
+                .use_checkpoints(&simulator.faults, Box::new(execution));
         }
         simulator.recorder.redaction = self.secrets.clone().map(Redaction::new).unwrap_or_default();
         let resources = self.resources.take().expect("a run has one simulation");
@@ -71,13 +73,14 @@ impl Extension for HostExtension {
     fn stop_hosts(&self, simulator: &mut Simulator) -> BTreeMap<String, Vec<u8>> {
         let (now, seed) = (simulator.now, simulator.branches.run_seed);
         let capture = simulator.recorder.trace().capture.clone();
-        let Some(hosts) = Hosts::of_mut(simulator) else {
+        let Some(hosts) = Hosts::of_mut(&mut simulator.hosts) else {
             return BTreeMap::new();
         };
         let server_logs = hosts.take_server_logs();
         hosts.capture_fault_coverage(seed, &capture);
         for summary in hosts.finish(now, &capture) {
-            simulator.log_event(
+            simulator.recorder.log_event(
+                simulator.now,
                 Topic::Process,
                 "zabsim",
                 &TimelineEvent::Warning { summary },

@@ -9,8 +9,8 @@ use crate::run::execute::{ExternalClients, simulate_live};
 use crate::run::options::RunOptions;
 use std::time::Duration;
 use zabsim_engine::environment::external::{
-    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEvent, ProgramOrder,
-    RecordedInputs, ServerView,
+    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Injected, ProgramEvent,
+    ProgramOrder, RecordedInputs, ServerView,
 };
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::environment::program::Program;
@@ -37,7 +37,7 @@ pub struct Live<'a> {
 
 impl<'a> Live<'a> {
     pub(crate) fn new(simulator: &'a mut Simulator) -> Live<'a> {
-        let pieces = simulator.new_pieces();
+        let pieces = simulator.servers.new_pieces(&simulator.plan);
         Live {
             simulator,
             pieces,
@@ -48,9 +48,15 @@ impl<'a> Live<'a> {
 
     /// Returns the supervisor of the programs, which must have been added.
     pub(super) fn supervisor(&self) -> &Supervisor {
-        Hosts::of(self.simulator)
+        Hosts::of(self.simulator.hosts.as_deref())
             .expect("the run has hosts")
             .supervisor()
+    }
+
+    /// Returns the number of pods that wait for their turn in a scripted rollout.
+    pub(crate) fn pending_turns(&self) -> usize {
+        let (plan, hosts) = (&self.simulator.plan, self.simulator.hosts.as_deref());
+        self.simulator.faults.pending_turns(plan, hosts)
     }
 
     /// Returns the driver of the run's hosts.
@@ -92,7 +98,8 @@ impl<'a> Live<'a> {
 
     /// Stops recording if the record is full and clients may continue. Returns whether it did.
     fn stop_recording_if_full(&mut self) -> bool {
-        let is_full = self.simulator.is_record_full() && !self.simulator.control.is_halted();
+        let is_full =
+            self.simulator.clients.is_record_full() && !self.simulator.control.is_halted();
         if let Some(on_full) = self.on_full.as_mut().filter(|_| is_full) {
             self.pieces = Pieces::default();
             on_full(self.simulator.stop_recording());
@@ -120,7 +127,7 @@ impl<'a> Live<'a> {
     ///
     /// For a control command, such as a fault, returns a description of its effect or the reason
     /// why it had none. Returns `None` for other inputs and for a command without a target.
-    pub fn input(&mut self, at: Time, input: ExternalInput) -> Option<Result<String, String>> {
+    pub fn input(&mut self, at: Time, input: ExternalInput) -> Option<Injected> {
         // Apply the programs' declarations before any event, even one at time zero, because a
         // declaration can postpone the faults until the programs are ready.
         let is_declaration = matches!(
@@ -150,13 +157,13 @@ impl<'a> Live<'a> {
     /// Opens a connection to a server.
     pub fn open(&mut self, at: Time, server: ServerId) -> ConnectionId {
         self.input(at, ExternalInput::Open(server));
-        self.simulator.last_external_connection()
+        self.simulator.clients.last_external_connection()
     }
 
     /// Opens a connection from an unmodified program to a server.
     pub fn connect(&mut self, at: Time, program: ProgramId, server: ServerId) -> ConnectionId {
         self.input(at, ExternalInput::Connect(program, server));
-        self.simulator.last_external_connection()
+        self.simulator.clients.last_external_connection()
     }
 
     /// Ends all faults now, while external clients continue.
@@ -166,29 +173,33 @@ impl<'a> Live<'a> {
 
     /// Takes the program connections that servers have accepted since the last call.
     pub fn take_accepted(&mut self) -> Vec<ConnectionId> {
-        self.simulator.take_accepted()
+        self.simulator.clients.take_accepted()
     }
 
     /// Takes the instructions for unmodified programs that were issued since the last call, in
     /// order.
     pub fn take_orders(&mut self) -> Vec<(ProgramId, ProgramOrder)> {
-        self.simulator.take_program_orders()
+        self.simulator.clients.take_program_orders()
     }
 
     /// Returns the time until which clients can run without the simulator. Nothing reaches them
     /// before that time, unless a fault breaks a connection.
     pub fn quiet_until(&self) -> Time {
-        self.simulator.external_quiet_until()
+        self.simulator.clients.external_quiet_until(
+            self.simulator.now,
+            &self.simulator.queue,
+            &self.simulator.net,
+        )
     }
 
     /// Moves the pending outputs for external clients into `outputs`, in order.
     pub fn take_outputs(&mut self, outputs: &mut Vec<ExternalOutput>) {
-        self.simulator.take_external_outputs(outputs);
+        self.simulator.clients.take_external_outputs(outputs);
     }
 
     /// Returns the leader that is running and can reach a running quorum, if any.
     pub fn leader(&self) -> Option<ServerId> {
-        self.simulator.working_leader()
+        self.simulator.servers.working_leader(&self.simulator.net)
     }
 
     /// Returns the owner of an ephemeral node on the most up-to-date server, or `None` if there is
@@ -210,7 +221,9 @@ impl<'a> Live<'a> {
 
     /// Returns a server's monitoring view.
     pub fn server(&self, server: ServerId) -> ServerView {
-        self.simulator.server_view(server)
+        self.simulator
+            .clients
+            .server_view(&self.simulator.servers, server)
     }
 
     /// Whether a server is paused and therefore unresponsive.
@@ -220,7 +233,9 @@ impl<'a> Live<'a> {
 
     /// Whether no fault is active and all servers are up, serving and at the same zxid.
     pub fn is_calm(&self) -> bool {
-        self.simulator.is_fault_free_and_converged()
+        self.simulator
+            .servers
+            .is_fault_free_and_converged(&self.simulator.faults)
     }
 
     /// Whether `session` is open according to the committed log.
@@ -245,12 +260,14 @@ impl<'a> Live<'a> {
 
     /// Whether any claim was made or still held at or after `since`.
     pub fn has_claims_since(&self, since: Time) -> bool {
-        self.simulator.has_claims_since(since)
+        self.simulator
+            .clients
+            .has_claims_since(&self.simulator.recorder, since)
     }
 
     /// Whether there are no sessions, in-flight requests or active faults.
     pub fn is_quiescent(&mut self) -> bool {
-        self.simulator.is_quiescent()
+        self.simulator.inspector().is_quiescent()
     }
 
     /// Whether every running server serves clients. A server that rejoins does not serve until it

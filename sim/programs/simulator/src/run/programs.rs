@@ -158,7 +158,7 @@ fn run_phases(
         return;
     }
     if monitor.as_ref().is_some_and(|it| it.is_rehearsal)
-        && let Some(hosts) = Hosts::of_mut(live.simulator)
+        && let Some(hosts) = Hosts::of_mut(&mut live.simulator.hosts)
     {
         hosts.protect_outside_files();
     }
@@ -217,7 +217,9 @@ fn run_phases(
         live.input(live.now(), ExternalInput::Program(ProgramId(1), event));
     }
     live.hosts().finish_programs(is_cut_short || !is_complete);
-    live.simulator.end_checkpoints();
+    live.simulator
+        .branches
+        .end_checkpoints(&live.simulator.faults);
     // Handle the events that are still due at the current time, because a replay handles them too.
     live.advance(live.now());
 }
@@ -241,8 +243,8 @@ fn run_faults(
         live.advance(live.now());
         advance_while(live, next, |live| may_continue(live));
     }
-    while let turns @ 1.. = live.simulator.pending_turns() {
-        let is_waiting = |live: &Live<'_>| live.simulator.pending_turns() == turns;
+    while let turns @ 1.. = live.pending_turns() {
+        let is_waiting = |live: &Live<'_>| live.pending_turns() == turns;
         let deadline = limit.min(live.now().plus(TURN_US_MAX));
         advance_while(live, deadline, |it| is_waiting(it) && may_continue(it));
         if is_waiting(live) {

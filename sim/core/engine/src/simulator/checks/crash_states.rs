@@ -4,7 +4,7 @@
 //! the run earns a budget as it proceeds. The rare operations that remove or replace data can use all
 //! of it, and the frequent ones only a surplus.
 
-use crate::simulator::Simulator;
+use crate::simulator::Checker;
 use zab::DiskOp;
 
 /// The budget that a run starts with and keeps for rare operations, in bytes to read.
@@ -16,7 +16,7 @@ const BYTES_PER_OBSERVATION: u64 = 2;
 /// The fixed cost of one check, as a number of bytes.
 const OVERHEAD_BYTES: u64 = 2_000;
 
-impl Simulator {
+impl Checker<'_> {
     /// Checks one state that a crash could leave before the server's next disk operation completes.
     pub(in crate::simulator) fn check_crash_state(&mut self, server: usize) {
         let (id, disk) = (self.servers[server].id, self.servers.disk(server));

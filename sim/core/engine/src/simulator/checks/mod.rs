@@ -9,15 +9,15 @@ mod quiescence;
 mod segment_boundary;
 mod state;
 
-pub(super) use state::StepChecks;
+pub use state::StepChecks;
 
-use super::Simulator;
 use crate::environment::network::Node;
+use crate::simulator::Checker;
 use zabsim_invariants::{Checks, ClientEvent, Files, Observed, ProgressEvent, Restless};
 use zabsim_server::{ConnId, Effect, Input, Stage};
 use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Time};
 
-impl Simulator {
+impl Checker<'_> {
     /// Passes an observation to the checks. A violation ends the run after the current event.
     #[inline]
     pub(super) fn check_observation(&mut self, server: usize, observed: &Observed<'_>) {
@@ -56,12 +56,21 @@ impl Simulator {
                 if self.net.is_open(link, node) {
                     let other = ServerId(self.net.other_end(link, node) as u8 + 1);
                     let what = Restless::ClosesLink(other);
-                    self.check_observation(server, &Observed::Restless(what, self.is_quiet()));
+                    self.check_observation(
+                        server,
+                        &Observed::Restless(
+                            what,
+                            self.checks
+                                .is_quiet(self.now, self.plan, self.servers, self.faults),
+                        ),
+                    );
                 }
             }
             Effect::Zab(zab::Effect::RoleChanged(role)) => {
                 if self.servers[server].serves() && role.phase != zab::Phase::Broadcast {
-                    let quiet = self.is_quiet();
+                    let quiet =
+                        self.checks
+                            .is_quiet(self.now, self.plan, self.servers, self.faults);
                     self.check_observation(
                         server,
                         &Observed::Restless(Restless::LeavesRole, quiet),
@@ -94,7 +103,10 @@ impl Simulator {
                 let link = conn.0 as u32;
                 // Closing a connection is harmless if the client has already disconnected. Report
                 // the ensemble as not quiet in that case, so that the checks allow the close.
-                let quiet = self.is_quiet() && self.net.is_open(link, self.net.initiator(link));
+                let quiet = self
+                    .checks
+                    .is_quiet(self.now, self.plan, self.servers, self.faults)
+                    && self.net.is_open(link, self.net.initiator(link));
                 self.check_observation(
                     server,
                     &Observed::Client(&ClientEvent::Closes(*conn, quiet)),
@@ -112,10 +124,12 @@ impl Simulator {
         match input {
             Input::Zab(zab::Input::Message { link, .. }) => {
                 let from = self.net.other_end(link.0 as u32, server as Node);
-                self.check_progress(ProgressEvent::Hears(id, ServerId(from as u8 + 1)));
+                self.checks
+                    .check_progress(self.now, ProgressEvent::Hears(id, ServerId(from as u8 + 1)));
             }
             Input::Zab(zab::Input::Notification { from, .. }) => {
-                self.check_progress(ProgressEvent::Hears(id, ServerId(from.0)));
+                self.checks
+                    .check_progress(self.now, ProgressEvent::Hears(id, ServerId(from.0)));
             }
             _ => {}
         }
@@ -125,7 +139,9 @@ impl Simulator {
                     xid,
                     op: op @ Op::Reconfig { .. },
                 } = &**frame
-                    && self.is_quiet()
+                    && self
+                        .checks
+                        .is_quiet(self.now, self.plan, self.servers, self.faults)
                     && self.is_idle()
                 {
                     let what = ClientEvent::AskedInQuiet(*conn, *xid, op, self.checks.disturbed_at);
@@ -168,7 +184,9 @@ impl Simulator {
             && let Some(busy) = self.outside_idle_quorum(&self.servers[server])
         {
             self.checks.invariants.set_busy_servers(busy);
-            let quiet = self.is_quiet();
+            let quiet = self
+                .checks
+                .is_quiet(self.now, self.plan, self.servers, self.faults);
             for link in self.net.live_at(server as Node).to_vec() {
                 let what = ClientEvent::Idles(ConnId(u64::from(link)), quiet);
                 self.check_observation(server, &Observed::Client(&what));
@@ -178,7 +196,7 @@ impl Simulator {
 
     /// Reports that a client dropped its connection because of an invalid frame.
     pub(super) fn check_dropped_connection(&mut self, client: usize, link: u32, reason: &str) {
-        let server = self.net.other_end(link, self.client_node(client)) as usize;
+        let server = self.net.other_end(link, self.servers.client_node(client)) as usize;
         let client = self.clients[client].id;
         self.check_observation(
             server,

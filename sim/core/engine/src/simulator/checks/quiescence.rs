@@ -7,35 +7,47 @@ use crate::environment::membership::peers;
 use crate::environment::network::Node;
 use crate::environment::server_process::ServerProcess;
 use crate::faults::View;
-use crate::simulator::Simulator;
+use crate::simulator::Checker;
+use crate::simulator::checks::StepChecks;
+use crate::simulator::faults::Faults;
+use crate::simulator::servers::Servers;
+use crate::spec::Plan;
 use zab::{PeerId, PeerSet, PeerState, StepDownReason};
 use zabsim_types::{ServerId, Time};
 
-impl Simulator {
+impl StepChecks {
     /// Counts a step-down as a disturbance if the protocol requires it, because the epoch's counter
     /// is exhausted or a reconfiguration changed the server's role.
-    pub(in crate::simulator) fn record_step_down(&mut self, reason: &StepDownReason) {
+    pub(in crate::simulator) fn record_step_down(&mut self, now: Time, reason: &StepDownReason) {
         use StepDownReason::{CounterUsedUp, HandedOver, NewRole, NoVoter};
         if matches!(reason, CounterUsedUp | HandedOver | NewRole | NoVoter) {
-            self.checks.record_disturbance(self.now);
+            self.record_disturbance(now);
         }
     }
 
     /// Whether the ensemble is quiet: all servers serve, no fault is active, and the last
     /// disturbance is older than the time that servers need to detect a failure (syncLimit plus a
     /// few ticks). The backlog of a slow disk is a disturbance too.
-    pub(in crate::simulator) fn is_quiet(&self) -> bool {
-        let ensemble = &self.plan.ensemble;
+    pub(in crate::simulator) fn is_quiet(
+        &self,
+        now: Time,
+        plan: &Plan,
+        servers: &Servers,
+        faults: &Faults,
+    ) -> bool {
+        let ensemble = &plan.ensemble;
         let detection_us =
             u64::from(ensemble.sync_limit + DETECTION_TICKS) * u64::from(ensemble.tick_ms) * 1_000;
-        let quiet_from: Time = self.checks.disturbed_at.plus(detection_us);
-        self.now > quiet_from
-            && !self.faults.any_active()
-            && self.servers.iter().all(|server| {
-                server.serves() && self.now > server.disk.backlog_end().plus(detection_us)
-            })
+        let quiet_from: Time = self.disturbed_at.plus(detection_us);
+        now > quiet_from
+            && !faults.any_active()
+            && servers
+                .iter()
+                .all(|server| server.serves() && now > server.disk.backlog_end().plus(detection_us))
     }
+}
 
+impl Checker<'_> {
     /// Whether all servers and voters are in an idle quorum.
     pub(in crate::simulator) fn is_idle(&self) -> bool {
         let exists = |id: &ServerId| usize::from(id.0) <= self.servers.len();
@@ -51,7 +63,7 @@ impl Simulator {
         let (leader_id, voters) = (ServerId(leader.0), self.servers.voters());
         // A pending configuration does not keep a leader that the active one has removed.
         let is_retired = !(self.servers.memberships().active().quorum()).is_voter(leader);
-        if self.established_leader() != Some(leader_id) || is_retired {
+        if self.servers.established_leader() != Some(leader_id) || is_retired {
             return None;
         }
         let may_be_idle = |server: &ServerProcess| {

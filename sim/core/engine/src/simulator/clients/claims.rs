@@ -6,8 +6,13 @@
 //! `claim.rs` in `zabsim-types` describes the design.
 
 use crate::record::trace::{Actor, Entry};
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
+use crate::simulator::recorder::Recorder;
 use crate::simulator::recorder::record_size;
+use crate::simulator::servers::Servers;
+use crate::spec::Plan;
 use std::sync::Arc;
 use zabsim_collections::SortedMap;
 use zabsim_types::redaction::is_same_text;
@@ -107,7 +112,163 @@ impl Claims {
     }
 }
 
-impl Simulator {
+impl Clients {
+    /// Whether the named holder claims `what` now. A saved fault may have its masked name.
+    pub(in crate::simulator) fn holds_claim(&self, now: Time, who: &Arc<str>, what: &str) -> bool {
+        (self.claims_of(now, who).iter()).any(|own| is_same_text(own, what))
+    }
+
+    /// Returns the resources that the named holder claims now. An expired lease does not count.
+    pub fn claims_of(&self, now: Time, who: &Arc<str>) -> Vec<String> {
+        let claimant = Claimant::Named(who.clone());
+        let Claims { open, leases, .. } = &self.claims;
+        let is_valid = |key: &(Claimant, Arc<str>)| leases.get(key).is_none_or(|end| now < *end);
+        let own = open.keys().filter(|key| key.0 == claimant && is_valid(key));
+        own.map(|(_, what)| what.to_string()).collect()
+    }
+
+    /// Whether any claim was made or still held at or after `since`.
+    pub fn has_claims_since(&self, recorder: &Recorder, since: Time) -> bool {
+        let recent = recorder.history().iter().rev();
+        let mut recent = recent.take_while(|event| event.time >= since);
+        self.claims.has_open() || recent.any(|event| matches!(event.kind, HistoryKind::Claim(_)))
+    }
+
+    /// Starts a period in which `who` cannot detect that it lost a claim, for example while it is
+    /// paused or after its session expired early. Each call must be matched by `end_unaware_span`.
+    pub(crate) fn begin_unaware_span(&mut self, now: Time, who: Claimant) {
+        match self.open_span(&who) {
+            Some(span) => span.active_causes += 1,
+            None => self.claims.unaware.push(UnawareSpan {
+                who: Some(who),
+                from: now,
+                until: None,
+                active_causes: 1,
+            }),
+        }
+    }
+
+    /// Removes one cause recorded by `begin_unaware_span`. The period ends with the last cause.
+    pub(crate) fn end_unaware_span(&mut self, now: Time, who: &Claimant) {
+        let now = now;
+        if let Some(span) = self.open_span(who) {
+            span.active_causes -= 1;
+            span.until = (span.active_causes == 0).then_some(now);
+        }
+    }
+
+    /// Records that a thread of the holder `name` is preempted until `until`. A long preemption
+    /// counts like a pause. A short one only does not count toward a grace period, because excusing
+    /// every overlap after it would hide the races that it exposes.
+    pub(in crate::simulator) fn excuse_preemption(
+        &mut self,
+        now: Time,
+        name: Arc<str>,
+        until: Time,
+        is_long: bool,
+    ) {
+        let (claims, who) = (&mut self.claims, Claimant::Named(name));
+        match is_long {
+            true => claims.unaware.push(UnawareSpan {
+                who: Some(who),
+                from: now,
+                until: Some(until),
+                active_causes: 0,
+            }),
+            false => claims.preemptions.push((who, now, until)),
+        }
+    }
+
+    /// Returns the span of `who` that has not ended yet, if any.
+    fn open_span(&mut self, who: &Claimant) -> Option<&mut UnawareSpan> {
+        let mut spans = self.claims.unaware.iter_mut();
+        spans.find(|span| span.until.is_none() && span.who.as_ref() == Some(who))
+    }
+
+    /// Records a zero-length `UnawareSpan` for every holder. Call it after an event that no holder
+    /// could foresee, such as a forced session expiry.
+    pub(in crate::simulator) fn mark_all_holders_unaware(&mut self, now: Time) {
+        self.claims.unaware.push(UnawareSpan {
+            who: None,
+            from: now,
+            until: Some(now),
+            active_causes: 0,
+        });
+    }
+
+    /// Records that sessions may expire early, for example because a server's clock jumped ahead.
+    pub(in crate::simulator) fn begin_early_expiry_window(&mut self, now: Time) {
+        self.claims.early_expiry_until = now.plus(EARLY_EXPIRY_WINDOW_US);
+    }
+
+    /// Starts an `UnawareSpan` for each connected holder whose session expired in the period that
+    /// `begin_early_expiry_window` started.
+    pub(in crate::simulator) fn begin_early_expiry_spans(
+        &mut self,
+        now: Time,
+        plan: &Plan,
+        servers: &Servers,
+    ) {
+        // This runs after every event, so return early if no claim is open. Also return early if
+        // the ensemble has local sessions, because the committed log does not show whether a local
+        // session is open.
+        let is_early = now <= self.claims.early_expiry_until;
+        if !is_early || !self.claims.has_open() || plan.ensemble.local_sessions {
+            return;
+        }
+        for client in 0..self.len() {
+            let session = self[client].session_id();
+            let is_known = self.claims.unnoticed_expiries.contains(&(client, session));
+            let is_connected = self[client].attached_to().is_some();
+            if is_known || !is_connected || servers.is_session_open(session) {
+                continue;
+            }
+            if let Some(who) = self.claimant_of(client) {
+                self.claims.unnoticed_expiries.push((client, session));
+                self.begin_unaware_span(now, who);
+            }
+        }
+    }
+
+    /// Ends the `UnawareSpan` that an early expiry started. Call it when the client loses its
+    /// connection, because the client must then assume that its session may have expired.
+    pub(in crate::simulator) fn end_early_expiry_span(&mut self, now: Time, client: usize) {
+        let unnoticed_expiries = &mut self.claims.unnoticed_expiries;
+        let before = unnoticed_expiries.len();
+        unnoticed_expiries.retain(|(other, _)| *other != client);
+        for _ in unnoticed_expiries.len()..before {
+            if let Some(who) = self.claimant_of(client) {
+                self.end_unaware_span(now, &who);
+            }
+        }
+    }
+
+    /// Returns the claimant for a client, or `None` for an external client that no program owns.
+    pub(super) fn claimant_of(&self, client: usize) -> Option<Claimant> {
+        match self[client].owner() {
+            Some(index) => Some(Claimant::Named(self.programs().get(index)?.name().clone())),
+            None => (self[client].external.is_none()).then_some(Claimant::Client(client)),
+        }
+    }
+
+    /// Returns the periods in which holders could not detect a lost claim. The result is empty if
+    /// the run had no claims.
+    pub fn unaware(&self, now: Time, recorder: &Recorder) -> Vec<Unaware> {
+        let is_claim = |event: &HistoryEvent| matches!(event.kind, HistoryKind::Claim(_));
+        if !recorder.history().iter().any(is_claim) {
+            return Vec::new();
+        }
+        let spans = self.claims.unaware.iter();
+        let spans = spans.map(|span| Unaware {
+            who: span.who.as_ref().map(claimant_name),
+            from: span.from,
+            until: (self.claims).with_preemptions(span.who.as_ref(), span.until.unwrap_or(now)),
+        });
+        spans.collect()
+    }
+}
+
+impl ClientContext<'_> {
     /// Starts a claim, or renews it if `who` already holds `what`.
     pub(crate) fn claim(&mut self, who: Claimant, what: Arc<str>, terms: Terms) {
         let session = match terms.end {
@@ -126,29 +287,6 @@ impl Simulator {
         let before = self.clients.claims.open.insert((who, what), session);
         self.clients.claims.session_bound_count += usize::from(session.is_some());
         self.clients.claims.session_bound_count -= usize::from(before.flatten().is_some());
-    }
-
-    /// Whether the named holder claims `what` now. A saved fault may have its masked name.
-    pub(in crate::simulator) fn holds_claim(&self, who: &Arc<str>, what: &str) -> bool {
-        (self.claims_of(who).iter()).any(|own| is_same_text(own, what))
-    }
-
-    /// Returns the resources that the named holder claims now. An expired lease does not count.
-    pub fn claims_of(&self, who: &Arc<str>) -> Vec<String> {
-        let claimant = Claimant::Named(who.clone());
-        let Claims { open, leases, .. } = &self.clients.claims;
-        let is_valid =
-            |key: &(Claimant, Arc<str>)| leases.get(key).is_none_or(|end| self.now < *end);
-        let own = open.keys().filter(|key| key.0 == claimant && is_valid(key));
-        own.map(|(_, what)| what.to_string()).collect()
-    }
-
-    /// Whether any claim was made or still held at or after `since`.
-    pub fn has_claims_since(&self, since: Time) -> bool {
-        let recent = self.recorder.history().iter().rev();
-        let mut recent = recent.take_while(|event| event.time >= since);
-        self.clients.claims.has_open()
-            || recent.any(|event| matches!(event.kind, HistoryKind::Claim(_)))
     }
 
     /// Releases a claim and returns whether it was open.
@@ -195,42 +333,13 @@ impl Simulator {
             Claimant::Client(_) => Actor::Client(process.0),
             Claimant::Named(_) => Actor::Simulator,
         };
-        self.record(actor, &Entry::Claim(&claim));
+        self.observer().record(actor, &Entry::Claim(&claim));
         self.recorder.add_to_history(HistoryEvent {
             time: self.now,
             process,
             session,
             kind: HistoryKind::Claim(claim),
         });
-    }
-
-    /// Makes a claim for a control command, or releases the claim if `end` is `None`. Returns a
-    /// description, or `None` if the claim to release was not open.
-    pub(in crate::simulator) fn external_claim(
-        &mut self,
-        what: Arc<str>,
-        who: Arc<str>,
-        end: Option<ClaimEnd>,
-        grace_us: Option<u64>,
-    ) -> Option<String> {
-        self.add_to_record(record_size::CLAIM_BYTES);
-        let text = quoted(&what);
-        let claimant = Claimant::Named(who.clone());
-        match end {
-            Some(end) => {
-                let terms = Terms {
-                    end,
-                    grace_us,
-                    line: None,
-                };
-                self.claim(claimant, what, terms);
-                Some(format!("{who} holds {text}"))
-            }
-            None => {
-                let was_held = self.release(claimant, what);
-                was_held.then(|| format!("{who} no longer holds {text}"))
-            }
-        }
     }
 
     /// Releases the claims that end with a session, if that session's close has committed.
@@ -257,140 +366,36 @@ impl Simulator {
             self.release(who, what);
         }
     }
+}
 
-    /// Starts a period in which `who` cannot detect that it lost a claim, for example while it is
-    /// paused or after its session expired early. Each call must be matched by `end_unaware_span`.
-    pub(crate) fn begin_unaware_span(&mut self, who: Claimant) {
-        match self.open_span(&who) {
-            Some(span) => span.active_causes += 1,
-            None => self.clients.claims.unaware.push(UnawareSpan {
-                who: Some(who),
-                from: self.now,
-                until: None,
-                active_causes: 1,
-            }),
-        }
-    }
-
-    /// Removes one cause recorded by `begin_unaware_span`. The period ends with the last cause.
-    pub(crate) fn end_unaware_span(&mut self, who: &Claimant) {
-        let now = self.now;
-        if let Some(span) = self.open_span(who) {
-            span.active_causes -= 1;
-            span.until = (span.active_causes == 0).then_some(now);
-        }
-    }
-
-    /// Records that a thread of the holder `name` is preempted until `until`. A long preemption
-    /// counts like a pause. A short one only does not count toward a grace period, because excusing
-    /// every overlap after it would hide the races that it exposes.
-    pub(in crate::simulator) fn excuse_preemption(
+impl Simulator {
+    /// Makes a claim for a control command, or releases the claim if `end` is `None`. Returns a
+    /// description, or `None` if the claim to release was not open.
+    pub(in crate::simulator) fn external_claim(
         &mut self,
-        name: Arc<str>,
-        until: Time,
-        is_long: bool,
-    ) {
-        let (claims, who) = (&mut self.clients.claims, Claimant::Named(name));
-        match is_long {
-            true => claims.unaware.push(UnawareSpan {
-                who: Some(who),
-                from: self.now,
-                until: Some(until),
-                active_causes: 0,
-            }),
-            false => claims.preemptions.push((who, self.now, until)),
-        }
-    }
-
-    /// Returns the span of `who` that has not ended yet, if any.
-    fn open_span(&mut self, who: &Claimant) -> Option<&mut UnawareSpan> {
-        let mut spans = self.clients.claims.unaware.iter_mut();
-        spans.find(|span| span.until.is_none() && span.who.as_ref() == Some(who))
-    }
-
-    /// Records a zero-length `UnawareSpan` for every holder. Call it after an event that no holder
-    /// could foresee, such as a forced session expiry.
-    pub(in crate::simulator) fn mark_all_holders_unaware(&mut self) {
-        self.clients.claims.unaware.push(UnawareSpan {
-            who: None,
-            from: self.now,
-            until: Some(self.now),
-            active_causes: 0,
-        });
-    }
-
-    /// Records that sessions may expire early, for example because a server's clock jumped ahead.
-    pub(in crate::simulator) fn begin_early_expiry_window(&mut self) {
-        self.clients.claims.early_expiry_until = self.now.plus(EARLY_EXPIRY_WINDOW_US);
-    }
-
-    /// Starts an `UnawareSpan` for each connected holder whose session expired in the period that
-    /// `begin_early_expiry_window` started.
-    pub(in crate::simulator) fn begin_early_expiry_spans(&mut self) {
-        // This runs after every event, so return early if no claim is open. Also return early if
-        // the ensemble has local sessions, because the committed log does not show whether a local
-        // session is open.
-        let is_early = self.now <= self.clients.claims.early_expiry_until;
-        if !is_early || !self.clients.claims.has_open() || self.plan.ensemble.local_sessions {
-            return;
-        }
-        for client in 0..self.clients.len() {
-            let session = self.clients[client].session_id();
-            let is_known = self
-                .clients
-                .claims
-                .unnoticed_expiries
-                .contains(&(client, session));
-            let is_connected = self.clients[client].attached_to().is_some();
-            if is_known || !is_connected || self.servers.is_session_open(session) {
-                continue;
+        what: Arc<str>,
+        who: Arc<str>,
+        end: Option<ClaimEnd>,
+        grace_us: Option<u64>,
+    ) -> Option<String> {
+        self.add_to_record(record_size::CLAIM_BYTES);
+        let text = quoted(&what);
+        let claimant = Claimant::Named(who.clone());
+        match end {
+            Some(end) => {
+                let terms = Terms {
+                    end,
+                    grace_us,
+                    line: None,
+                };
+                self.client_context().claim(claimant, what, terms);
+                Some(format!("{who} holds {text}"))
             }
-            if let Some(who) = self.claimant_of(client) {
-                self.clients
-                    .claims
-                    .unnoticed_expiries
-                    .push((client, session));
-                self.begin_unaware_span(who);
+            None => {
+                let was_held = self.client_context().release(claimant, what);
+                was_held.then(|| format!("{who} no longer holds {text}"))
             }
         }
-    }
-
-    /// Ends the `UnawareSpan` that an early expiry started. Call it when the client loses its
-    /// connection, because the client must then assume that its session may have expired.
-    pub(in crate::simulator) fn end_early_expiry_span(&mut self, client: usize) {
-        let unnoticed_expiries = &mut self.clients.claims.unnoticed_expiries;
-        let before = unnoticed_expiries.len();
-        unnoticed_expiries.retain(|(other, _)| *other != client);
-        for _ in unnoticed_expiries.len()..before {
-            if let Some(who) = self.claimant_of(client) {
-                self.end_unaware_span(&who);
-            }
-        }
-    }
-
-    /// Returns the claimant for a client, or `None` for an external client that no program owns.
-    pub(super) fn claimant_of(&self, client: usize) -> Option<Claimant> {
-        match self.clients[client].owner() {
-            Some(index) => Some(Claimant::Named(self.programs().get(index)?.name().clone())),
-            None => (self.clients[client].external.is_none()).then_some(Claimant::Client(client)),
-        }
-    }
-
-    /// Returns the periods in which holders could not detect a lost claim. The result is empty if
-    /// the run had no claims.
-    pub fn unaware(&self) -> Vec<Unaware> {
-        let is_claim = |event: &HistoryEvent| matches!(event.kind, HistoryKind::Claim(_));
-        if !self.recorder.history().iter().any(is_claim) {
-            return Vec::new();
-        }
-        let spans = self.clients.claims.unaware.iter();
-        let spans = spans.map(|span| Unaware {
-            who: span.who.as_ref().map(claimant_name),
-            from: span.from,
-            until: (self.clients.claims)
-                .with_preemptions(span.who.as_ref(), span.until.unwrap_or(self.now)),
-        });
-        spans.collect()
     }
 }
 

@@ -7,12 +7,15 @@ mod connections;
 use super::Clients;
 use crate::environment::client_process::{ClientProcess, ExternalClient};
 use crate::environment::external::{
-    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, RecordedInputs, ServerView,
+    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Injected, RecordedInputs,
+    ServerView,
 };
 use crate::environment::host_event::HostOrder;
 use crate::environment::protocol::SaslRelay;
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
+use crate::simulator::servers::Servers;
 use std::collections::VecDeque;
 use zabsim_collections::{Lookup, SortedMap};
 use zabsim_server::{ConnId, Monitor};
@@ -227,116 +230,18 @@ impl Clients {
     }
 }
 
-impl Simulator {
-    /// Enables external clients. Must be called before the run starts.
-    pub fn allow_external(&mut self, settings: ExternalSettings, sasl: &'static dyn SaslRelay) {
-        self.configure_servers(&settings);
-        self.clients.external = Some(Box::new(External::new(settings, sasl)));
-    }
-
-    /// Records and applies an external input. For a control command, returns a description of its
-    /// effect or the reason for a refusal. Returns `None` for other inputs and for a command
-    /// without a target.
-    pub fn external_input(&mut self, input: ExternalInput) -> Option<Result<String, String>> {
-        let now = self.now;
-        self.clients
-            .external_mut()
-            .inputs
-            .push((now, input.clone()));
-        match &input {
-            ExternalInput::Frame(_, frame) => self.add_to_record(record_size::of_frame(frame)),
-            ExternalInput::Program(_, event) => self.add_to_record(record_size::of_program(event)),
-            _ => {}
-        }
-        let result = match input {
-            ExternalInput::Open(server) => {
-                self.open_external(server, None);
-                None
-            }
-            ExternalInput::Connect(program, server) => {
-                self.open_external(server, Some(program));
-                None
-            }
-            ExternalInput::Frame(id, frame) => {
-                // The server may have just closed the connection.
-                if let Some(connection) = self.clients.external_mut().connections.get_mut(&id) {
-                    connection.held.push_back(frame);
-                    self.forward_held_frames(id);
-                } else {
-                    self.lose_frame(id, frame);
-                }
-                None
-            }
-            ExternalInput::Close(id) => {
-                self.close_external(id);
-                None
-            }
-            ExternalInput::Fault(action, lasts) => {
-                let external = self.clients.external_mut();
-                external.requested_fault_count += 1;
-                let label = format!("command-{}", external.requested_fault_count);
-                let lasts_us = lasts.map(Time::micros);
-                self.inject_unplanned(label, action, lasts_us)
-            }
-            ExternalInput::Expire(session) => self.expire_session_now(session).map(Ok),
-            ExternalInput::Note(text) => {
-                self.log_text(Topic::Mark, "", text.clone());
-                Some(Ok(text))
-            }
-            ExternalInput::Program(program, event) => {
-                self.program_event(program, &event);
-                None
-            }
-            ExternalInput::Claim {
-                what,
-                who,
-                end,
-                grace_us,
-            } => self.external_claim(what, who, end, grace_us).map(Ok),
-            ExternalInput::Heal => {
-                self.heal();
-                None
-            }
-        };
-        self.run_programs();
-        self.record_server_states();
-        self.schedule_hosts();
-        self.drop_unrecorded_data();
-        result
-    }
-
+impl Clients {
     /// Whether the external clients' record has reached its size limit.
     pub fn is_record_full(&self) -> bool {
         let is_full =
             |external: &External| external.recorded_bytes >= external.settings.record_bytes_max;
-        self.clients.external.as_deref().is_some_and(is_full)
-    }
-
-    /// Adds `bytes` to the record's estimated size. Adds a timeline entry when the size reaches the
-    /// limit. A run with programs is then undecided, because they cannot finish.
-    pub(in crate::simulator) fn add_to_record(&mut self, bytes: u64) {
-        let was_full = self.is_record_full();
-        let external = self.clients.external_mut();
-        external.recorded_bytes += bytes;
-        let mib = external.settings.record_bytes_max >> 20;
-        if !was_full && self.is_record_full() {
-            let what = format!(
-                "the recording reaches its limit of {mib} MiB; later client activity is \
-                     not checked"
-            );
-            self.log_text(Topic::Phase, "", what);
-            if self.branches.has_programs {
-                let reason = format!("their traffic and output reached the limit of {mib} MiB");
-                self.control.halt_at_limitation("the programs", &reason);
-            }
-        }
+        self.external.as_deref().is_some_and(is_full)
     }
 
     /// Returns the ID of the most recently opened connection, or ID 0 if there is none.
     pub fn last_external_connection(&self) -> ConnectionId {
         ConnectionId(
-            self.clients
-                .external
+            self.external
                 .as_ref()
                 .map_or(0, |external| external.opened_count),
         )
@@ -344,40 +249,16 @@ impl Simulator {
 
     /// Moves the pending outputs for external clients into `outputs`, in order.
     pub fn take_external_outputs(&mut self, outputs: &mut Vec<ExternalOutput>) {
-        outputs.append(&mut self.clients.external_mut().outputs);
-    }
-
-    /// Expires a session at the leader and, for a local session, also at the session's own server.
-    /// Returns a description, or `None` if the session cannot be expired now, for example without a
-    /// leader.
-    pub(in crate::simulator) fn expire_session_now(
-        &mut self,
-        session: SessionId,
-    ) -> Option<String> {
-        // If the servers do not use ZAB, their leader is unknown, so use any serving server.
-        let any = self.servers.iter().find(|server| server.serves());
-        let any = any.filter(|_| self.plan.ensemble.is_opaque());
-        let leader = self.established_leader().or(any.map(|server| server.id))?;
-        self.mark_all_holders_unaware();
-        let mut clients = self.clients.iter();
-        let client = clients.position(|client| client.session_id() == session);
-        let home = client.and_then(|client| self.clients[client].attached_to());
-        let home = home.filter(|home| self.plan.ensemble.local_sessions && *home != leader);
-        let has_expired = self
-            .servers
-            .backend()
-            .expire_session(self, session, leader, home);
-        has_expired.then(|| format!("expires session {session}"))
+        outputs.append(&mut self.external_mut().outputs);
     }
 
     /// Returns a server's monitoring view.
-    pub fn server_view(&self, server: ServerId) -> ServerView {
-        let process = &self.servers[usize::from(server.0) - 1];
+    pub fn server_view(&self, servers: &Servers, server: ServerId) -> ServerView {
+        let process = &servers[usize::from(server.0) - 1];
         let machine = process.state_machine.as_ref();
         let monitor = machine.map_or_else(Monitor::default, |machine| machine.monitor());
-        let mode = self.server_mode(monitor.serves, process.role.state);
+        let mode = servers.server_mode(monitor.serves, process.role.state);
         let connections = self
-            .clients
             .external
             .iter()
             .flat_map(|external| &external.connections);
@@ -386,7 +267,7 @@ impl Simulator {
         });
         let connections = here.map(|(id, connection)| {
             let conn = ConnId(u64::from(connection.link));
-            (conn, *id, self.clients[connection.client].session_id())
+            (conn, *id, self[connection.client].session_id())
         });
         ServerView {
             is_up: process.is_up(),
@@ -396,7 +277,9 @@ impl Simulator {
             connections: connections.collect(),
         }
     }
+}
 
+impl ClientContext<'_> {
     /// Resets a client of `program` whose session has ended, and returns its index for reuse.
     /// Returns `None` if there is no such client. Also returns `None` while recording, because the
     /// record must keep clients distinct.
@@ -433,5 +316,137 @@ impl Simulator {
         client.open_calls.clear();
         external.by_session.remove(&former?.session);
         Some(index)
+    }
+}
+
+impl Simulator {
+    /// Enables external clients. Must be called before the run starts.
+    pub fn allow_external(&mut self, settings: ExternalSettings, sasl: &'static dyn SaslRelay) {
+        self.servers
+            .configure_servers(&self.plan, &mut self.checks, &settings);
+        self.clients.external = Some(Box::new(External::new(settings, sasl)));
+    }
+
+    /// Records and applies an external input. For a control command, returns a description of its
+    /// effect or the reason for a refusal. Returns `None` for other inputs and for a command
+    /// without a target.
+    pub fn external_input(&mut self, input: ExternalInput) -> Option<Injected> {
+        let now = self.now;
+        self.clients
+            .external_mut()
+            .inputs
+            .push((now, input.clone()));
+        match &input {
+            ExternalInput::Frame(_, frame) => self.add_to_record(record_size::of_frame(frame)),
+            ExternalInput::Program(_, event) => self.add_to_record(record_size::of_program(event)),
+            _ => {}
+        }
+        let result = match input {
+            ExternalInput::Open(server) => {
+                self.open_external(server, None);
+                None
+            }
+            ExternalInput::Connect(program, server) => {
+                self.open_external(server, Some(program));
+                None
+            }
+            ExternalInput::Frame(id, frame) => {
+                // The server may have just closed the connection.
+                if let Some(connection) = self.clients.external_mut().connections.get_mut(&id) {
+                    connection.held.push_back(frame);
+                    self.client_context().forward_held_frames(id);
+                } else {
+                    self.client_context().lose_frame(id, frame);
+                }
+                None
+            }
+            ExternalInput::Close(id) => {
+                self.client_context().close_external(id);
+                None
+            }
+            ExternalInput::Fault(action, lasts) => {
+                let external = self.clients.external_mut();
+                external.requested_fault_count += 1;
+                let label = format!("command-{}", external.requested_fault_count);
+                let lasts_us = lasts.map(Time::micros);
+                self.inject_unplanned(label, action, lasts_us)
+            }
+            ExternalInput::Expire(session) => {
+                self.expire_session_now(session).map(Injected::Applied)
+            }
+            ExternalInput::Note(text) => {
+                self.recorder
+                    .log_text(self.now, Topic::Mark, "", text.clone());
+                Some(Injected::Applied(text))
+            }
+            ExternalInput::Program(program, event) => {
+                self.program_event(program, &event);
+                None
+            }
+            ExternalInput::Claim {
+                what,
+                who,
+                end,
+                grace_us,
+            } => self
+                .external_claim(what, who, end, grace_us)
+                .map(Injected::Applied),
+            ExternalInput::Heal => {
+                self.heal();
+                None
+            }
+        };
+        self.run_programs();
+        self.record_server_states();
+        self.schedule_hosts();
+        self.recorder
+            .drop_unrecorded_data(&mut self.servers, &mut self.clients);
+        result
+    }
+
+    /// Adds `bytes` to the record's estimated size. Adds a timeline entry when the size reaches the
+    /// limit. A run with programs is then undecided, because they cannot finish.
+    pub(in crate::simulator) fn add_to_record(&mut self, bytes: u64) {
+        let was_full = self.clients.is_record_full();
+        let external = self.clients.external_mut();
+        external.recorded_bytes += bytes;
+        let mib = external.settings.record_bytes_max >> 20;
+        if !was_full && self.clients.is_record_full() {
+            let what = format!(
+                "the recording reaches its limit of {mib} MiB; later client activity is \
+                     not checked"
+            );
+            self.recorder.log_text(self.now, Topic::Phase, "", what);
+            if self.branches.has_programs {
+                let reason = format!("their traffic and output reached the limit of {mib} MiB");
+                self.control.halt_at_limitation("the programs", &reason);
+            }
+        }
+    }
+
+    /// Expires a session at the leader and, for a local session, also at the session's own server.
+    /// Returns a description, or `None` if the session cannot be expired now, for example without a
+    /// leader.
+    pub(in crate::simulator) fn expire_session_now(
+        &mut self,
+        session: SessionId,
+    ) -> Option<String> {
+        // If the servers do not use ZAB, their leader is unknown, so use any serving server.
+        let any = self.servers.iter().find(|server| server.serves());
+        let any = any.filter(|_| self.plan.ensemble.is_opaque());
+        let leader = self
+            .servers
+            .established_leader()
+            .or(any.map(|server| server.id))?;
+        self.clients.mark_all_holders_unaware(self.now);
+        let mut clients = self.clients.iter();
+        let client = clients.position(|client| client.session_id() == session);
+        let home = client.and_then(|client| self.clients[client].attached_to());
+        let home = home.filter(|home| self.plan.ensemble.local_sessions && *home != leader);
+        let has_expired = self
+            .servers
+            .backend()
+            .expire_session(self, session, leader, home);
+        has_expired.then(|| format!("expires session {session}"))
     }
 }

@@ -13,7 +13,7 @@ mod test_processes;
 pub(crate) mod test_requests;
 
 pub(super) use claims::Claimant;
-pub(super) use program_events::PathFault;
+pub(super) use fault_effects::{ClientOrder, ProgramChange};
 pub use sessions::put_in_order;
 pub(super) use setup::RECONNECT_US;
 pub(crate) use test_driver::TestMode;
@@ -74,6 +74,14 @@ pub struct Clients {
     test_processes: TestProcesses,
     /// The external clients, or `None` if the run does not accept any.
     external: Option<Box<External>>,
+}
+
+/// An event of the client with this index that can trigger a fault. A [`ClientContext`] cannot fire
+/// faults, so it returns the event.
+#[derive(Clone, Copy)]
+pub(super) enum ClientTrigger {
+    Reply(usize),
+    Notified(usize),
 }
 
 impl Deref for Clients {

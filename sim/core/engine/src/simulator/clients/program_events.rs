@@ -5,12 +5,16 @@
 mod failures;
 
 use super::claims::{Claimant, Terms};
+use crate::environment::event_queue::Queue;
 use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
-use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod, READINESS_PROBE};
-use crate::environment::network::Node;
+use crate::environment::host_event::{HostEvent, PeerPeriod, READINESS_PROBE};
+use crate::environment::network::Net;
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
+use crate::simulator::servers::Servers;
 use crate::spec::Lapse;
+use crate::spec::Plan;
 use crate::spec::lines::is_progress_report;
 use failures::{CrashLoop, Exit};
 use std::sync::Arc;
@@ -75,30 +79,6 @@ pub struct ActiveFaults {
     pub expired_certificates: u16,
     /// Whether a fault has expired a session and the program has not learned of it yet.
     pub(in crate::simulator) expired: bool,
-    /// The faults on the program's paths to the servers. They also apply to its future clients.
-    pub(in crate::simulator) paths: Vec<PathFault>,
-}
-
-/// A fault on one direction between a program and a server.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::simulator) struct PathFault {
-    /// The number of the fault injection that caused this.
-    pub(in crate::simulator) injection: u32,
-    pub(in crate::simulator) server: Node,
-    /// Whether the fault affects what the program sends, as opposed to what it receives.
-    pub(in crate::simulator) is_outbound: bool,
-    pub(in crate::simulator) impairment: Impairment,
-}
-
-impl PathFault {
-    /// Returns the affected path of one of the program's clients.
-    pub(in crate::simulator) fn path(self, client: Node) -> (Node, Node) {
-        if self.is_outbound {
-            (client, self.server)
-        } else {
-            (self.server, client)
-        }
-    }
 }
 
 impl ProgramProcess {
@@ -134,6 +114,110 @@ impl ProgramProcess {
     /// Whether a fault keeps the program down.
     pub fn is_crashed(&self) -> bool {
         !self.faults.crashed_by.is_empty()
+    }
+}
+
+impl Clients {
+    /// Returns the copies of unmodified programs, or the test's processes, in ID order.
+    pub fn programs(&self) -> &[ProgramProcess] {
+        &self.programs
+    }
+
+    /// Returns the condition that ends a program's new claim to hold a resource. Returns `None` if
+    /// the claim depends on a session that has already ended.
+    fn claim_end(
+        &self,
+        plan: &Plan,
+        servers: &Servers,
+        id: ProgramId,
+        lapse: Option<Lapse>,
+    ) -> Option<ClaimEnd> {
+        let index = id.0 as usize - 1;
+        match lapse {
+            None => Some(ClaimEnd::ByWord),
+            Some(Lapse::AfterUs(us)) => Some(ClaimEnd::After(us)),
+            Some(Lapse::WithSession) => {
+                // If the committed log cannot show the session's end, only an explicit release ends
+                // the claim.
+                let is_unknown = plan.ensemble.local_sessions || self.clients_of(index).is_empty();
+                let newest = self
+                    .sessions_of(servers, index)
+                    .pop()
+                    .map(ClaimEnd::WithSession);
+                newest.or(is_unknown.then_some(ClaimEnd::ByWord))
+            }
+        }
+    }
+
+    /// Queues an accepted connection for `take_accepted`, if it belongs to a program.
+    pub(in crate::simulator) fn on_program_connected(&mut self, client: usize, id: ConnectionId) {
+        let external = self[client].external.as_ref();
+        if external.is_some_and(|external| external.program.is_some()) {
+            self.external_mut().accepted.push(id);
+        }
+    }
+
+    /// Takes the pending fault instructions, for a caller that runs the programs itself.
+    pub fn take_program_orders(&mut self) -> Vec<(ProgramId, ProgramOrder)> {
+        let orders = self.external_mut().orders.drain(..);
+        orders
+            .filter_map(|(id, order)| Some((id, order.for_external_driver()?)))
+            .collect()
+    }
+
+    /// Takes the programs' connections that servers have accepted since the last call.
+    pub fn take_accepted(&mut self) -> Vec<ConnectionId> {
+        std::mem::take(&mut self.external_mut().accepted)
+    }
+
+    /// Handles a closed connection. A program that was unaware of a forced session expiry must now
+    /// assume that its session may have expired.
+    pub(in crate::simulator) fn on_program_disconnected(&mut self, now: Time, client: usize) {
+        let external = self[client].external.as_ref();
+        let Some(id) = external.and_then(|external| external.program) else {
+            return;
+        };
+        let program = &mut self.programs[id.0 as usize - 1];
+        if std::mem::take(&mut program.faults.expired) {
+            let claimant = Claimant::Named(program.name.clone());
+            self.end_unaware_span(now, &claimant);
+        }
+    }
+
+    /// Returns the earliest time at which anything could reach an external client, unless a fault
+    /// breaks its connection.
+    pub fn external_quiet_until(&self, now: Time, queue: &Queue, net: &Net) -> Time {
+        let Some(external) = &self.external else {
+            return Time(u64::MAX);
+        };
+        let latency_us = external.settings.link_us.0;
+        let in_flight = external.connections.values();
+        let in_flight = in_flight.filter_map(|open| net.next_at_initiator(open.link));
+        // A new frame reaches a client no earlier than one link latency after the next event. If
+        // another client's new request causes the frame, it takes two link latencies from now.
+        let next = queue.next_at().map(|at| at.plus(latency_us));
+        let others = now.plus(2 * latency_us);
+        in_flight.chain(next).fold(others, Time::min)
+    }
+
+    /// Returns each program's name and clients, for the diagram.
+    pub fn program_lanes(&self) -> Vec<ProgramLane> {
+        let lanes = self.programs().iter().enumerate().map(|(index, program)| {
+            let clients = self.iter().filter(|client| client.owner() == Some(index));
+            ProgramLane {
+                name: program.name.to_string(),
+                clients: clients.map(|client| client.id).collect::<Vec<ProcessId>>(),
+            }
+        });
+        lanes.collect()
+    }
+
+    /// Returns the timeline entries for the programs' connections to other hosts.
+    pub(crate) fn peer_connection_entries(&self, now: Time) -> impl Iterator<Item = TimelineEntry> {
+        self.programs().iter().flat_map(move |program| {
+            let periods = program.peer_periods.iter();
+            periods.map(move |period| period.entry(&program.name, now))
+        })
     }
 }
 
@@ -196,7 +280,10 @@ impl Simulator {
                 grace_us,
                 lapse,
             } => {
-                let Some(end) = self.claim_end(id, *lapse) else {
+                let Some(end) = self
+                    .clients
+                    .claim_end(&self.plan, &self.servers, id, *lapse)
+                else {
                     return;
                 };
                 let terms = Terms {
@@ -204,10 +291,10 @@ impl Simulator {
                     line: Some(line.clone()),
                     end,
                 };
-                return self.claim(claimant, what.clone(), terms);
+                return self.client_context().claim(claimant, what.clone(), terms);
             }
             ProgramEvent::Releases(what) => {
-                self.release(claimant, what.clone());
+                self.client_context().release(claimant, what.clone());
                 return;
             }
         };
@@ -215,21 +302,25 @@ impl Simulator {
         let summary = describe_program_event(event);
         match event {
             ProgramEvent::Ends(end) | ProgramEvent::Stops(end) if *end != ProgramEnd::Exited(0) => {
-                self.log_event(topic, name, &TimelineEvent::ProgramFailed { summary });
+                self.recorder.log_event(
+                    self.now,
+                    topic,
+                    name,
+                    &TimelineEvent::ProgramFailed { summary },
+                );
             }
-            ProgramEvent::Starts(_) => self.log_event(topic, name, &TimelineEvent::ProgramStarted),
-            _ => self.log_text(topic, name, summary),
+            ProgramEvent::Starts(_) => {
+                self.recorder
+                    .log_event(self.now, topic, name, &TimelineEvent::ProgramStarted)
+            }
+            _ => self.recorder.log_text(self.now, topic, name, summary),
         }
-        self.record(Actor::Program(id.0), &Entry::Program(event));
+        self.observer()
+            .record(Actor::Program(id.0), &Entry::Program(event));
         if matches!(event, ProgramEvent::Ends(_) | ProgramEvent::Stops(_)) {
-            self.end_claims_of(&claimant);
+            self.client_context().end_claims_of(&claimant);
             self.faults.end_shutdown(id, now);
         }
-    }
-
-    /// Returns the copies of unmodified programs, or the test's processes, in ID order.
-    pub fn programs(&self) -> &[ProgramProcess] {
-        &self.clients.programs
     }
 
     /// Handles a host's event. `recorded` is the same event in its encoded form, for the trace.
@@ -263,37 +354,59 @@ impl Simulator {
                 return self.control.halt_at_limitation(&name, &reason);
             }
             HostEvent::Warning(summary) => {
-                return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
+                return self.recorder.log_event(
+                    self.now,
+                    Topic::Process,
+                    name,
+                    &TimelineEvent::Warning { summary },
+                );
             }
             HostEvent::PowerLost(_) | HostEvent::Damaged(_) => {
-                return self.log_text(Topic::Process, name, summary);
+                return self
+                    .recorder
+                    .log_text(self.now, Topic::Process, name, summary);
             }
             HostEvent::Preempted(preemption) => return self.log_preemption(name, preemption),
             HostEvent::Instrumented(method) => {
                 let event = TimelineEvent::Instrumented { method };
-                return self.log_event(Topic::Process, name, &event);
+                return self
+                    .recorder
+                    .log_event(self.now, Topic::Process, name, &event);
             }
             HostEvent::Deadlocked { .. } => {
                 program.unmet_requirement.get_or_insert((now, event));
                 let event = TimelineEvent::ProgramFailed { summary };
-                return self.log_event(Topic::Process, name, &event);
+                return self
+                    .recorder
+                    .log_event(self.now, Topic::Process, name, &event);
             }
             HostEvent::Unhealthy(_) => {
                 program.unhealthy_since = now;
-                return self.log_text(Topic::Process, name, summary);
+                return self
+                    .recorder
+                    .log_text(self.now, Topic::Process, name, summary);
             }
-            HostEvent::Healthy => return self.log_text(Topic::Process, name, summary),
+            HostEvent::Healthy => {
+                return self
+                    .recorder
+                    .log_text(self.now, Topic::Process, name, summary);
+            }
             HostEvent::StaysUnhealthy(_) | HostEvent::NeverListened(_) => {
                 program.outage.get_or_insert(event);
                 let event = TimelineEvent::ProgramFailed { summary };
-                return self.log_event(Topic::Process, name, &event);
+                return self
+                    .recorder
+                    .log_event(self.now, Topic::Process, name, &event);
             }
             HostEvent::Triggered(label) => {
-                return self.fire_program_trigger(id.0 as usize - 1, &label);
+                return self
+                    .inject(|injector| injector.fire_program_trigger(id.0 as usize - 1, &label));
             }
             // These events are not in the trace, so that listing the faults keeps its hash.
             HostEvent::AimsFaults | HostEvent::Infers | HostEvent::Inferred(_) => return,
-            HostEvent::Aimed(aim) => return self.add_aimed_faults(id.0 as usize - 1, &aim),
+            HostEvent::Aimed(aim) => {
+                return self.inject(|injector| injector.add_aimed_faults(id.0 as usize - 1, &aim));
+            }
             HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
             HostEvent::Assertion(_) | HostEvent::Operation(_) | HostEvent::Claim(_) => {}
             // The following events are needed only after the run, so they are not added to the
@@ -310,11 +423,19 @@ impl Simulator {
             HostEvent::PeerConnections(period) => {
                 return period.store_in(&mut program.peer_periods);
             }
-            HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
-            HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
+            HostEvent::UnfinishedLine { .. } => {
+                return self
+                    .recorder
+                    .log_text(self.now, Topic::Output, name, summary);
+            }
+            HostEvent::Connected(_) => {
+                self.recorder
+                    .log_text(self.now, Topic::Connection, name, summary)
+            }
             HostEvent::Terminating | HostEvent::Stopping(_) => {
                 self.faults.begin_shutdown(id, now);
-                self.log_text(Topic::Process, name, summary);
+                self.recorder
+                    .log_text(self.now, Topic::Process, name, summary);
             }
             HostEvent::SharesMachine(index) => {
                 self.clients.programs[id.0 as usize - 1].machine = Some(index as usize)
@@ -323,127 +444,42 @@ impl Simulator {
                 if **probe != *READINESS_PROBE {
                     program.failed_probe = Some(summary.clone());
                 }
-                self.log_text(Topic::Process, name, summary);
+                self.recorder
+                    .log_text(self.now, Topic::Process, name, summary);
             }
             HostEvent::Upgraded(_)
             | HostEvent::SetUp
             | HostEvent::Ready
-            | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),
+            | HostEvent::NewAddress => {
+                self.recorder
+                    .log_text(self.now, Topic::Process, name, summary)
+            }
             HostEvent::Abandoned => {
                 program.failures_since_heal = FAILURES_MAX;
                 // The run ends now if its faults wait for this program.
-                self.forget_unconfirmed_failures();
-                self.log_text(Topic::Process, name, summary);
+                self.clients.forget_unconfirmed_failures();
+                self.recorder
+                    .log_text(self.now, Topic::Process, name, summary);
             }
             HostEvent::EndedEarly => {
-                self.forget_unconfirmed_failures();
-                self.log_text(Topic::Phase, "", summary);
+                self.clients.forget_unconfirmed_failures();
+                self.recorder.log_text(self.now, Topic::Phase, "", summary);
             }
             HostEvent::AllReady => {
-                self.log_text(Topic::Phase, "", summary);
+                self.recorder.log_text(self.now, Topic::Phase, "", summary);
                 self.on_programs_ready();
             }
             HostEvent::NeverReady | HostEvent::NotRunning | HostEvent::NotFinished => {
                 program.unmet_requirement.get_or_insert((now, event));
-                self.log_event(
+                self.recorder.log_event(
+                    self.now,
                     Topic::Process,
                     name,
                     &TimelineEvent::ProgramFailed { summary },
                 );
             }
         }
-        self.record(Actor::Program(id.0), &Entry::Program(recorded));
-    }
-
-    /// Returns the condition that ends a program's new claim to hold a resource. Returns `None` if
-    /// the claim depends on a session that has already ended.
-    fn claim_end(&mut self, id: ProgramId, lapse: Option<Lapse>) -> Option<ClaimEnd> {
-        let index = id.0 as usize - 1;
-        match lapse {
-            None => Some(ClaimEnd::ByWord),
-            Some(Lapse::AfterUs(us)) => Some(ClaimEnd::After(us)),
-            Some(Lapse::WithSession) => {
-                // If the committed log cannot show the session's end, only an explicit release ends
-                // the claim.
-                let is_unknown =
-                    self.plan.ensemble.local_sessions || self.clients_of(index).is_empty();
-                let newest = self.sessions_of(index).pop().map(ClaimEnd::WithSession);
-                newest.or(is_unknown.then_some(ClaimEnd::ByWord))
-            }
-        }
-    }
-
-    /// Queues an accepted connection for `take_accepted`, if it belongs to a program.
-    pub(in crate::simulator) fn on_program_connected(&mut self, client: usize, id: ConnectionId) {
-        let external = self.clients[client].external.as_ref();
-        if external.is_some_and(|external| external.program.is_some()) {
-            self.clients.external_mut().accepted.push(id);
-        }
-    }
-
-    /// Takes the pending fault instructions, for a caller that runs the programs itself.
-    pub fn take_program_orders(&mut self) -> Vec<(ProgramId, ProgramOrder)> {
-        let orders = self.clients.external_mut().orders.drain(..);
-        orders
-            .filter_map(|(id, order)| Some((id, order.for_external_driver()?)))
-            .collect()
-    }
-
-    /// Takes the programs' connections that servers have accepted since the last call.
-    pub fn take_accepted(&mut self) -> Vec<ConnectionId> {
-        std::mem::take(&mut self.clients.external_mut().accepted)
-    }
-
-    /// Handles a closed connection. A program that was unaware of a forced session expiry must now
-    /// assume that its session may have expired.
-    pub(in crate::simulator) fn on_program_disconnected(&mut self, client: usize) {
-        let external = self.clients[client].external.as_ref();
-        let Some(id) = external.and_then(|external| external.program) else {
-            return;
-        };
-        let program = &mut self.clients.programs[id.0 as usize - 1];
-        if std::mem::take(&mut program.faults.expired) {
-            let claimant = Claimant::Named(program.name.clone());
-            self.end_unaware_span(&claimant);
-        }
-    }
-
-    /// Returns the earliest time at which anything could reach an external client, unless a fault
-    /// breaks its connection.
-    pub fn external_quiet_until(&self) -> Time {
-        let Some(external) = &self.clients.external else {
-            return Time(u64::MAX);
-        };
-        let latency_us = external.settings.link_us.0;
-        let in_flight = external.connections.values();
-        let in_flight = in_flight.filter_map(|open| self.net.next_at_initiator(open.link));
-        // A new frame reaches a client no earlier than one link latency after the next event. If
-        // another client's new request causes the frame, it takes two link latencies from now.
-        let next = self.queue.next_at().map(|at| at.plus(latency_us));
-        let others = self.now.plus(2 * latency_us);
-        in_flight.chain(next).fold(others, Time::min)
-    }
-
-    /// Returns each program's name and clients, for the diagram.
-    pub fn program_lanes(&self) -> Vec<ProgramLane> {
-        let lanes = self.programs().iter().enumerate().map(|(index, program)| {
-            let clients = self
-                .clients
-                .iter()
-                .filter(|client| client.owner() == Some(index));
-            ProgramLane {
-                name: program.name.to_string(),
-                clients: clients.map(|client| client.id).collect::<Vec<ProcessId>>(),
-            }
-        });
-        lanes.collect()
-    }
-
-    /// Returns the timeline entries for the programs' connections to other hosts.
-    pub(crate) fn peer_connection_entries(&self) -> impl Iterator<Item = TimelineEntry> {
-        self.programs().iter().flat_map(|program| {
-            let periods = program.peer_periods.iter();
-            periods.map(|period| period.entry(&program.name, self.now))
-        })
+        self.observer()
+            .record(Actor::Program(id.0), &Entry::Program(recorded));
     }
 }

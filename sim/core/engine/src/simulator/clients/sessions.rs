@@ -4,19 +4,27 @@
 
 use crate::environment::client_process::DeferredEvent;
 use crate::environment::event_queue::Event;
+use crate::environment::event_queue::Queue;
 use crate::environment::executor::Outcome;
+use crate::environment::network::Net;
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
-use crate::faults::EventKind;
 use crate::record::trace::{Actor, Entry, ProcessEvent};
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
 use crate::simulator::clients::Claimant;
+use crate::simulator::clients::ClientTrigger;
+use crate::simulator::clients::Clients;
+use crate::simulator::control::Control;
+use crate::simulator::recorder::Recorder;
+use crate::simulator::servers::Servers;
 use crate::spec::FIRST_SCRIPTED_CALL;
 use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
+use zabsim_types::Time;
 use zabsim_types::api_log::ApiEvent;
 use zabsim_types::{
-    CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerFrame,
-    ServerId, SessionChange, SessionId, diagnosis,
+    CallId, ClientFrame, ConnectRequest, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply,
+    ServerFrame, ServerId, SessionChange, SessionId, diagnosis,
 };
 
 use crate::environment::clock::Clock;
@@ -26,12 +34,417 @@ fn client_clock() -> Clock {
     Clock::new(0, 0)
 }
 
-impl Simulator {
-    /// Returns the client's identity in the trace.
-    fn client_actor(&self, client: usize) -> Actor {
-        Actor::Client(self.clients[client].id.0)
+/// Returns the identity in the trace of the client with this index.
+pub(super) fn actor_of(client: usize) -> Actor {
+    Actor::Client(client as u32 + 1)
+}
+
+impl Clients {
+    /// Sends a built-in server's frame to the client at the other end of `link`.
+    pub(in crate::simulator) fn send_server_frame(
+        &mut self,
+        now: Time,
+        queue: &mut Queue,
+        net: &mut Net,
+        node: Node,
+        link: u32,
+        mut frame: Box<ServerFrame>,
+    ) {
+        if let Some(codec) = &mut self.codec {
+            let Some(decoded) = codec.pass_to_client(link, *frame) else {
+                return;
+            };
+            *frame = decoded;
+        }
+        let item = Item::ToClient(frame);
+        net.send(queue, now, link, node, item);
     }
 
+    /// Halts the run if the client's program has panicked or livelocked.
+    fn check_program_end(&mut self, now: Time, control: &mut Control, client: usize) {
+        let process = &self[client];
+        let panic = process
+            .program
+            .as_ref()
+            .and_then(|program| program.take_panic());
+        if let Some(message) = panic {
+            let id = process.id.0;
+            control.halt_at_panic(
+                diagnosis!(
+                    "client-panicked",
+                    "the program of c{id} panicked: {message}"
+                )
+                .with_error(&message),
+            );
+        }
+        let process = &self[client];
+        if process.program.as_ref().is_some_and(Outcome::is_livelocked) {
+            control.halt_at_livelock(diagnosis!(
+                "client-spins",
+                "virtual time cannot advance at {}: the program of c{} keeps waking itself and \
+                 never waits",
+                now,
+                process.id.0
+            ));
+        }
+    }
+
+    /// Adds an event of a client's process to the API log.
+    fn log_process_event(&self, now: Time, recorder: &Recorder, client: usize, event: ApiEvent) {
+        let process = self[client].id;
+        recorder.api_log().push(process, now, event);
+    }
+
+    /// Whether the close of every session that a client abandoned has committed.
+    pub(in crate::simulator) fn are_abandoned_sessions_closed(
+        &mut self,
+        servers: &Servers,
+    ) -> bool {
+        let abandoned = &mut self.abandoned_sessions;
+        abandoned.retain(|&session| servers.is_session_open(session));
+        abandoned.is_empty()
+    }
+}
+
+impl ClientContext<'_> {
+    /// Performs one effect of a session. `Try` and the `Trial` effects concern the probe, a second
+    /// connection on which a read-only session looks for a read-write server. `TrialTake` makes the
+    /// probe the main connection.
+    #[must_use]
+    pub(super) fn perform_client_effect(
+        &mut self,
+        client: usize,
+        effect: Effect,
+    ) -> Option<ClientTrigger> {
+        self.observer()
+            .record(actor_of(client), &Entry::ClientEffect(&effect));
+        self.checks
+            .check_client_effect(self.now, self.clients, client, &effect);
+        let node = self.servers.client_node(client);
+        match effect {
+            Effect::Connect { server } => {
+                self.clients.processes[client].link = Some(self.connect_client(node, server));
+            }
+            Effect::Try { server } => {
+                self.clients.processes[client].probe = Some(self.connect_client(node, server));
+            }
+            Effect::Disconnect => {
+                let link = self.clients.processes[client].link.take();
+                self.close_client_link(node, link);
+            }
+            Effect::TrialEnd => {
+                let probe = self.clients.processes[client].probe.take();
+                self.close_client_link(node, probe);
+            }
+            Effect::TrialTake => {
+                let process = &mut self.clients.processes[client];
+                let former = std::mem::replace(&mut process.link, process.probe.take());
+                self.close_client_link(node, former);
+                self.recorder.count_mark("read-only-left");
+            }
+            Effect::Send(frame) => self.send_client_frame(node, self.clients[client].link, frame),
+            Effect::TrialSend(frame) => {
+                self.send_client_frame(node, self.clients[client].probe, frame);
+            }
+            Effect::SetTimer { at } => {
+                self.clients.processes[client].timer.set(
+                    self.queue,
+                    &client_clock(),
+                    self.now,
+                    at.0,
+                    |generation| Event::ClientTimer {
+                        client: client as u32,
+                        generation,
+                    },
+                );
+            }
+            Effect::Complete { call, outcome } => {
+                let has_reply = matches!(outcome, CallOutcome::Replied { .. });
+                self.complete_call(client, call, outcome);
+                return has_reply.then_some(ClientTrigger::Reply(client));
+            }
+            Effect::Event { zxid, conn, event } => {
+                if !event.kind.is_local() {
+                    let kind = HistoryKind::Watch {
+                        zxid,
+                        conn,
+                        event: event.clone(),
+                    };
+                    self.record_history(client, kind);
+                }
+                let is_notification = !event.kind.is_local();
+                self.clients[client].port.event(zxid, conn, event);
+                return is_notification.then_some(ClientTrigger::Notified(client));
+            }
+            Effect::Changed { session, change } => self.session_changed(client, session, change),
+        }
+        None
+    }
+
+    /// Starts a connection attempt and returns its link number.
+    fn connect_client(&mut self, node: Node, server: ServerId) -> u32 {
+        let (chosen, hosts) = (usize::from(server.0) - 1, self.hosts.as_ref());
+        let reached = hosts.map_or(Some(chosen), |hosts| hosts.route_client(self.now, chosen));
+        let (kind, to) = (LinkKind::Client, reached.unwrap_or(chosen));
+        let link = self
+            .net
+            .connect(self.queue, self.now, kind, node, to as Node);
+        if reached.is_none() {
+            self.net.refuse(self.queue, self.now, link);
+        }
+        if let Some(codec) = &mut self.clients.codec {
+            codec.open(link, self.servers[to].id);
+        }
+        link
+    }
+
+    fn close_client_link(&mut self, node: Node, link: Option<u32>) {
+        if let Some(link) = link {
+            self.net.close(self.queue, self.now, link, node);
+        }
+    }
+
+    /// Sends a client's frame over `link`, through the wire codec if the link has one. Drops the
+    /// frame if `link` is `None`.
+    fn send_client_frame(&mut self, node: Node, link: Option<u32>, frame: ClientFrame) {
+        let Some(link) = link else { return };
+        let passed = match &mut self.clients.codec {
+            Some(codec) => codec.pass_to_server(link, frame),
+            None => Ok(Some(frame)),
+        };
+        match passed {
+            Ok(Some(frame)) => {
+                let item = Item::ToServer(Box::new(frame));
+                self.net.send(self.queue, self.now, link, node, item);
+            }
+            Ok(None) => {}
+            Err(error) => {
+                let reason = format!("it cannot encode a request: {error}");
+                self.control
+                    .halt_at_limitation("a client with `wire = true`", &reason);
+            }
+        }
+    }
+
+    /// Records a request's outcome in the history and passes it to the program or script.
+    pub(in crate::simulator) fn complete_call(
+        &mut self,
+        client: usize,
+        call: CallId,
+        outcome: CallOutcome,
+    ) {
+        let process = &mut self.clients.processes[client];
+        let id = process.history_id(call);
+        process.open_calls.retain(|open| *open != id);
+        let kind = match &outcome {
+            CallOutcome::Replied {
+                xid,
+                conn,
+                zxid,
+                result,
+            } => {
+                process.completed += 1;
+
+                HistoryKind::answered(id, (*xid, *conn, *zxid), result.clone())
+            }
+            CallOutcome::Lost { error, sent, xid } => HistoryKind::Info {
+                id,
+                error: *error,
+                sent: *sent,
+                xid: *xid,
+            },
+        };
+        let process = &self.clients[client];
+        // If the session ended in this step, attribute the outcome to the session that ended.
+        let session = match process.session_id() {
+            SessionId::NONE => process.session_before,
+            session => session,
+        };
+        self.record_history_in(client, session, kind);
+        if call.0 >= FIRST_SCRIPTED_CALL {
+            let op = (call.0 - FIRST_SCRIPTED_CALL) as usize;
+            self.clients.has_runnable_tasks |= self.clients.scripted.mark_completed(op, outcome);
+        } else if self.clients[client].external.is_none() {
+            self.clients[client].port.complete(call, outcome);
+        }
+    }
+
+    /// Records a change of the session's state in the history and notifies the program.
+    pub(in crate::simulator) fn session_changed(
+        &mut self,
+        client: usize,
+        session: SessionId,
+        change: SessionChange,
+    ) {
+        match &change {
+            SessionChange::Expired | SessionChange::AuthFailed if session != SessionId::NONE => {
+                self.clients.abandoned_sessions.push(session);
+            }
+            SessionChange::Connected { .. } => self.clients.processes[client].opened = true,
+            SessionChange::Disconnected => self.clients.end_early_expiry_span(self.now, client),
+            _ => {}
+        }
+        self.record_history_in(
+            client,
+            session,
+            HistoryKind::Session {
+                change: change.clone(),
+            },
+        );
+        self.clients[client].port.changed(session, &change);
+        let has_ended = matches!(change, SessionChange::Expired | SessionChange::AuthFailed);
+        // A client without a running program reopens its session automatically, because scripted
+        // operations may follow.
+        if has_ended && !self.clients[client].runs_program() && !self.clients[client].is_test_client
+        {
+            self.queue.push(
+                self.now,
+                Event::ReopenSession {
+                    client: client as u32,
+                },
+            );
+        }
+    }
+
+    /// Adds an event to the history.
+    pub(crate) fn record_history(&mut self, client: usize, kind: HistoryKind) {
+        let session = self.clients[client].session_id();
+        self.record_history_in(client, session, kind);
+    }
+
+    /// Adds an event to the history under `session`, which need not be the client's current
+    /// session.
+    fn record_history_in(&mut self, client: usize, session: SessionId, kind: HistoryKind) {
+        if self.recorder.collects_landmarks() {
+            self.observer().observe_client_landmark(client, &kind);
+        }
+        self.recorder.add_to_history(HistoryEvent {
+            time: self.now,
+            process: self.clients[client].id,
+            session,
+            kind,
+        });
+    }
+
+    /// Ends one of the program's sleeps, or queues the wake-up while the client is paused.
+    pub(in crate::simulator) fn wake_client(&mut self, client: usize, sleep_id: u32) {
+        let process = &mut self.clients.processes[client];
+        if !process.alive {
+            return;
+        }
+        if process.pause_count > 0 {
+            process.inbox.push_back(DeferredEvent::Wake { sleep_id });
+            return;
+        }
+        process.port.set_now(self.now);
+        process.port.fire(u64::from(sleep_id));
+        self.observer()
+            .record(actor_of(client), &Entry::Woken(u64::from(sleep_id)));
+        self.clients.has_runnable_tasks = true;
+    }
+
+    /// Kills a client process, and records the outcomes of its in-flight requests as unknown.
+    pub(super) fn terminate_client(&mut self, client: usize, termination: Termination) {
+        let node = self.servers.client_node(client);
+        let process = &mut self.clients.processes[client];
+        if !process.alive {
+            return;
+        }
+        process.alive = false;
+        process.inbox.clear();
+        process.timer.clear();
+        process.link = None;
+        process.probe = None;
+        process.port.kill();
+        let id = process.id;
+        self.clients
+            .log_process_event(self.now, self.recorder, client, ApiEvent::Crashed);
+        self.checks
+            .end_client_search(self.now, self.clients, client);
+        self.observer()
+            .record(Actor::Client(id.0), &Entry::Process(ProcessEvent::Crashes));
+        self.clients.executor.kill(id.0);
+        self.end_claims_of(&Claimant::Client(client));
+        // Dropping the client's tasks may have woken others.
+        self.clients.has_runnable_tasks = true;
+        self.net.terminate(self.queue, self.now, node, termination);
+        for call in std::mem::take(&mut self.clients.processes[client].open_calls) {
+            let kind = HistoryKind::Info {
+                id: call,
+                error: ErrorCode::ConnectionLoss,
+                sent: true,
+                xid: None,
+            };
+            self.record_history(client, kind);
+        }
+        self.record_history(
+            client,
+            HistoryKind::Session {
+                change: SessionChange::Disconnected,
+            },
+        );
+    }
+
+    /// Pauses a client process. Its connection stays open but silent.
+    pub(crate) fn pause_client(&mut self, client: usize) {
+        if self.clients[client].pause_count == 0 {
+            self.clients
+                .begin_unaware_span(self.now, Claimant::Client(client));
+            self.clients
+                .log_process_event(self.now, self.recorder, client, ApiEvent::Paused);
+            self.checks
+                .end_client_search(self.now, self.clients, client);
+        }
+        self.clients.processes[client].pause_count += 1;
+        self.observer()
+            .record(actor_of(client), &Entry::Process(ProcessEvent::Pauses));
+    }
+
+    /// Handles an arrival on a second connection that a fault opened for the client's session. Once
+    /// the server has accepted the connection, the simulator resumes the session on it. Later
+    /// arrivals are ignored, unless the connection's purpose is to close the session.
+    fn arrive_at_duplicate(&mut self, client: usize, arrival: Arrival) {
+        if let Some(hosts) = &mut self.hosts
+            && hosts.is_session_closer(arrival.link)
+        {
+            match hosts.step_session_closer(arrival.link, arrival.item) {
+                Some(item) => self
+                    .net
+                    .send(self.queue, self.now, arrival.link, arrival.to, item),
+                None => self.close_duplicate(arrival.link),
+            }
+        } else if let (Item::Accepted, true) = (arrival.item, self.clients[client].alive) {
+            self.attach_duplicate(client, arrival.link);
+        }
+    }
+
+    /// Resumes the client's session on the second connection `link`, as a client would if it
+    /// assumed that its first connection had failed.
+    fn attach_duplicate(&mut self, client: usize, link: u32) {
+        let session = &self.clients[client].session;
+        let request = ConnectRequest {
+            last_zxid_seen: session.last_zxid_seen(),
+            timeout_ms: session.timeout_ms(),
+            session: session.id(),
+            password: session.password(),
+            read_only: false,
+        };
+        if request.session == SessionId::NONE {
+            return;
+        }
+        let item = Item::ToServer(Box::new(ClientFrame::Connect(request)));
+        let node = self.servers.client_node(client);
+        self.net.send(self.queue, self.now, link, node, item);
+    }
+
+    /// Closes the client's end of the second connection `link`, unless it is already closed.
+    pub(in crate::simulator) fn close_duplicate(&mut self, link: u32) {
+        let node = self.net.initiator(link);
+        self.net.close(self.queue, self.now, link, node);
+    }
+}
+
+impl Simulator {
     /// Passes an input to a client's session, or queues it while the client is paused. `link` is
     /// the connection on which the input arrived, if any.
     pub(crate) fn client_input(&mut self, client: usize, link: Option<u32>, input: Input) {
@@ -93,9 +506,11 @@ impl Simulator {
 
     /// Passes an input to the session state machine and performs the resulting effects.
     fn step_client(&mut self, client: usize, input: Input) {
-        self.record(self.client_actor(client), &Entry::ClientInput(&input));
+        self.observer()
+            .record(actor_of(client), &Entry::ClientInput(&input));
         if matches!(input, Input::Move { .. }) {
-            self.end_client_search(client);
+            self.checks
+                .end_client_search(self.now, &self.clients, client);
         }
         let mut effects = std::mem::take(&mut self.clients.effects);
         let process = &mut self.clients.processes[client];
@@ -104,253 +519,29 @@ impl Simulator {
         let link = process.link;
         process.session.step(self.now, input, &mut effects);
         if let (Some(reason), Some(link)) = (process.session.take_protocol_violation(), link) {
-            self.check_dropped_connection(client, link, reason);
+            self.checker()
+                .check_dropped_connection(client, link, reason);
         }
         for effect in effects.drain(..) {
             match self.clients[client].test_process {
                 Some(index) => self.perform_process_effect(index, client, effect),
-                None => self.perform_client_effect(client, effect),
+                None => {
+                    let trigger = self.client_context().perform_client_effect(client, effect);
+                    self.fire_client_trigger(trigger);
+                }
             }
         }
         self.clients.effects = effects;
         self.clients.has_runnable_tasks = true;
     }
 
-    /// Performs one effect of a session. `Try` and the `Trial` effects concern the probe, a second
-    /// connection on which a read-only session looks for a read-write server. `TrialTake` makes the
-    /// probe the main connection.
-    pub(super) fn perform_client_effect(&mut self, client: usize, effect: Effect) {
-        self.record(self.client_actor(client), &Entry::ClientEffect(&effect));
-        self.check_client_effect(client, &effect);
-        let node = self.client_node(client);
-        match effect {
-            Effect::Connect { server } => {
-                self.clients.processes[client].link = Some(self.connect_client(node, server));
-            }
-            Effect::Try { server } => {
-                self.clients.processes[client].probe = Some(self.connect_client(node, server));
-            }
-            Effect::Disconnect => {
-                let link = self.clients.processes[client].link.take();
-                self.close_client_link(node, link);
-            }
-            Effect::TrialEnd => {
-                let probe = self.clients.processes[client].probe.take();
-                self.close_client_link(node, probe);
-            }
-            Effect::TrialTake => {
-                let process = &mut self.clients.processes[client];
-                let former = std::mem::replace(&mut process.link, process.probe.take());
-                self.close_client_link(node, former);
-                self.recorder.count_mark("read-only-left");
-            }
-            Effect::Send(frame) => self.send_client_frame(node, self.clients[client].link, frame),
-            Effect::TrialSend(frame) => {
-                self.send_client_frame(node, self.clients[client].probe, frame);
-            }
-            Effect::SetTimer { at } => {
-                self.clients.processes[client].timer.set(
-                    &mut self.queue,
-                    &client_clock(),
-                    self.now,
-                    at.0,
-                    |generation| Event::ClientTimer {
-                        client: client as u32,
-                        generation,
-                    },
-                );
-            }
-            Effect::Complete { call, outcome } => self.complete_call(client, call, outcome),
-            Effect::Event { zxid, conn, event } => {
-                if !event.kind.is_local() {
-                    let kind = HistoryKind::Watch {
-                        zxid,
-                        conn,
-                        event: event.clone(),
-                    };
-                    self.record_history(client, kind);
-                }
-                let is_notification = !event.kind.is_local();
-                self.clients[client].port.event(zxid, conn, event);
-                if is_notification {
-                    self.fire_client_triggers(client, |client| EventKind::Notified { client });
-                }
-            }
-            Effect::Changed { session, change } => self.session_changed(client, session, change),
-        }
-    }
-
-    /// Starts a connection attempt and returns its link number.
-    fn connect_client(&mut self, node: Node, server: ServerId) -> u32 {
-        let (chosen, hosts) = (usize::from(server.0) - 1, self.hosts.as_ref());
-        let reached = hosts.map_or(Some(chosen), |hosts| hosts.route_client(self.now, chosen));
-        let (kind, to) = (LinkKind::Client, reached.unwrap_or(chosen));
-        let link = self
-            .net
-            .connect(&mut self.queue, self.now, kind, node, to as Node);
-        if reached.is_none() {
-            self.net.refuse(&mut self.queue, self.now, link);
-        }
-        if let Some(codec) = &mut self.clients.codec {
-            codec.open(link, self.servers[to].id);
-        }
-        link
-    }
-
-    fn close_client_link(&mut self, node: Node, link: Option<u32>) {
-        if let Some(link) = link {
-            self.net.close(&mut self.queue, self.now, link, node);
-        }
-    }
-
-    /// Sends a client's frame over `link`, through the wire codec if the link has one. Drops the
-    /// frame if `link` is `None`.
-    fn send_client_frame(&mut self, node: Node, link: Option<u32>, frame: ClientFrame) {
-        let Some(link) = link else { return };
-        let passed = match &mut self.clients.codec {
-            Some(codec) => codec.pass_to_server(link, frame),
-            None => Ok(Some(frame)),
-        };
-        match passed {
-            Ok(Some(frame)) => {
-                let item = Item::ToServer(Box::new(frame));
-                self.net.send(&mut self.queue, self.now, link, node, item);
-            }
-            Ok(None) => {}
-            Err(error) => {
-                let reason = format!("it cannot encode a request: {error}");
-                self.control
-                    .halt_at_limitation("a client with `wire = true`", &reason);
-            }
-        }
-    }
-
-    /// Sends a built-in server's frame to the client at the other end of `link`.
-    pub(in crate::simulator) fn send_server_frame(
-        &mut self,
-        node: Node,
-        link: u32,
-        mut frame: Box<ServerFrame>,
-    ) {
-        if let Some(codec) = &mut self.clients.codec {
-            let Some(decoded) = codec.pass_to_client(link, *frame) else {
-                return;
-            };
-            *frame = decoded;
-        }
-        let item = Item::ToClient(frame);
-        self.net.send(&mut self.queue, self.now, link, node, item);
-    }
-
-    /// Records a request's outcome in the history and passes it to the program or script.
-    pub(in crate::simulator) fn complete_call(
-        &mut self,
-        client: usize,
-        call: CallId,
-        outcome: CallOutcome,
-    ) {
-        let process = &mut self.clients.processes[client];
-        let id = process.history_id(call);
-        process.open_calls.retain(|open| *open != id);
-        let kind = match &outcome {
-            CallOutcome::Replied {
-                xid,
-                conn,
-                zxid,
-                result,
-            } => {
-                process.completed += 1;
-
-                HistoryKind::answered(id, (*xid, *conn, *zxid), result.clone())
-            }
-            CallOutcome::Lost { error, sent, xid } => HistoryKind::Info {
-                id,
-                error: *error,
-                sent: *sent,
-                xid: *xid,
-            },
-        };
-        let process = &self.clients[client];
-        // If the session ended in this step, attribute the outcome to the session that ended.
-        let session = match process.session_id() {
-            SessionId::NONE => process.session_before,
-            session => session,
-        };
-        self.record_history_in(client, session, kind);
-        let replied = matches!(outcome, CallOutcome::Replied { .. });
-        if call.0 >= FIRST_SCRIPTED_CALL {
-            let op = (call.0 - FIRST_SCRIPTED_CALL) as usize;
-            self.clients.has_runnable_tasks |= self.clients.scripted.mark_completed(op, outcome);
-        } else if self.clients[client].external.is_none() {
-            self.clients[client].port.complete(call, outcome);
-        }
-        if replied {
-            self.fire_client_triggers(client, |client| EventKind::Reply { client });
-        }
-    }
-
-    /// Records a change of the session's state in the history and notifies the program.
-    pub(in crate::simulator) fn session_changed(
-        &mut self,
-        client: usize,
-        session: SessionId,
-        change: SessionChange,
-    ) {
-        match &change {
-            SessionChange::Expired | SessionChange::AuthFailed if session != SessionId::NONE => {
-                self.clients.abandoned_sessions.push(session);
-            }
-            SessionChange::Connected { .. } => self.clients.processes[client].opened = true,
-            SessionChange::Disconnected => self.end_early_expiry_span(client),
-            _ => {}
-        }
-        self.record_history_in(
-            client,
-            session,
-            HistoryKind::Session {
-                change: change.clone(),
-            },
-        );
-        self.clients[client].port.changed(session, &change);
-        let has_ended = matches!(change, SessionChange::Expired | SessionChange::AuthFailed);
-        // A client without a running program reopens its session automatically, because scripted
-        // operations may follow.
-        if has_ended && !self.clients[client].runs_program() && !self.clients[client].is_test_client
-        {
-            self.queue.push(
-                self.now,
-                Event::ReopenSession {
-                    client: client as u32,
-                },
-            );
-        }
-    }
-
-    /// Adds an event to the history.
-    pub(crate) fn record_history(&mut self, client: usize, kind: HistoryKind) {
-        let session = self.clients[client].session_id();
-        self.record_history_in(client, session, kind);
-    }
-
-    /// Adds an event to the history under `session`, which need not be the client's current
-    /// session.
-    fn record_history_in(&mut self, client: usize, session: SessionId, kind: HistoryKind) {
-        if self.recorder.collects_landmarks() {
-            self.observe_client_landmark(client, &kind);
-        }
-        self.recorder.add_to_history(HistoryEvent {
-            time: self.now,
-            process: self.clients[client].id,
-            session,
-            kind,
-        });
-    }
-
     /// Handles an item that the network delivered to a client.
     pub(in crate::simulator) fn arrive_at_client(&mut self, arrival: Arrival) {
         let client = arrival.to as usize - self.servers.len();
         match arrival.kind {
-            LinkKind::Duplicate => return self.arrive_at_duplicate(client, arrival),
+            LinkKind::Duplicate => {
+                return self.client_context().arrive_at_duplicate(client, arrival);
+            }
             LinkKind::External => return self.arrive_at_external(arrival),
             LinkKind::Zab | LinkKind::Client | LinkKind::Raw => {}
         }
@@ -363,7 +554,9 @@ impl Simulator {
             item => unreachable!("a client should never receive {item:?}"),
         };
         match kind {
-            LinkKind::Raw => self.arrive_at_raw_connection(client, link, input),
+            LinkKind::Raw => self
+                .client_context()
+                .arrive_at_raw_connection(client, link, input),
             _ => self.client_input(client, Some(link), input),
         }
     }
@@ -390,7 +583,7 @@ impl Simulator {
                 ));
                 return;
             }
-            self.update_test_clocks();
+            self.clients.update_test_clocks(self.now);
             self.clients.executor.run_until_idle();
             if cfg!(feature = "madsim")
                 && let Some(message) = self.clients.executor.panic()
@@ -400,7 +593,7 @@ impl Simulator {
                         .with_error(message),
                 );
             }
-            if self.has_test_processes() {
+            if self.clients.has_test_processes() {
                 self.handle_process_exits();
             }
             let mut from = 0;
@@ -409,39 +602,13 @@ impl Simulator {
                 from = client + 1;
             }
             if self.clients.step_counter.take_ended() {
-                (0..self.clients.len()).for_each(|client| self.check_program_end(client));
-                self.check_test_tasks();
+                (0..self.clients.len()).for_each(|client| {
+                    self.clients
+                        .check_program_end(self.now, &mut self.control, client)
+                });
+                self.clients.check_test_tasks(self.now, &mut self.control);
             }
             self.handle_requests();
-        }
-    }
-
-    /// Halts the run if the client's program has panicked or livelocked.
-    fn check_program_end(&mut self, client: usize) {
-        let process = &self.clients[client];
-        let panic = process
-            .program
-            .as_ref()
-            .and_then(|program| program.take_panic());
-        if let Some(message) = panic {
-            let id = process.id.0;
-            self.control.halt_at_panic(
-                diagnosis!(
-                    "client-panicked",
-                    "the program of c{id} panicked: {message}"
-                )
-                .with_error(&message),
-            );
-        }
-        let process = &self.clients[client];
-        if process.program.as_ref().is_some_and(Outcome::is_livelocked) {
-            self.control.halt_at_livelock(diagnosis!(
-                "client-spins",
-                "virtual time cannot advance at {}: the program of c{} keeps waking itself and \
-                 never waits",
-                self.now,
-                process.id.0
-            ));
         }
     }
 
@@ -470,8 +637,8 @@ impl Simulator {
             Command::Open => self.client_input(client, None, Input::Open),
             Command::Move { to } => self.client_input(client, None, Input::Move { to }),
             Command::Sleep { sleeper, micros } => {
-                self.record(
-                    self.client_actor(client),
+                self.observer().record(
+                    actor_of(client),
                     &Entry::Command(&Command::Sleep { sleeper, micros }),
                 );
                 let event = Event::WakeClient {
@@ -483,11 +650,12 @@ impl Simulator {
             // No cancellation is needed, because the port ignores the wake-up of a dropped sleep.
             Command::CancelSleep { .. } => {}
             Command::Record(event) => {
-                self.record(
-                    self.client_actor(client),
+                self.observer().record(
+                    actor_of(client),
                     &Entry::Command(&Command::Record(event.clone())),
                 );
-                self.record_history(client, HistoryKind::Recipe(event));
+                self.client_context()
+                    .record_history(client, HistoryKind::Recipe(event));
             }
             Command::Claim {
                 what,
@@ -504,12 +672,20 @@ impl Simulator {
                 };
                 match self.clients[client].test_process {
                     Some(index) => self.claim_in_process(index, client, what, terms),
-                    None => self.claim(Claimant::Client(client), what, terms),
+                    None => self
+                        .client_context()
+                        .claim(Claimant::Client(client), what, terms),
                 }
             }
             Command::Claim { what, end: None } => match self.clients[client].test_process {
-                Some(index) => self.release_in_process(index, client, what),
-                None => _ = self.release(Claimant::Client(client), what),
+                Some(index) => self
+                    .client_context()
+                    .release_in_process(index, client, what),
+                None => {
+                    _ = self
+                        .client_context()
+                        .release(Claimant::Client(client), what)
+                }
             },
         }
     }
@@ -521,27 +697,9 @@ impl Simulator {
         let id = process.history_id(call);
         process.open_calls.push(id);
         let request = op.clone();
-        self.record_history(client, HistoryKind::Invoke { id, request });
+        self.client_context()
+            .record_history(client, HistoryKind::Invoke { id, request });
         self.client_input(client, None, Input::Submit { call, op });
-    }
-
-    /// Ends one of the program's sleeps, or queues the wake-up while the client is paused.
-    pub(in crate::simulator) fn wake_client(&mut self, client: usize, sleep_id: u32) {
-        let process = &mut self.clients.processes[client];
-        if !process.alive {
-            return;
-        }
-        if process.pause_count > 0 {
-            process.inbox.push_back(DeferredEvent::Wake { sleep_id });
-            return;
-        }
-        process.port.set_now(self.now);
-        process.port.fire(u64::from(sleep_id));
-        self.record(
-            self.client_actor(client),
-            &Entry::Woken(u64::from(sleep_id)),
-        );
-        self.clients.has_runnable_tasks = true;
     }
 
     /// Opens a new session for a client, or queues that action while the client is paused.
@@ -557,91 +715,28 @@ impl Simulator {
         self.client_input(client, None, Input::Open);
     }
 
-    /// Adds an event of a client's process to the API log.
-    fn log_process_event(&self, client: usize, event: ApiEvent) {
-        let process = self.clients[client].id;
-        self.recorder.api_log().push(process, self.now, event);
-    }
-
-    /// Kills a client process, and records the outcomes of its in-flight requests as unknown.
-    pub(crate) fn crash_client(&mut self, client: usize) {
-        self.terminate_client(client, Termination::Process);
-    }
-
-    /// Like [`Self::crash_client`], with a choice of the effect on the client's connections.
-    pub(super) fn terminate_client(&mut self, client: usize, termination: Termination) {
-        let node = self.client_node(client);
-        let process = &mut self.clients.processes[client];
-        if !process.alive {
-            return;
-        }
-        process.alive = false;
-        process.inbox.clear();
-        process.timer.clear();
-        process.link = None;
-        process.probe = None;
-        process.port.kill();
-        let id = process.id;
-        self.log_process_event(client, ApiEvent::Crashed);
-        self.end_client_search(client);
-        self.record(Actor::Client(id.0), &Entry::Process(ProcessEvent::Crashes));
-        self.clients.executor.kill(id.0);
-        self.end_claims_of(&Claimant::Client(client));
-        // Dropping the client's tasks may have woken others.
-        self.clients.has_runnable_tasks = true;
-        self.net
-            .terminate(&mut self.queue, self.now, node, termination);
-        for call in std::mem::take(&mut self.clients.processes[client].open_calls) {
-            let kind = HistoryKind::Info {
-                id: call,
-                error: ErrorCode::ConnectionLoss,
-                sent: true,
-                xid: None,
-            };
-            self.record_history(client, kind);
-        }
-        self.record_history(
-            client,
-            HistoryKind::Session {
-                change: SessionChange::Disconnected,
-            },
-        );
-    }
-
-    /// Pauses a client process. Its connection stays open but silent.
-    pub(crate) fn pause_client(&mut self, client: usize) {
-        if self.clients[client].pause_count == 0 {
-            self.begin_unaware_span(Claimant::Client(client));
-            self.log_process_event(client, ApiEvent::Paused);
-            self.end_client_search(client);
-        }
-        self.clients.processes[client].pause_count += 1;
-        self.record(
-            self.client_actor(client),
-            &Entry::Process(ProcessEvent::Pauses),
-        );
-    }
-
     /// Ends one pause of a client. After the last one, the client processes its queued events.
     pub(crate) fn resume_client(&mut self, client: usize) {
         let process = &mut self.clients.processes[client];
         assert!(process.pause_count > 0, "c{} is not paused", process.id.0);
         process.pause_count -= 1;
         if process.pause_count == 0 {
-            self.end_unaware_span(&Claimant::Client(client));
-            self.log_process_event(client, ApiEvent::Resumed);
+            self.clients
+                .end_unaware_span(self.now, &Claimant::Client(client));
+            self.clients
+                .log_process_event(self.now, &self.recorder, client, ApiEvent::Resumed);
         }
-        self.record(
-            self.client_actor(client),
-            &Entry::Process(ProcessEvent::Resumes),
-        );
+        self.observer()
+            .record(actor_of(client), &Entry::Process(ProcessEvent::Resumes));
         while self.clients[client].pause_count == 0 {
             match self.clients.processes[client].inbox.pop_front() {
                 Some(DeferredEvent::Input { link, input }) => {
                     self.client_input(client, link, input);
                 }
                 Some(DeferredEvent::Timer { generation }) => self.client_timer(client, generation),
-                Some(DeferredEvent::Wake { sleep_id }) => self.wake_client(client, sleep_id),
+                Some(DeferredEvent::Wake { sleep_id }) => {
+                    self.client_context().wake_client(client, sleep_id)
+                }
                 Some(DeferredEvent::ReopenSession) => self.reopen_session(client),
                 Some(DeferredEvent::Op { op }) => self.submit_scripted_op(op),
                 None => break,
@@ -649,32 +744,6 @@ impl Simulator {
             self.run_programs();
         }
         self.clients.has_runnable_tasks = true;
-    }
-
-    /// Handles an arrival on a second connection that a fault opened for the client's session. Once
-    /// the server has accepted the connection, the simulator resumes the session on it. Later
-    /// arrivals are ignored, unless the connection's purpose is to close the session.
-    fn arrive_at_duplicate(&mut self, client: usize, arrival: Arrival) {
-        if let Some(hosts) = &mut self.hosts
-            && hosts.is_session_closer(arrival.link)
-        {
-            match hosts.step_session_closer(arrival.link, arrival.item) {
-                Some(item) => {
-                    self.net
-                        .send(&mut self.queue, self.now, arrival.link, arrival.to, item)
-                }
-                None => self.close_duplicate(arrival.link),
-            }
-        } else if let (Item::Accepted, true) = (arrival.item, self.clients[client].alive) {
-            self.attach_duplicate(client, arrival.link);
-        }
-    }
-
-    /// Whether the close of every session that a client abandoned has committed.
-    pub(in crate::simulator) fn are_abandoned_sessions_closed(&mut self) -> bool {
-        let abandoned = &mut self.clients.abandoned_sessions;
-        abandoned.retain(|&session| self.servers.is_session_open(session));
-        abandoned.is_empty()
     }
 }
 

@@ -4,7 +4,9 @@ use crate::environment::client_process::ClientProcess;
 use crate::environment::executor::{BoxFuture, guarded};
 use crate::environment::network::Node;
 use crate::environment::program::{Program, ProgramContext};
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
+use crate::simulator::servers::Servers;
 use crate::spec::{history_id, streams};
 use std::collections::VecDeque;
 use zabsim_client::{Port, Session, attach_log};
@@ -14,12 +16,14 @@ use zabsim_types::{CallId, ProcessId, ServerId, SessionId};
 /// A client's delay between connection attempts, in microseconds.
 pub(in crate::simulator) const RECONNECT_US: u64 = 100_000;
 
-impl Simulator {
+impl Servers {
     /// Returns a client's network node.
     pub fn client_node(&self, client: usize) -> Node {
-        (self.servers.len() + client) as Node
+        (self.len() + client) as Node
     }
+}
 
+impl ClientContext<'_> {
     /// Adds a client process without a program and returns its index.
     pub(crate) fn new_client(&mut self) -> usize {
         self.new_client_of(self.servers.ids())
@@ -85,7 +89,9 @@ impl Simulator {
             completed_before_heal: 0,
         }
     }
+}
 
+impl Simulator {
     /// Starts a client's program.
     pub fn start_program(&mut self, client: usize, program: Program) {
         let context = ProgramContext {

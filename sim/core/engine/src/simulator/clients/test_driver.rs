@@ -9,9 +9,14 @@ use crate::environment::executor::{BoxFuture, Outcome, TEST_PROCESS, guarded};
 use crate::environment::network::{Item, LinkKind, Node};
 use crate::record::test_record::{TestCheck, TestRecord};
 use crate::record::trace::{Actor, Entry};
+use crate::simulator::ClientContext;
+use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::{
     Caller, Mailbox, TestChannel, TestRequest, TestResponse, executor_process,
 };
+use crate::simulator::control::Control;
+use crate::simulator::faults::Faults;
+use crate::simulator::servers::Servers;
 use crate::simulator::{Ending, Simulator};
 use zabsim_client::Input;
 use zabsim_types::{ClientFrame, ServerId, Time, diagnosis};
@@ -70,6 +75,159 @@ impl TestDriver {
     }
 }
 
+impl Clients {
+    pub(super) fn test_driver(&mut self) -> &mut TestDriver {
+        (self.test_driver.as_mut()).expect("a test drives the run")
+    }
+
+    /// Adds a task to the process with this index, or to the test's body.
+    pub(super) fn spawn_test_task(
+        &mut self,
+        future: BoxFuture,
+        process: Option<usize>,
+        spawned_at: Caller,
+    ) -> Outcome {
+        let (future, outcome) = guarded(future, &self.step_counter);
+        self.test_driver().tasks.push(TestTask {
+            outcome: outcome.clone(),
+            process,
+            spawned_at,
+        });
+        (self.executor).spawn(process.map_or(TEST_PROCESS, executor_process), future);
+        self.has_runnable_tasks = true;
+        outcome
+    }
+
+    /// Halts the run if a task of the test has panicked or spins.
+    pub(super) fn check_test_tasks(&mut self, now: Time, control: &mut Control) {
+        let Some(test_driver) = &mut self.test_driver else {
+            return;
+        };
+        for task in test_driver
+            .tasks
+            .extract_if(.., |task| task.outcome.ended())
+        {
+            let who = (task.process).map_or("the test", |index| self.programs[index].name());
+            if let Some(message) = task.outcome.take_panic() {
+                control.halt_at_panic(
+                    diagnosis!("test-panicked", "{who} panicked: {message}").with_error(&message),
+                );
+            }
+            if task.outcome.is_livelocked() {
+                control.halt_at_livelock(diagnosis!(
+                    "test-spins",
+                    "virtual time cannot advance at {}: {who} keeps waking itself and never waits",
+                    now
+                ));
+            }
+        }
+    }
+
+    /// If a test's own clients have crashed, names them and the tasks that may still wait for them.
+    pub(in crate::simulator) fn describe_abandoned_tasks(&self) -> Option<String> {
+        let crashed = (self.iter()).filter(|client| !client.alive && client.owner().is_none());
+        let crashed = Vec::from_iter(crashed.map(|client| client.name())).join(" and ");
+        let tasks = self.test_driver.as_ref()?.tasks.iter();
+        let places = tasks
+            .filter(|task| task.process.is_none())
+            .filter_map(|task| task.spawned_at);
+        let mut places = Vec::from_iter(places.map(|at| format!("{}:{}", at.file(), at.line())));
+        places.dedup();
+        let tasks = match &places[..] {
+            [] => String::new(),
+            places => format!(
+                ", and the task from {} has not finished",
+                places.join(" and ")
+            ),
+        };
+        (!crashed.is_empty())
+            .then(|| format!("a future of the crashed client {crashed} never completes{tasks}"))
+    }
+
+    /// Completes the requests with these IDs, which have no result.
+    pub(super) fn complete_requests(&mut self, now: Time, request_ids: Vec<u32>) {
+        request_ids
+            .into_iter()
+            .for_each(|id| self.wake_test(now, id));
+    }
+
+    /// Takes the record of the test's run, which is empty if there is no test.
+    pub(crate) fn take_test_record(&mut self, faults: &Faults) -> TestRecord {
+        let test_driver = self.test_driver.as_mut();
+        TestRecord {
+            has_planned_faults: faults.has_planned_fired(),
+            ..test_driver.map_or_else(Default::default, |driver| {
+                std::mem::take(&mut driver.record)
+            })
+        }
+    }
+
+    /// Performs the checks of the test's own code.
+    pub(crate) fn perform_test_checks(&mut self) -> Vec<TestCheck> {
+        let Some(test_driver) = &mut self.test_driver else {
+            return Vec::new();
+        };
+        let checks = Vec::from_iter(test_driver.checks.drain(..).map(|check| check()));
+        test_driver.record.checks.clone_from(&checks);
+        checks
+    }
+
+    /// Completes the requests that are waiting for a leader, if one is established.
+    #[inline(always)]
+    pub(in crate::simulator) fn complete_leader_requests(&mut self, now: Time, servers: &Servers) {
+        if self
+            .test_driver
+            .as_ref()
+            .is_none_or(|test_driver| test_driver.leader_requests.is_empty())
+        {
+            return;
+        }
+        let leader = servers.established_leader();
+        if let (Some(leader), Some(test_driver)) = (leader, &mut self.test_driver) {
+            let channel = test_driver.channel.clone();
+            for request_id in std::mem::take(&mut test_driver.leader_requests) {
+                channel.respond(now, request_id, TestResponse::Leader(leader));
+                self.has_runnable_tasks = true;
+            }
+        }
+    }
+
+    /// Completes a test's sleep request.
+    pub(in crate::simulator) fn wake_test(&mut self, now: Time, request_id: u32) {
+        if let Some(test_driver) = &self.test_driver {
+            test_driver
+                .channel
+                .respond(now, request_id, TestResponse::Done);
+            self.has_runnable_tasks = true;
+        }
+    }
+
+    pub(crate) fn has_test_driver(&self) -> bool {
+        self.test_driver.is_some()
+    }
+}
+
+impl ClientContext<'_> {
+    /// Halts the run as a failed assertion does.
+    pub(super) fn fail_test(&mut self, message: &str) {
+        (self.control).halt_at_panic(diagnosis!("test-panicked", "{message}").with_error(message));
+    }
+
+    /// Creates a client for the test's body, or for the process with this index.
+    pub(super) fn new_test_client(&mut self, owner: Option<usize>) -> usize {
+        let client = self.new_client();
+        if owner.is_none() {
+            self.faults.add_test_client(client as u32 + 1);
+        }
+        let process = &mut self.clients.processes[client];
+        process.port.set_now(self.now);
+        (process.is_test_client, process.test_process) = (true, owner);
+        process.session.abandon_after_lost_close();
+        owner.inspect(|index| self.add_process_client(*index, client));
+        client
+    }
+}
+
 impl Simulator {
     /// Runs a test's body until it ends or the run halts. Fails if it exceeds `limit_us`
     /// microseconds of virtual time.
@@ -92,15 +250,15 @@ impl Simulator {
             mode,
             record: TestRecord::default(),
         });
-        let outcome = self.spawn_test_task(body, None, None);
+        let outcome = self.clients.spawn_test_task(body, None, None);
         self.run_programs();
         let is_finished = self.run_test_until(self.now.plus(limit_us), |_| outcome.ended());
         if is_finished && !self.control.is_halted() {
-            self.test_driver().record.end = self.now;
+            self.clients.test_driver().record.end = self.now;
         }
         match is_finished {
             true => Ok(()),
-            false => Err(Ending::Stuck(self.test_timeout(limit_us))),
+            false => Err(Ending::Stuck(self.inspector().test_timeout(limit_us))),
         }
     }
 
@@ -119,81 +277,6 @@ impl Simulator {
         true
     }
 
-    pub(super) fn test_driver(&mut self) -> &mut TestDriver {
-        (self.clients.test_driver.as_mut()).expect("a test drives the run")
-    }
-
-    /// Adds a task to the process with this index, or to the test's body.
-    pub(super) fn spawn_test_task(
-        &mut self,
-        future: BoxFuture,
-        process: Option<usize>,
-        spawned_at: Caller,
-    ) -> Outcome {
-        let (future, outcome) = guarded(future, &self.clients.step_counter);
-        self.test_driver().tasks.push(TestTask {
-            outcome: outcome.clone(),
-            process,
-            spawned_at,
-        });
-        (self.clients.executor).spawn(process.map_or(TEST_PROCESS, executor_process), future);
-        self.clients.has_runnable_tasks = true;
-        outcome
-    }
-
-    /// Halts the run if a task of the test has panicked or spins.
-    pub(super) fn check_test_tasks(&mut self) {
-        let Some(test_driver) = &mut self.clients.test_driver else {
-            return;
-        };
-        for task in test_driver
-            .tasks
-            .extract_if(.., |task| task.outcome.ended())
-        {
-            let who =
-                (task.process).map_or("the test", |index| self.clients.programs[index].name());
-            if let Some(message) = task.outcome.take_panic() {
-                self.control.halt_at_panic(
-                    diagnosis!("test-panicked", "{who} panicked: {message}").with_error(&message),
-                );
-            }
-            if task.outcome.is_livelocked() {
-                self.control.halt_at_livelock(diagnosis!(
-                    "test-spins",
-                    "virtual time cannot advance at {}: {who} keeps waking itself and never waits",
-                    self.now
-                ));
-            }
-        }
-    }
-
-    /// Halts the run as a failed assertion does.
-    pub(super) fn fail_test(&mut self, message: &str) {
-        (self.control).halt_at_panic(diagnosis!("test-panicked", "{message}").with_error(message));
-    }
-
-    /// If a test's own clients have crashed, names them and the tasks that may still wait for them.
-    pub(in crate::simulator) fn describe_abandoned_tasks(&self) -> Option<String> {
-        let crashed =
-            (self.clients.iter()).filter(|client| !client.alive && client.owner().is_none());
-        let crashed = Vec::from_iter(crashed.map(|client| client.name())).join(" and ");
-        let tasks = self.clients.test_driver.as_ref()?.tasks.iter();
-        let places = tasks
-            .filter(|task| task.process.is_none())
-            .filter_map(|task| task.spawned_at);
-        let mut places = Vec::from_iter(places.map(|at| format!("{}:{}", at.file(), at.line())));
-        places.dedup();
-        let tasks = match &places[..] {
-            [] => String::new(),
-            places => format!(
-                ", and the task from {} has not finished",
-                places.join(" and ")
-            ),
-        };
-        (!crashed.is_empty())
-            .then(|| format!("a future of the crashed client {crashed} never completes{tasks}"))
-    }
-
     /// Performs the test's pending requests. A request for the leader waits until one is
     /// established.
     pub(in crate::simulator) fn handle_requests(&mut self) {
@@ -206,78 +289,17 @@ impl Simulator {
         }
     }
 
-    /// Completes the requests with these IDs, which have no result.
-    pub(super) fn complete_requests(&mut self, request_ids: Vec<u32>) {
-        request_ids.into_iter().for_each(|id| self.wake_test(id));
-    }
-
-    /// Creates a client for the test's body, or for the process with this index.
-    pub(super) fn new_test_client(&mut self, owner: Option<usize>) -> usize {
-        let client = self.new_client();
-        if owner.is_none() {
-            self.faults.add_test_client(client as u32 + 1);
-        }
-        let process = &mut self.clients.processes[client];
-        process.port.set_now(self.now);
-        (process.is_test_client, process.test_process) = (true, owner);
-        process.session.abandon_after_lost_close();
-        owner.inspect(|index| self.add_process_client(*index, client));
-        client
-    }
-
-    /// Takes the record of the test's run, which is empty if there is no test.
-    pub(crate) fn take_test_record(&mut self) -> TestRecord {
-        let test_driver = self.clients.test_driver.as_mut();
-        TestRecord {
-            has_planned_faults: self.faults.has_planned_fired(),
-            ..test_driver.map_or_else(Default::default, |driver| {
-                std::mem::take(&mut driver.record)
-            })
-        }
-    }
-
-    /// Performs the checks of the test's own code.
-    pub(crate) fn perform_test_checks(&mut self) -> Vec<TestCheck> {
-        let Some(test_driver) = &mut self.clients.test_driver else {
-            return Vec::new();
-        };
-        let checks = Vec::from_iter(test_driver.checks.drain(..).map(|check| check()));
-        test_driver.record.checks.clone_from(&checks);
-        checks
-    }
-
-    /// Completes the requests that are waiting for a leader, if one is established.
-    #[inline(always)]
-    pub(in crate::simulator) fn complete_leader_requests(&mut self) {
-        if self
-            .clients
-            .test_driver
-            .as_ref()
-            .is_none_or(|test_driver| test_driver.leader_requests.is_empty())
-        {
-            return;
-        }
-        let leader = self.established_leader();
-        if let (Some(leader), Some(test_driver)) = (leader, &mut self.clients.test_driver) {
-            let channel = test_driver.channel.clone();
-            for request_id in std::mem::take(&mut test_driver.leader_requests) {
-                channel.respond(self.now, request_id, TestResponse::Leader(leader));
-                self.clients.has_runnable_tasks = true;
-            }
-        }
-    }
-
     /// Performs one request. The response is immediate, unless the request is to wait.
     fn handle_request(&mut self, channel: &TestChannel, request_id: u32, request: TestRequest) {
         let response = match request {
             // The process has crashed or exited since it made the request.
             TestRequest::Client(Some(index)) | TestRequest::Spawn(_, Some(index), _)
-                if !self.is_process_running(index) =>
+                if !self.clients.is_process_running(index) =>
             {
                 return;
             }
             TestRequest::Client(owner) => {
-                let client = self.new_test_client(owner);
+                let client = self.client_context().new_test_client(owner);
                 TestResponse::Client(self.clients[client].port.client())
             }
             TestRequest::Sleep(micros) => {
@@ -289,15 +311,19 @@ impl Simulator {
                 if let Some(test_driver) = &mut self.clients.test_driver {
                     test_driver.leader_requests.push(request_id);
                 }
-                self.complete_leader_requests();
+                self.clients
+                    .complete_leader_requests(self.now, &self.servers);
                 return;
             }
             TestRequest::EndOfFaults => {
-                self.test_driver().heal_requests.push(request_id);
-                return self.start_polling();
+                self.clients.test_driver().heal_requests.push(request_id);
+                return self.clients.start_polling(self.now, &mut self.queue);
             }
             TestRequest::Fault(action, lasts_us, caller) => {
-                if !self.require_servers(action.servers(), caller) {
+                if !self
+                    .client_context()
+                    .require_servers(action.servers(), caller)
+                {
                     return;
                 }
                 TestResponse::Injected(self.inject_requested(*action, lasts_us, caller))
@@ -310,63 +336,51 @@ impl Simulator {
             }
             TestRequest::Expire(client) => TestResponse::Injected(self.expire_for_test(&client)),
             TestRequest::Connect(server, caller) => {
-                if !self.require_servers(vec![server], caller) {
+                if !self.client_context().require_servers(vec![server], caller) {
                     return;
                 }
-                TestResponse::Connected(self.open_raw_connection(server))
+                TestResponse::Connected(self.client_context().open_raw_connection(server))
             }
             TestRequest::Send(link, frame) => {
-                self.send_raw_frame(link, frame);
+                self.client_context().send_raw_frame(link, frame);
                 TestResponse::Done
             }
             TestRequest::Close(link) => {
-                self.close_raw_connection(link);
+                self.client_context().close_raw_connection(link);
                 TestResponse::Done
             }
             TestRequest::Spawn(future, process, caller) => {
-                self.spawn_test_task(future, process, caller);
+                self.clients.spawn_test_task(future, process, caller);
                 TestResponse::Done
             }
             TestRequest::Process(name, code) => {
                 self.add_process(&name, code);
                 TestResponse::Done
             }
-            TestRequest::Finished(index) => return self.await_process(index, request_id),
+            TestRequest::Finished(index) => {
+                return self.clients.await_process(self.now, index, request_id);
+            }
             TestRequest::Check(check) => {
-                self.test_driver().checks.push(check);
-                self.test_driver().mode.has_exact_clocks = true;
+                self.clients.test_driver().checks.push(check);
+                self.clients.test_driver().mode.has_exact_clocks = true;
                 TestResponse::Done
             }
-            TestRequest::Fail(message) => return self.fail_test(&message),
+            TestRequest::Fail(message) => return self.client_context().fail_test(&message),
         };
         channel.respond(self.now, request_id, response);
         self.clients.has_runnable_tasks = true;
-    }
-
-    /// Completes a test's sleep request.
-    pub(in crate::simulator) fn wake_test(&mut self, request_id: u32) {
-        if let Some(test_driver) = &self.clients.test_driver {
-            test_driver
-                .channel
-                .respond(self.now, request_id, TestResponse::Done);
-            self.clients.has_runnable_tasks = true;
-        }
-    }
-
-    pub(crate) fn has_test_driver(&self) -> bool {
-        self.clients.test_driver.is_some()
     }
 }
 
 /// Raw connections, on which a test sends and receives individual frames. Each has its own client
 /// process, which does nothing else.
-impl Simulator {
+impl ClientContext<'_> {
     fn open_raw_connection(&mut self, server: ServerId) -> Mailbox {
         let client = self.new_client();
         self.clients.processes[client].is_test_client = true;
-        let (node, to) = (self.client_node(client), Node::from(server.0) - 1);
+        let (node, to) = (self.servers.client_node(client), Node::from(server.0) - 1);
         let kind = LinkKind::Raw;
-        let link = self.net.connect(&mut self.queue, self.now, kind, node, to);
+        let link = self.net.connect(self.queue, self.now, kind, node, to);
         let mailbox = Mailbox::new(link);
         self.clients.raw_connections.insert(link, mailbox.clone());
         mailbox
@@ -375,12 +389,12 @@ impl Simulator {
     fn send_raw_frame(&mut self, link: u32, frame: ClientFrame) {
         let node = self.net.initiator(link);
         let item = Item::ToServer(Box::new(frame));
-        self.net.send(&mut self.queue, self.now, link, node, item);
+        self.net.send(self.queue, self.now, link, node, item);
     }
 
     fn close_raw_connection(&mut self, link: u32) {
         let node = self.net.initiator(link);
-        self.net.close(&mut self.queue, self.now, link, node);
+        self.net.close(self.queue, self.now, link, node);
     }
 
     pub(in crate::simulator) fn arrive_at_raw_connection(
@@ -390,7 +404,7 @@ impl Simulator {
         input: Input,
     ) {
         let actor = Actor::Client(self.clients[client].id.0);
-        self.record(actor, &Entry::ClientInput(&input));
+        self.observer().record(actor, &Entry::ClientInput(&input));
         self.clients.raw_connections[&link].put(input);
         self.clients.has_runnable_tasks = true;
     }

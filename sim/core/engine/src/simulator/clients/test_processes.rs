@@ -12,9 +12,13 @@ use super::claims::Claimant;
 use super::program_events::ProgramProcess;
 use super::test_requests::{ProcessCode, ProcessEnd, ProcessExit, executor_process};
 use crate::environment::event_queue::Event;
+use crate::environment::event_queue::Queue;
 use crate::environment::host_event::HostOrder;
 use crate::environment::network::Termination;
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
+use crate::simulator::control::Control;
 use crate::spec::{Unsynced, process_address};
 use nodes::{BlockedPath, NodeFaults};
 use sites::Aiming;
@@ -61,28 +65,63 @@ struct TestProcess {
     node_faults: NodeFaults,
 }
 
-impl Simulator {
+impl Clients {
     #[inline]
     pub(crate) fn has_test_processes(&self) -> bool {
-        !self.clients.test_processes.all.is_empty()
+        !self.test_processes.all.is_empty()
     }
 
     fn process(&mut self, index: usize) -> &mut TestProcess {
-        &mut self.clients.test_processes.all[index]
+        &mut self.test_processes.all[index]
     }
 
     /// Whether the process has tasks. A paused process counts as running.
     pub(super) fn is_process_running(&self, index: usize) -> bool {
-        !self.clients.test_processes.all[index].clients.is_empty()
+        !self.test_processes.all[index].clients.is_empty()
     }
 
     /// Whether `client` belongs to a process that has since exited or restarted.
     pub(super) fn is_retired(&self, client: usize) -> bool {
-        let all = &self.clients.test_processes.all;
-        (self.clients[client].test_process)
-            .is_some_and(|index| !all[index].clients.contains(&client))
+        let all = &self.test_processes.all;
+        (self[client].test_process).is_some_and(|index| !all[index].clients.contains(&client))
     }
 
+    /// Completes the request with this ID once the process has ended permanently.
+    pub(super) fn await_process(&mut self, now: Time, index: usize, request_id: u32) {
+        match self.process(index).has_finished {
+            true => self.wake_test(now, request_id),
+            false => self.process(index).waiters.push(request_id),
+        }
+    }
+
+    fn drop_tasks(&mut self, now: Time, control: &mut Control, index: usize) {
+        self.executor.kill(executor_process(index));
+        self.check_test_tasks(now, control);
+        self.test_driver().forget_tasks(index);
+        self.has_runnable_tasks = true;
+    }
+
+    /// Schedules the first [`Event::PollProcesses`].
+    pub(super) fn start_polling(&mut self, now: Time, queue: &mut Queue) {
+        if !std::mem::replace(&mut self.test_processes.is_polling, true) {
+            queue.push(now, Event::PollProcesses);
+        }
+    }
+}
+
+impl ClientContext<'_> {
+    /// Makes a new client part of a running process, with the faults that are active on it.
+    pub(super) fn add_process_client(&mut self, index: usize, client: usize) {
+        self.clients.process(index).clients.push(client);
+        self.faults
+            .impair_new_client(self.net, self.servers, ProgramId(index as u32 + 1), client);
+        if self.clients.process(index).is_paused {
+            self.pause_client(client);
+        }
+    }
+}
+
+impl Simulator {
     /// Adds a process, and starts it.
     pub(super) fn add_process(&mut self, name: &str, code: ProcessCode) {
         let index = self.clients.programs.len();
@@ -98,32 +137,15 @@ impl Simulator {
             waiters: Vec::new(),
             node_faults: NodeFaults::default(),
         });
-        let test_driver = self.test_driver();
+        let test_driver = self.clients.test_driver();
         test_driver.mode.has_exact_clocks = true;
         test_driver.record.processes.push(name.into());
         if let Some(nodes) = self.clients.executor.nodes() {
             nodes.add(executor_process(index), name, process_address(index));
         }
-        self.aim_at_process(name);
-        self.start_polling();
+        self.client_context().aim_at_process(name);
+        self.clients.start_polling(self.now, &mut self.queue);
         self.update_process(index);
-    }
-
-    /// Makes a new client part of a running process, with the faults that are active on it.
-    pub(super) fn add_process_client(&mut self, index: usize, client: usize) {
-        self.process(index).clients.push(client);
-        self.impair_new_client(ProgramId(index as u32 + 1), client);
-        if self.process(index).is_paused {
-            self.pause_client(client);
-        }
-    }
-
-    /// Completes the request with this ID once the process has ended permanently.
-    pub(super) fn await_process(&mut self, index: usize, request_id: u32) {
-        match self.process(index).has_finished {
-            true => self.wake_test(request_id),
-            false => self.process(index).waiters.push(request_id),
-        }
     }
 
     /// Applies a fault, or its end, to a process.
@@ -141,45 +163,50 @@ impl Simulator {
         }
         match order {
             HostOrder::Resume | HostOrder::Start if is_at_site => {
-                self.update_process_at(index, self.now);
+                self.queue.push(
+                    self.now,
+                    Event::UpdateProcess {
+                        index: index as u32,
+                    },
+                );
             }
             _ => self.update_process(index),
         }
     }
 
-    fn update_process_at(&mut self, index: usize, at: Time) {
-        let index = index as u32;
-        self.queue.push(at, Event::UpdateProcess { index });
-    }
-
     /// Starts, pauses or resumes a process, as the active faults require.
     pub(in crate::simulator) fn update_process(&mut self, index: usize) {
-        let program = &self.programs()[index];
+        let program = &self.clients.programs()[index];
         let (name, must_pause) = (program.name().clone(), program.faults.pause_count > 0);
         if !program.is_up() || self.now < self.clients.test_processes.all[index].restart_at {
             return;
         }
-        if !self.is_process_running(index) {
-            self.log_event(Topic::Process, name, &TimelineEvent::ProgramStarted);
-            self.observe_process_start(index);
-            let client = self.new_test_client(Some(index));
+        if !self.clients.is_process_running(index) {
+            self.recorder.log_event(
+                self.now,
+                Topic::Process,
+                name,
+                &TimelineEvent::ProgramStarted,
+            );
+            self.clients.observe_process_start(&self.faults, index);
+            let client = self.client_context().new_test_client(Some(index));
             let client = self.clients[client].port.client();
-            let main = (self.process(index).code)(client);
-            self.spawn_test_task(main, Some(index), None);
+            let main = (self.clients.process(index).code)(client);
+            self.clients.spawn_test_task(main, Some(index), None);
         }
-        if std::mem::replace(&mut self.process(index).is_paused, must_pause) == must_pause {
+        if std::mem::replace(&mut self.clients.process(index).is_paused, must_pause) == must_pause {
             return;
         }
         (self.clients.executor).set_paused(executor_process(index), must_pause);
         self.clients.has_runnable_tasks = true;
-        let clients = self.process(index).clients.clone();
+        let clients = self.clients.process(index).clients.clone();
         for client in &clients {
             self.clients[*client].port.set_now(self.now);
         }
         for client in clients {
             // The tasks run while a client resumes, so another fault may have fired.
             match must_pause {
-                true => self.pause_client(client),
+                true => self.client_context().pause_client(client),
                 false if self.clients[client].pause_count > 0 => self.resume_client(client),
                 false => {}
             }
@@ -188,17 +215,17 @@ impl Simulator {
 
     /// Drops the tasks of a process without letting them clean up.
     fn crash_process(&mut self, index: usize, termination: Termination) {
-        for client in self.clients_of(index) {
-            self.terminate_client(client, termination);
+        for client in self.clients.clients_of(index) {
+            self.client_context().terminate_client(client, termination);
         }
-        self.drop_tasks(index);
+        self.clients.drop_tasks(self.now, &mut self.control, index);
         self.retire_clients(index);
     }
 
     /// Drops the tasks of a process, lets their destructors run, and closes its sessions.
     fn exit_process(&mut self, index: usize) {
-        self.drop_tasks(index);
-        for client in self.process(index).clients.clone() {
+        self.clients.drop_tasks(self.now, &mut self.control, index);
+        for client in self.clients.process(index).clients.clone() {
             let handle = self.clients[client].port.client();
             if !handle.state().is_over() {
                 drop(handle.submit(Op::CloseSession));
@@ -208,19 +235,13 @@ impl Simulator {
         self.retire_clients(index);
     }
 
-    fn drop_tasks(&mut self, index: usize) {
-        self.clients.executor.kill(executor_process(index));
-        self.check_test_tasks();
-        self.test_driver().forget_tasks(index);
-        self.clients.has_runnable_tasks = true;
-    }
-
     /// Ends the claims of a process whose tasks have been dropped, and detaches its clients.
     fn retire_clients(&mut self, index: usize) {
-        self.end_claims_of(&Claimant::Named(self.programs()[index].name().clone()));
-        self.process(index).is_paused = false;
-        self.process(index).claims.clear();
-        for client in std::mem::take(&mut self.process(index).clients) {
+        let name = self.clients.programs()[index].name().clone();
+        self.client_context().end_claims_of(&Claimant::Named(name));
+        self.clients.process(index).is_paused = false;
+        self.clients.process(index).claims.clear();
+        for client in std::mem::take(&mut self.clients.process(index).clients) {
             while self.clients[client].pause_count > 0 {
                 self.resume_client(client);
             }
@@ -229,28 +250,30 @@ impl Simulator {
 
     /// Stops a process permanently.
     fn finish_process(&mut self, index: usize) {
-        self.process(index).has_finished = true;
+        self.clients.process(index).has_finished = true;
         self.clients.programs[index].finish(self.now);
         self.exit_process(index);
-        let waiters = std::mem::take(&mut self.process(index).waiters);
-        self.complete_requests(waiters);
+        let waiters = std::mem::take(&mut self.clients.process(index).waiters);
+        self.clients.complete_requests(self.now, waiters);
     }
 
     /// Handles the main tasks that have ended. Call it before the clients' commands are performed,
     /// because a killed process must not clean up.
     pub(super) fn handle_process_exits(&mut self) {
-        for ProcessExit { client, end } in self.test_driver().channel.take_exits() {
+        for ProcessExit { client, end } in self.clients.test_driver().channel.take_exits() {
             let client = self
+                .clients
                 .client_number(&client)
                 .map(|number| number as usize - 1);
-            let current = client.filter(|client| !self.is_retired(*client));
+            let current = client.filter(|client| !self.clients.is_retired(*client));
             let Some(index) = current.and_then(|client| self.clients[client].test_process) else {
                 continue;
             };
-            let name = self.programs()[index].name().clone();
+            let name = self.clients.programs()[index].name().clone();
             match end {
                 ProcessEnd::Returned => {
-                    self.log_text(Topic::Process, name, "returns".into());
+                    self.recorder
+                        .log_text(self.now, Topic::Process, name, "returns".into());
                     self.finish_process(index);
                 }
                 ProcessEnd::Failed {
@@ -258,29 +281,29 @@ impl Simulator {
                     is_transient: true,
                 } if self.faults.has_any_fired() => {
                     let summary = format!("returns an error: {message}");
-                    self.log_event(
+                    self.recorder.log_event(
+                        self.now,
                         Topic::Process,
                         name,
                         &TimelineEvent::ProgramFailed { summary },
                     );
                     let (now, restart_at) = (self.now, self.now.plus(RESTART_US));
-                    self.process(index).errors.push((now, message));
-                    self.process(index).restart_at = restart_at;
+                    self.clients.process(index).errors.push((now, message));
+                    self.clients.process(index).restart_at = restart_at;
                     self.exit_process(index);
-                    self.update_process_at(index, restart_at);
+                    self.queue.push(
+                        restart_at,
+                        Event::UpdateProcess {
+                            index: index as u32,
+                        },
+                    );
                 }
                 ProcessEnd::Failed { message, .. } => {
-                    self.fail_test(&format!("{name} returned an error: {message}"));
+                    self.client_context()
+                        .fail_test(&format!("{name} returned an error: {message}"));
                 }
                 ProcessEnd::Killed => self.follow_killed_node(index),
             }
-        }
-    }
-
-    /// Schedules the first [`Event::PollProcesses`].
-    pub(super) fn start_polling(&mut self) {
-        if !std::mem::replace(&mut self.clients.test_processes.is_polling, true) {
-            self.queue.push(self.now, Event::PollProcesses);
         }
     }
 
@@ -291,10 +314,12 @@ impl Simulator {
     pub(in crate::simulator) fn poll_processes(&mut self) {
         self.follow_nodes();
         self.aim_timed_process_fault();
-        if !self.test_driver().heal_requests.is_empty() && self.have_faults_ended() {
+        if !self.clients.test_driver().heal_requests.is_empty()
+            && self.faults.have_faults_ended(self.now, &self.plan)
+        {
             self.heal_test();
-            let requests = std::mem::take(&mut self.test_driver().heal_requests);
-            self.complete_requests(requests);
+            let requests = std::mem::take(&mut self.clients.test_driver().heal_requests);
+            self.clients.complete_requests(self.now, requests);
         }
         self.queue
             .push(self.now.plus(POLL_US), Event::PollProcesses);

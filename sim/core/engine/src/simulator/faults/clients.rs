@@ -2,16 +2,18 @@
 //! Each handler returns a description of its effect, or `None` if it had no target.
 
 use super::targets::format_range;
-use super::{FaultContext, Undo};
+use super::{FaultContext, Order, Undo};
 use crate::environment::event_queue::Event;
-use crate::environment::network::{Item, LinkKind, Node};
-use crate::simulator::Simulator;
+use crate::environment::network::{LinkKind, Node};
+use crate::simulator::Injector;
+use crate::simulator::clients::ClientOrder;
+use crate::simulator::clients::Clients;
+use crate::simulator::faults::Faults;
 use crate::spec::{Action, Target, Unsynced, streams};
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_client::Input;
 use zabsim_random::Stream;
 use zabsim_types::recording::Lane;
-use zabsim_types::{ClientFrame, ConnectRequest, ServerId, SessionId};
+use zabsim_types::{ServerId, SessionId};
 
 /// A fault on the paths between a client and the servers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,7 +26,31 @@ pub(super) enum Disruption {
     Stalled,
 }
 
-impl Simulator {
+impl Faults {
+    /// Stops applying an injection to external clients that connect later.
+    pub(super) fn stop_disrupting_new_clients(&mut self, injection: usize) {
+        let new_clients = &mut self.new_client_faults;
+        new_clients.retain(|(by, _)| *by != injection);
+    }
+
+    /// Describes the effects of faults that remain on external clients.
+    pub(super) fn remaining_client_effects(&self, clients: &Clients) -> Vec<String> {
+        let clients = clients.iter();
+        let stalls = clients.filter(|client| {
+            let external = client.external.as_deref();
+            external.is_some_and(|external| external.stalls > 0)
+        });
+        let mut remaining: Vec<String> = stalls
+            .map(|client| format!("requests from {} are held", client.name()))
+            .collect();
+        if !self.new_client_faults.is_empty() {
+            remaining.push("a fault applies to future clients".to_string());
+        }
+        remaining
+    }
+}
+
+impl Injector<'_> {
     /// Makes a scripted fault on `"any"` select the clients of a test that has no processes. The
     /// script was read before the test showed which of the two it has.
     pub(super) fn retarget_to_test_clients(&mut self, fault: usize) {
@@ -34,7 +60,7 @@ impl Simulator {
         } = &self.plan.faults[fault].action
             && self.plan.has_test_clients
             && programs.is_empty()
-            && self.programs().is_empty()
+            && self.clients.programs().is_empty()
             && !self.clients.is_empty()
             && let Some(action) = kind.on_clients(Vec::new())
         {
@@ -46,13 +72,17 @@ impl Simulator {
     /// Crashes the target clients permanently. A test's process restarts when the fault ends.
     pub(super) fn kill_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.apply_to_clients(context, &clients, "kills", |simulator, client| {
-            match simulator.clients[client].external {
+        self.apply_to_clients(context, &clients, "kills", |injector, client| {
+            match injector.clients[client].external {
                 // The simulator cannot kill an external process, so it resets the connection.
-                Some(_) => simulator.break_external(client),
-                None => match simulator.clients[client].test_process {
-                    Some(index) => simulator.crash_program(context, index, Unsynced::Kept),
-                    None => simulator.crash_client(client),
+                Some(_) => injector
+                    .orders
+                    .push(Order::Client(client, ClientOrder::Reset)),
+                None => match injector.clients[client].test_process {
+                    Some(index) => injector.crash_program(context, index, Unsynced::Kept),
+                    None => injector
+                        .orders
+                        .push(Order::Client(client, ClientOrder::Crash)),
                 },
             }
         })
@@ -60,17 +90,21 @@ impl Simulator {
 
     pub(super) fn pause_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.apply_to_clients(context, &clients, "pauses", |simulator, client| {
-            if simulator.clients[client].external.is_some() {
+        self.apply_to_clients(context, &clients, "pauses", |injector, client| {
+            if injector.clients[client].external.is_some() {
                 // The simulator cannot pause an external process, so it cuts the client off. The
                 // servers cannot tell the difference.
-                return simulator.disrupt_client(context.injection, client, Disruption::Cut);
+                return injector.disrupt_client(context.injection, client, Disruption::Cut);
             }
-            if let Some(index) = simulator.clients[client].test_process {
-                return simulator.pause_program(context, index);
+            if let Some(index) = injector.clients[client].test_process {
+                return injector.pause_program(context, index);
             }
-            simulator.pause_client(client);
-            simulator.undo_later(context, Undo::ResumeClient(client));
+            injector
+                .orders
+                .push(Order::Client(client, ClientOrder::Pause));
+            injector
+                .faults
+                .undo_later(context, Undo::Client(client, ClientOrder::Resume));
         })
     }
 
@@ -87,14 +121,18 @@ impl Simulator {
             Some(target) => Some(*self.resolve(context, target).first()?),
         };
         let to = to.map(|server| self.servers[server].id);
-        let moved = self.apply_to_clients(context, &clients, "moves", |simulator, client| {
-            if simulator.clients[client].external.is_some() {
-                return simulator.break_external(client);
+        let moved = self.apply_to_clients(context, &clients, "moves", |injector, client| {
+            if injector.clients[client].external.is_some() {
+                return injector
+                    .orders
+                    .push(Order::Client(client, ClientOrder::Reset));
             }
-            simulator.client_input(client, None, Input::Move { to });
+            injector
+                .orders
+                .push(Order::Client(client, ClientOrder::Move(to)));
         });
         let moved = moved?;
-        self.add_targets(context, to.map(Lane::Server));
+        self.faults.add_targets(context, to.map(Lane::Server));
         Some(match to {
             Some(id) => format!("{moved} to {id}"),
             None => format!("{moved} to the next server"),
@@ -124,7 +162,8 @@ impl Simulator {
             self.faults
                 .new_client_faults
                 .push((context.injection, disruption));
-            self.undo_later(context, Undo::StopDisruptingNewClients);
+            self.faults
+                .undo_later(context, Undo::StopDisruptingNewClients);
             targets.push("future clients".to_string());
         }
         let targets = targets.join(" and ");
@@ -146,13 +185,13 @@ impl Simulator {
         }
         disrupted.push(client);
         if disruption == Disruption::Stalled && self.clients[client].external.is_some() {
-            self.stall_client(client);
+            self.orders.push(Order::Client(client, ClientOrder::Stall));
             self.faults.injections[injection]
                 .undo
-                .push(Undo::UnstallClient(client));
+                .push(Undo::Client(client, ClientOrder::Unstall));
             return;
         }
-        let node = self.client_node(client);
+        let node = self.servers.client_node(client);
         for server in 0..self.servers.len() as Node {
             for (from, to) in [(node, server), (server, node)] {
                 let undo = match disruption {
@@ -186,41 +225,21 @@ impl Simulator {
         }
     }
 
-    /// Stops applying an injection to external clients that connect later.
-    pub(super) fn stop_disrupting_new_clients(&mut self, injection: usize) {
-        let new_clients = &mut self.faults.new_client_faults;
-        new_clients.retain(|(by, _)| *by != injection);
-    }
-
-    /// Describes the effects of faults that remain on external clients.
-    pub(super) fn remaining_client_effects(&self) -> Vec<String> {
-        let clients = self.clients.iter();
-        let stalls = clients.filter(|client| {
-            let external = client.external.as_deref();
-            external.is_some_and(|external| external.stalls > 0)
-        });
-        let mut remaining: Vec<String> = stalls
-            .map(|client| format!("requests from {} are held", client.name()))
-            .collect();
-        if !self.faults.new_client_faults.is_empty() {
-            remaining.push("a fault applies to future clients".to_string());
-        }
-        remaining
-    }
-
     /// Expires the sessions of the target clients. Returns `None` if there is no leader or no
     /// target has a session, so that the fault is retried.
     pub(super) fn expire_clients(&mut self, context: FaultContext) -> Option<String> {
-        self.has_leader_if_observable().then_some(())?;
+        self.servers
+            .has_leader_if_observable(self.plan)
+            .then_some(())?;
         let mut clients = self.pick_clients(context);
         clients.retain(|client| self.clients[*client].session_id() != SessionId::NONE);
         self.apply_to_clients(
             context,
             &clients,
             "expires the session of",
-            |simulator, client| {
-                simulator.begin_early_expiry_window();
-                simulator.expire_session_now(simulator.clients[client].session_id());
+            |injector, client| {
+                let expire = Order::Client(client, ClientOrder::Expire);
+                injector.orders.extend([Order::ExpectEarlyExpiries, expire]);
             },
         )
     }
@@ -232,8 +251,8 @@ impl Simulator {
             context,
             &clients,
             "duplicates the connection of",
-            |simulator, client| {
-                simulator.open_duplicate(context, client);
+            |injector, client| {
+                injector.open_duplicate(context, client);
             },
         )
     }
@@ -253,41 +272,21 @@ impl Simulator {
         let name = xxh3_64(self.plan.faults[context.fault].label.as_bytes());
         let mut stream = Stream::new(self.seed, streams::DUPLICATE_CONNECTION, name);
         let to = Node::from(stream.pick(&others).0) - 1;
-        let node = self.client_node(client);
+        let node = self.servers.client_node(client);
         let link = self
             .net
-            .connect(&mut self.queue, self.now, LinkKind::Duplicate, node, to);
+            .connect(self.queue, self.now, LinkKind::Duplicate, node, to);
         // The connection stays open for 50 ms to 2 s.
         let lasts = stream.range((50_000, 2_000_000));
         self.queue
             .push(self.now.plus(lasts), Event::CloseDuplicate { link });
-        self.undo_later(context, Undo::CloseDuplicate(link));
+        self.faults.undo_later(context, Undo::CloseDuplicate(link));
     }
 
-    /// Resumes the client's session on the second connection `link`, as a client would if it
-    /// assumed that its first connection had failed.
-    pub(in crate::simulator) fn attach_duplicate(&mut self, client: usize, link: u32) {
-        let session = &self.clients[client].session;
-        let request = ConnectRequest {
-            last_zxid_seen: session.last_zxid_seen(),
-            timeout_ms: session.timeout_ms(),
-            session: session.id(),
-            password: session.password(),
-            read_only: false,
-        };
-        if request.session == SessionId::NONE {
-            return;
-        }
-        let item = Item::ToServer(Box::new(ClientFrame::Connect(request)));
-        let node = self.client_node(client);
-        self.net.send(&mut self.queue, self.now, link, node, item);
-    }
-
-    /// Closes the second connection `link` at its scheduled time. Also ends the fault that opened
-    /// the connection, unless that fault has another active effect. Some invariant checks apply
+    /// Ends the fault that opened the second connection `link`, which has closed at its scheduled
+    /// time, unless that fault has another active effect. Some invariant checks apply
     /// only while no fault is active, so the fault must not outlast its effects.
-    pub(in crate::simulator) fn expire_duplicate(&mut self, link: u32) {
-        self.close_duplicate(link);
+    pub(in crate::simulator) fn forget_duplicate(&mut self, link: u32) {
         let closes_link = |undo: &Undo| matches!(undo, Undo::CloseDuplicate(l) if *l == link);
         let mut injections = self.faults.injections.iter();
         let Some(index) = injections.position(|it| it.undo.iter().any(closes_link)) else {
@@ -298,11 +297,5 @@ impl Simulator {
         if remaining.is_empty() {
             self.undo(index);
         }
-    }
-
-    /// Closes the client's end of the second connection `link`, unless it is already closed.
-    pub(in crate::simulator) fn close_duplicate(&mut self, link: u32) {
-        let node = self.net.initiator(link);
-        self.net.close(&mut self.queue, self.now, link, node);
     }
 }

@@ -1,13 +1,13 @@
 //! Clock faults of servers. A jump is permanent, and a drift ends with its fault. Each handler
 //! returns a description of its effect, or `None` if it had no target.
 
-use super::{FaultContext, Undo};
-use crate::environment::host_event::HostOrder;
-use crate::simulator::Simulator;
+use super::{FaultContext, Order};
+use crate::simulator::Injector;
+use crate::simulator::servers::ServerOrder;
 use crate::spec::Target;
 use zabsim_types::text::rounded_duration;
 
-impl Simulator {
+impl Injector<'_> {
     /// Moves the clocks of the target servers forward by `by_us`.
     pub(super) fn clock_jump(
         &mut self,
@@ -20,16 +20,13 @@ impl Simulator {
         // mutual exclusion check tolerates the resulting overlap of two lock holders. A jump of a
         // program's clock expires no session, so it gets no such tolerance.
         if !servers.is_empty() {
-            self.begin_early_expiry_window();
+            self.orders.push(Order::ExpectEarlyExpiries);
         }
-        let set = self.apply_to_servers(
+        let set = self.order_servers(
             context,
             &servers,
             "sets the clock of",
-            |simulator, server| {
-                simulator.servers.clock(server).jump(simulator.now, by_us);
-                simulator.adjust_timers(server);
-            },
+            (ServerOrder::JumpClock { by_us }, None),
         )?;
         Some(format!("{set} ahead by {}", rounded_duration(by_us)))
     }
@@ -43,21 +40,12 @@ impl Simulator {
         ppm: i32,
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        let drifts = self.apply_to_servers(
-            context,
-            &servers,
-            "runs the clock of",
-            |simulator, server| {
-                let injection = context.injection as u32;
-                simulator
-                    .servers
-                    .clock(server)
-                    .drift(simulator.now, injection, ppm);
-                simulator.order_host(server, HostOrder::Drift { injection, ppm });
-                simulator.adjust_timers(server);
-                simulator.undo_later(context, Undo::ClearDrift(server));
-            },
-        )?;
+        let injection = context.injection as u32;
+        let orders = (
+            ServerOrder::Drift { injection, ppm },
+            Some(ServerOrder::ClearDrift(injection)),
+        );
+        let drifts = self.order_servers(context, &servers, "runs the clock of", orders)?;
         let direction = if ppm < 0 { "slow" } else { "fast" };
         let share = match ppm.unsigned_abs() {
             few @ 0..1_000 => format!("{few} ppm"),

@@ -4,12 +4,26 @@
 use super::targets::format_range;
 use super::{FaultContext, FaultOutcome, Undo};
 use crate::environment::host_event::{CloudFault, NetworkOrder};
-use crate::simulator::Simulator;
+use crate::simulator::Injector;
+use crate::simulator::clients::Clients;
+use crate::simulator::faults::Faults;
+use crate::simulator::servers::Servers;
+use crate::spec::Plan;
 use crate::spec::Target;
 use zabsim_types::run::Topic;
 use zabsim_types::text::rounded_duration;
 
-impl Simulator {
+impl Faults {
+    /// If hosts are pods, makes `host` get a new address when it next starts. Call it when a
+    /// machine crashes or an operator restarts it. A pod whose process fails keeps its address.
+    pub fn replace_pod(&mut self, plan: &Plan, servers: &Servers, clients: &Clients, host: usize) {
+        if plan.deployment.has_pods() {
+            self.replaced_pods.insert(clients.machine_of(servers, host));
+        }
+    }
+}
+
+impl Injector<'_> {
     /// Disturbs the lookups of the target hosts. `mode` is one of `DNS_MODES`.
     pub(super) fn disturb_dns(
         &mut self,
@@ -37,16 +51,15 @@ impl Simulator {
         let mut hosts = self.resolve_hosts(context, target);
         hosts.first()?;
         // A built-in server makes no lookups, but programs can look it up and connect to it.
-        let reaches_programs = !self.programs().is_empty()
+        let reaches_programs = !self.clients.programs().is_empty()
             && matches!(fault, CloudFault::DnsMissing | CloudFault::DropIdle { .. });
         if self.plan.ensemble.real_servers.is_none() && !reaches_programs {
             hosts.retain(|host| *host >= servers);
         }
         if hosts.is_empty() {
-            return Some(FaultOutcome {
-                refused: vec!["this fault applies only to programs and real servers".into()],
-                ..FaultOutcome::default()
-            });
+            return Some(FaultOutcome::refused(
+                "this fault applies only to programs and real servers".into(),
+            ));
         }
         self.apply_cloud_fault(context, &hosts, fault);
         let names = self.target_hosts(context, &hosts);
@@ -77,25 +90,22 @@ impl Simulator {
             hosts,
             fault,
         });
-        self.undo_later(context, Undo::RestoreHostPaths);
-    }
-
-    /// If hosts are pods, makes `host` get a new address when it next starts. Call it when a
-    /// machine crashes or an operator restarts it. A pod whose process fails keeps its address.
-    pub fn replace_pod(&mut self, host: usize) {
-        if self.plan.deployment.has_pods() {
-            self.faults.replaced_pods.insert(self.machine_of(host));
-        }
+        self.faults.undo_later(context, Undo::RestoreHostPaths);
     }
 
     /// Moves a host that is about to start if its pod was replaced, and returns whether it moved.
     pub fn move_replaced_pod(&mut self, host: usize) -> bool {
-        let host = self.machine_of(host);
+        let host = self.clients.machine_of(self.servers, host);
         let is_replaced = self.faults.replaced_pods.remove(&host);
         if is_replaced {
             self.order_network(NetworkOrder::Move(host));
             if let Some(server) = self.servers.get(host) {
-                self.log_text(Topic::Process, server.id, "gets a new address".to_string());
+                self.recorder.log_text(
+                    self.now,
+                    Topic::Process,
+                    server.id,
+                    "gets a new address".to_string(),
+                );
             }
         }
         is_replaced

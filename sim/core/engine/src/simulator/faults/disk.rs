@@ -2,15 +2,16 @@
 //! the *damage budget* finds that the ensemble can survive the loss. Each handler returns a
 //! description of its effect, or `None` if it had no target.
 
-use super::{FaultContext, FaultOutcome, Undo};
+use super::{FaultContext, FaultOutcome};
 use crate::environment::disk::DiskFault;
-use crate::environment::host_event::HostOrder;
 use crate::faults::damage_budget::{Damage, Decision};
+use crate::simulator::Injector;
 use crate::simulator::Simulator;
+use crate::simulator::servers::ServerOrder;
 use crate::spec::{Action, Target, Unsynced};
 use zabsim_types::recording::Lane;
 
-impl Simulator {
+impl Injector<'_> {
     /// Adds latency from the range `extra_us` to each fsync of the target servers.
     pub(super) fn slow_disk(
         &mut self,
@@ -19,23 +20,13 @@ impl Simulator {
         extra_us: (u64, u64),
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.apply_to_servers(
-            context,
-            &servers,
-            "slows the disk of",
-            |simulator, server| {
-                let injection = context.injection as u32;
-                simulator.servers.disk(server).slow(injection, extra_us);
-                simulator.order_host(
-                    server,
-                    HostOrder::SlowDisk {
-                        injection,
-                        extra_us,
-                    },
-                );
-                simulator.undo_later(context, Undo::RestoreDiskSpeed(server));
-            },
-        )
+        let injection = context.injection as u32;
+        let slow = ServerOrder::SlowDisk {
+            injection,
+            extra_us,
+        };
+        let orders = (slow, Some(ServerOrder::RestoreDiskSpeed(injection)));
+        self.order_servers(context, &servers, "slows the disk of", orders)
     }
 
     /// Makes the next fsync of each running target fail. `fault` selects whether later disk
@@ -51,55 +42,45 @@ impl Simulator {
             DiskFault::Persistent => "fails the next fsync of",
             DiskFault::Once => "fails a single fsync of",
         };
-        self.apply_to_servers(context, &servers, description, |simulator, server| {
-            simulator.servers.disk(server).fail_next_sync(fault);
-            simulator.order_host(server, HostOrder::FailNextSync);
-        })
+        self.order_servers(
+            context,
+            &servers,
+            description,
+            (ServerOrder::FailSync(fault), None),
+        )
     }
 
     /// Makes the disks of the target servers full, so that writes fail.
     pub(super) fn fill_disk(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.apply_to_servers(
-            context,
-            &servers,
-            "fills the disk of",
-            |simulator, server| {
-                let injection = context.injection as u32;
-                simulator.servers.disk(server).fill(injection);
-                simulator.order_host(server, HostOrder::FillDisk { injection });
-                simulator.undo_later(context, Undo::RestoreDiskSpace(server));
-            },
-        )
+        let injection = context.injection as u32;
+        let orders = (
+            ServerOrder::FillDisk(injection),
+            Some(ServerOrder::RestoreDiskSpace(injection)),
+        );
+        self.order_servers(context, &servers, "fills the disk of", orders)
     }
+}
 
-    /// Requests `damage` for each target server, and combines the outcomes.
-    pub(super) fn damage_disks(
-        &mut self,
-        context: FaultContext,
-        target: &Target,
-        damage: Damage,
-    ) -> Option<FaultOutcome> {
-        let servers = self.resolve(context, target);
-        let outcome = servers
-            .iter()
-            .map(|&server| self.request_damage(context.fault, server, damage));
-        outcome.reduce(FaultOutcome::join)
-    }
-
+impl Simulator {
     /// Applies, defers or refuses damage to one server, as the damage budget decides. The servers'
     /// implementation (the backend) may also refuse a wipe. `fault` is the fault's index in the
     /// plan.
-    fn request_damage(&mut self, fault: usize, server: usize, damage: Damage) -> FaultOutcome {
+    pub(super) fn request_damage(&mut self, fault: usize, server: usize) -> FaultOutcome {
+        let damage = match self.plan.faults[fault].action {
+            Action::BitRot { .. } => Damage::Rot,
+            Action::BadRead { .. } => Damage::BadRead,
+            _ => Damage::Wipe,
+        };
         let id = self.servers[server].id;
         if damage == Damage::Wipe
-            && let Some(reason) = self.servers.backend().refuse_wipe(self, server)
+            && let Some(reason) =
+                self.servers
+                    .backend()
+                    .refuse_wipe(&self.plan, &self.servers, server)
         {
             self.recorder.count_mark("damage-refused");
-            return FaultOutcome {
-                refused: vec![format!("{id}: {reason}")],
-                ..FaultOutcome::default()
-            };
+            return FaultOutcome::refused(format!("{id}: {reason}"));
         }
         let up = self.servers[server].is_up();
         let corrupt = |id| self.servers.has_corrupt_disk(id);
@@ -110,10 +91,7 @@ impl Simulator {
         {
             Decision::Refused(refusal) => {
                 self.recorder.count_mark("damage-refused");
-                FaultOutcome {
-                    refused: vec![format!("{id}: {refusal}")],
-                    ..FaultOutcome::default()
-                }
+                FaultOutcome::refused(format!("{id}: {refusal}"))
             }
             Decision::AtNextCrash => FaultOutcome {
                 deferred: vec![format!("waits until {id} is down")],
@@ -136,7 +114,7 @@ impl Simulator {
         match damage {
             Damage::Wipe => {
                 let lasts = self.plan.faults[fault].lasts_us;
-                let restart = self.downtime_us(server, lasts);
+                let restart = self.servers.downtime_us(&self.plan, server, lasts);
                 self.crash_server(server, Unsynced::Lost, Some(restart));
                 self.servers.backend().wipe(self, server);
                 FaultOutcome::applied(format!("wipes the disk of {id}"))
@@ -147,13 +125,10 @@ impl Simulator {
                     _ => None,
                 };
                 let Some(flipped) = self.servers.disk(server).flip_bit(file.as_deref()) else {
-                    return FaultOutcome {
-                        refused: vec![format!("{id} has no matching data on its disk")],
-                        ..FaultOutcome::default()
-                    };
+                    return FaultOutcome::refused(format!("{id} has no matching data on its disk"));
                 };
                 if !self.servers[server].is_up() {
-                    self.check_disk_after_crash(server);
+                    self.checker().check_disk_after_crash(server);
                 }
                 FaultOutcome::applied(format!("corrupts the disk of {id}: flips {flipped}"))
             }
@@ -171,14 +146,9 @@ impl Simulator {
             return;
         }
         for fault in self.faults.damage_budget.crashed(id) {
-            let damage = match self.plan.faults[fault].action {
-                Action::BitRot { .. } => Damage::Rot,
-                Action::BadRead { .. } => Damage::BadRead,
-                _ => Damage::Wipe,
-            };
             let line = self.recorder.records().timeline.len();
-            let outcome = self.request_damage(fault, server, damage);
-            self.report_outcome(fault, &outcome, line);
+            let outcome = self.request_damage(fault, server);
+            self.inject(|injector| injector.report_outcome(fault, &outcome, line));
         }
     }
 }

@@ -4,19 +4,84 @@
 //! Targets and descriptions depend only on recorded inputs, never on the hosts themselves, so a
 //! fault has the same outcome in a replay without the programs.
 
-use super::programs::ProgramUndo;
-use super::{FaultContext, Undo};
+use super::{FaultContext, Order, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::{HostOrder, Impairment, NetworkOrder};
+use crate::environment::network::Net;
 use crate::environment::network::Node;
-use crate::simulator::Simulator;
-use crate::simulator::clients::PathFault;
+use crate::simulator::Injector;
+use crate::simulator::clients::Clients;
+use crate::simulator::clients::ProgramChange;
+use crate::simulator::faults::Faults;
+use crate::simulator::servers::Servers;
 use crate::spec::{Action, HostTarget, Target, Unsynced};
 use std::collections::BTreeSet;
 use zabsim_types::ProgramId;
 use zabsim_types::text::duration;
 
-impl Simulator {
+/// A fault on one direction between a program and a server.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PathFault {
+    /// The number of the fault injection that caused this.
+    injection: u32,
+    server: Node,
+    /// Whether the fault affects what the program sends, as opposed to what it receives.
+    is_outbound: bool,
+    impairment: Impairment,
+}
+
+impl PathFault {
+    /// Returns the affected path of one of the program's clients.
+    fn path(self, client: Node) -> (Node, Node) {
+        if self.is_outbound {
+            (client, self.server)
+        } else {
+            (self.server, client)
+        }
+    }
+}
+
+impl Clients {
+    /// Returns the host whose machine `host` runs on, which is usually `host` itself.
+    pub(super) fn machine_of(&self, servers: &Servers, host: usize) -> usize {
+        let shared = || {
+            self.programs()
+                .get(host.checked_sub(servers.len())?)?
+                .machine
+        };
+        shared().map_or(host, |program| servers.len() + program)
+    }
+}
+
+impl Faults {
+    /// Applies a program's active network faults to its new client.
+    pub(in crate::simulator) fn impair_new_client(
+        &mut self,
+        net: &mut Net,
+        servers: &Servers,
+        program: ProgramId,
+        client: usize,
+    ) {
+        let paths = self.program_paths.get(&(program.0 as usize - 1));
+        for fault in paths.cloned().unwrap_or_default() {
+            self.impair_client(net, servers, client, fault);
+        }
+    }
+
+    /// Applies a fault on a program's path to one of the program's clients.
+    fn impair_client(&mut self, net: &mut Net, servers: &Servers, client: usize, fault: PathFault) {
+        let (from, to) = fault.path(servers.client_node(client));
+        match fault.impairment {
+            Impairment::Block | Impairment::Stall => net.block(from, to),
+            Impairment::Delay(extra_us) => net.delay(fault.injection, from, to, extra_us),
+            Impairment::Bandwidth(bytes_per_s) => net.limit(fault.injection, from, to, bytes_per_s),
+            // The program's own socket fails, before its client connects.
+            Impairment::Reject { .. } => {}
+        }
+    }
+}
+
+impl Injector<'_> {
     /// Resolves `target` to host indexes, which number the servers first and then the programs.
     pub(super) fn resolve_hosts(&mut self, context: FaultContext, target: &Target) -> Vec<usize> {
         let mut hosts = self.resolve(context, target);
@@ -37,7 +102,7 @@ impl Simulator {
         taken: &BTreeSet<usize>,
     ) -> BTreeSet<usize> {
         let mut selected = BTreeSet::new();
-        if self.programs().is_empty() {
+        if self.clients.programs().is_empty() {
             return selected;
         }
         let action = &self.plan.faults[context.fault].action;
@@ -48,15 +113,15 @@ impl Simulator {
         for member in target.members() {
             let hosts = member.as_hosts();
             let matches =
-                self.programs()
-                    .iter()
-                    .enumerate()
-                    .filter(|(index, program)| match &hosts {
+                self.clients.programs().iter().enumerate().filter(
+                    |(index, program)| match &hosts {
                         Some(HostTarget::Program(name)) => program.matches_name(name),
                         Some(HostTarget::AnyCopy(name)) => {
                             program.matches_name(name) && program.is_up() && !taken.contains(index)
                         }
-                        Some(HostTarget::Holder(what)) => self.holds_claim(program.name(), what),
+                        Some(HostTarget::Holder(what)) => {
+                            self.clients.holds_claim(self.now, program.name(), what)
+                        }
                         Some(HostTarget::Programs) => true,
                         Some(HostTarget::Servers) => false,
                         None if *member == Target::Sender => context.ends.program == Some(*index),
@@ -65,7 +130,8 @@ impl Simulator {
                                 && matches!(member, Target::All | Target::Rest)
                                 && !taken.contains(index)
                         }
-                    });
+                    },
+                );
             let mut matches: Vec<usize> = matches.map(|(index, _)| index).collect();
             if matches!(hosts, Some(HostTarget::AnyCopy(_))) && !matches.is_empty() {
                 matches = vec![
@@ -78,22 +144,16 @@ impl Simulator {
             selected.extend(matches);
         }
         if !self.plan.faults[context.fault].action.affects_one_process() {
-            let machine = |index: usize| self.machine_of(self.servers.len() + index);
+            let machine = |index: usize| {
+                self.clients
+                    .machine_of(self.servers, self.servers.len() + index)
+            };
             let machines = BTreeSet::from_iter(selected.iter().copied().map(machine));
-            selected
-                .extend((0..self.programs().len()).filter(|it| machines.contains(&machine(*it))));
+            selected.extend(
+                (0..self.clients.programs().len()).filter(|it| machines.contains(&machine(*it))),
+            );
         }
         selected
-    }
-
-    /// Returns the host whose machine `host` runs on, which is usually `host` itself.
-    pub(super) fn machine_of(&self, host: usize) -> usize {
-        let shared = || {
-            self.programs()
-                .get(host.checked_sub(self.servers.len())?)?
-                .machine
-        };
-        shared().map_or(host, |program| self.servers.len() + program)
     }
 
     /// Applies a process, disk or clock fault to the programs that it selects. Returns a
@@ -110,7 +170,7 @@ impl Simulator {
             action,
             Action::Crash { .. } | Action::Pause { .. } | Action::Restart { .. }
         );
-        programs.retain(|_| affects_tasks || !self.has_test_processes());
+        programs.retain(|_| affects_tasks || !self.clients.has_test_processes());
         // Only a pause or a kill needs a running process. The other faults affect the machine,
         // which keeps its disk and clock while it is down.
         let needs_process = matches!(
@@ -124,7 +184,7 @@ impl Simulator {
         // A rollout also reaches the pods that are restarting, and those that it adds.
         let is_rollout = matches!(action, Action::Rollout { .. });
         programs.retain(|&index| {
-            let program = &self.programs()[index];
+            let program = &self.clients.programs()[index];
             let is_reached = program.is_up() || program.is_crashed() && !needs_process;
             !program.is_protected && (is_reached || is_rollout)
         });
@@ -184,9 +244,10 @@ impl Simulator {
                 self.crash_host(context, program, Unsynced::Lost);
                 HostOrder::Wipe
             }
-            Action::Restart { .. } if self.programs()[program].is_crashed() => {
-                self.program_faults(program).crashed_by.clear();
-                HostOrder::Start
+            Action::Restart { .. } if self.clients.programs()[program].is_crashed() => {
+                return self
+                    .orders
+                    .push(Order::Program(program, ProgramChange::Start));
             }
             Action::Restart { .. }
             | Action::Upgrade { .. }
@@ -194,8 +255,11 @@ impl Simulator {
             | Action::Rollout { .. }
             | Action::Evict { .. } => HostOrder::Restart {
                 injection,
-                upgrades: (self.applies_upgrade(context.fault).then_some(true))
-                    .or(action.upgrades()),
+                upgrades: (self
+                    .faults
+                    .applies_upgrade(self.plan, context.fault)
+                    .then_some(true))
+                .or(action.upgrades()),
                 is_eviction: matches!(action, Action::Evict { .. }),
             },
             Action::SlowDisk { extra_us, .. } => HostOrder::SlowDisk {
@@ -212,13 +276,15 @@ impl Simulator {
             Action::FsyncError { .. } | Action::DiskErrorOnce { .. } => HostOrder::FailNextSync,
             _ => unreachable!("{action:?} has no machine target"),
         };
-        self.order_program(program, order);
+        self.orders
+            .push(Order::Program(program, ProgramChange::Order(order)));
         if matches!(
             order,
             HostOrder::SlowDisk { .. } | HostOrder::FillDisk { .. } | HostOrder::Drift { .. }
         ) {
-            let undo = ProgramUndo::Order(HostOrder::Restore { injection });
-            self.undo_later(context, Undo::EndProgramFault(program, undo));
+            let undo = ProgramChange::Order(HostOrder::Restore { injection });
+            self.faults
+                .undo_later(context, Undo::Program(program, undo));
         }
     }
 
@@ -235,8 +301,8 @@ impl Simulator {
             let event = Event::EndFault {
                 injection: context.injection as u32,
             };
-            self.queue
-                .push(self.now.plus(min_us + extra_us as u64), event);
+            let end = self.now.plus(min_us + extra_us as u64);
+            self.orders.push(Order::Schedule(end, event));
         }
     }
 
@@ -250,7 +316,7 @@ impl Simulator {
         impairment: Impairment,
     ) -> Vec<(Node, Node)> {
         if !paths.is_empty() {
-            self.undo_later(context, Undo::RestoreHostPaths);
+            self.faults.undo_later(context, Undo::RestoreHostPaths);
         }
         self.impair_hosts(context.injection as u32, paths, impairment);
         self.server_to_server_paths(paths)
@@ -277,10 +343,13 @@ impl Simulator {
     ) {
         let servers = self.servers.len() as Node;
         for &(from, to) in paths {
-            if from != to && self.machine_of(from as usize) == self.machine_of(to as usize) {
+            if from != to
+                && self.clients.machine_of(self.servers, from as usize)
+                    == self.clients.machine_of(self.servers, to as usize)
+            {
                 continue;
             }
-            self.order_network(NetworkOrder::Impair {
+            self.order_paths(NetworkOrder::Impair {
                 injection,
                 path: (from as usize, to as usize),
                 impairment,
@@ -294,47 +363,53 @@ impl Simulator {
                     is_outbound,
                     impairment,
                 };
-                self.program_faults(program).paths.push(fault);
-                for client in self.clients_of(program) {
-                    self.impair_client(client, fault);
+                self.faults
+                    .program_paths
+                    .entry(program)
+                    .or_default()
+                    .push(fault);
+                for client in self.clients.clients_of(program) {
+                    self.faults
+                        .impair_client(self.net, self.servers, client, fault);
                 }
             }
         }
     }
 
-    /// Applies a program's active network faults to its new client.
-    pub(in crate::simulator) fn impair_new_client(&mut self, program: ProgramId, client: usize) {
-        for fault in self.programs()[program.0 as usize - 1].faults.paths.clone() {
-            self.impair_client(client, fault);
-        }
+    /// Applies a network fault to the hosts, and returns the number of connections that it has reset.
+    pub fn order_network(&mut self, order: NetworkOrder<'_>) -> usize {
+        let Some(hosts) = self.hosts.as_mut() else {
+            return 0;
+        };
+        let Some(resets) = hosts.order_network(self.now, order, self.servers) else {
+            return 0;
+        };
+        hosts.schedule_changed(self.queue, self.now, self.clients.have_pending_output());
+        resets
     }
 
-    /// Applies a fault on a program's path to one of the program's clients.
-    fn impair_client(&mut self, client: usize, fault: PathFault) {
-        let (from, to) = fault.path(self.client_node(client));
-        match fault.impairment {
-            Impairment::Block | Impairment::Stall => self.net.block(from, to),
-            Impairment::Delay(extra_us) => self.net.delay(fault.injection, from, to, extra_us),
-            Impairment::Bandwidth(bytes_per_s) => {
-                self.net.limit(fault.injection, from, to, bytes_per_s)
-            }
-            // The program's own socket fails, before its client connects.
-            Impairment::Reject { .. } => {}
+    /// Like [`Self::order_network`], and also for the paths between a test's processes.
+    fn order_paths(&mut self, order: NetworkOrder<'static>) {
+        if self.clients.has_test_processes() {
+            self.orders.push(Order::Nodes(order));
         }
+        self.order_network(order);
     }
 
     /// Ends the effects of `impair_hosts`. The caller must clear the delays and bandwidth limits in
     /// `self.net`.
     pub(super) fn restore_hosts(&mut self, injection: u32) {
-        self.order_network(NetworkOrder::Restore { injection });
-        for program in 0..self.programs().len() {
-            let paths = &mut self.program_faults(program).paths;
+        self.order_paths(NetworkOrder::Restore { injection });
+        for program in 0..self.clients.programs().len() {
+            let Some(paths) = self.faults.program_paths.get_mut(&program) else {
+                continue;
+            };
             let ended = paths.extract_if(.., |fault| fault.injection == injection);
             let blocks: Vec<_> = ended.filter(|fault| fault.impairment.blocks()).collect();
             for fault in blocks {
-                for client in self.clients_of(program) {
-                    let (from, to) = fault.path(self.client_node(client));
-                    self.net.unblock(&mut self.queue, self.now, from, to);
+                for client in self.clients.clients_of(program) {
+                    let (from, to) = fault.path(self.servers.client_node(client));
+                    self.net.unblock(self.queue, self.now, from, to);
                 }
             }
         }
@@ -344,7 +419,10 @@ impl Simulator {
     /// if either host runs a program. The count appears in the fault's description, which must be
     /// the same in a replay, and a replay does not know a program's connections.
     pub(super) fn reset_pair(&mut self, host: usize, peer: usize, half_open: bool) -> usize {
-        if host != peer && self.machine_of(host) == self.machine_of(peer) {
+        if host != peer
+            && self.clients.machine_of(self.servers, host)
+                == self.clients.machine_of(self.servers, peer)
+        {
             return 0;
         }
         let (servers, host_resets) = (
@@ -358,15 +436,16 @@ impl Simulator {
         let nodes = |host: usize| match host.checked_sub(servers) {
             None => vec![host as Node],
             Some(program) => self
+                .clients
                 .clients_of(program)
                 .into_iter()
-                .map(|client| self.client_node(client))
+                .map(|client| self.servers.client_node(client))
                 .collect(),
         };
         let (near, far, mut built_in) = (nodes(host), nodes(peer), 0);
         for &a in &near {
             for &b in &far {
-                built_in += self.net.reset(&mut self.queue, self.now, a, b, half_open);
+                built_in += self.net.reset(self.queue, self.now, a, b, half_open);
             }
         }
         if host.max(peer) < servers {

@@ -2,7 +2,7 @@
 //!
 //! An *injection* is one firing of a fault, and has its own number. Lasting effects are tagged with
 //! that number or counted, so overlapping faults can end in any order and each undoes only its own
-//! part. The *heal* ends all faults, and [`Simulator::assert_healed`] checks that no effect
+//! part. The *heal* ends all faults, and `assert_healed` checks that no effect
 //! remains.
 
 mod clients;
@@ -12,6 +12,7 @@ mod disk;
 mod hosts;
 mod network;
 mod operator;
+mod orders;
 mod overload;
 mod periods;
 mod pods;
@@ -28,17 +29,22 @@ mod upgrade;
 
 pub use pods::TURN_US_MAX;
 
-use super::Simulator;
+use super::Injector;
+use super::clients::{ClientOrder, ProgramChange};
+use super::servers::ServerOrder;
 use crate::environment::disk::DiskFault;
 use crate::environment::event_queue::Event;
-use crate::environment::host_event::{CloudFault, HostOrder};
+use crate::environment::external::Injected;
+use crate::environment::host_event::CloudFault;
 use crate::environment::network::Node;
-use crate::faults::damage_budget::Damage;
-use crate::faults::{Ends, RETRY_US};
+use crate::faults::Ends;
 use crate::record::trace::{Actor, Entry, FaultStage};
+use crate::simulator::Inspector;
+use crate::spec::Plan;
 use crate::spec::{Action, Fault, TEST_US_MAX, Trigger};
 use clients::Disruption;
 use network::Flap;
+pub(super) use orders::Order;
 use periods::Period;
 pub(super) use state::Faults;
 use zabsim_types::recording::Lane;
@@ -91,28 +97,18 @@ enum Undo {
     Unstall(Node, Node),
     /// Removes the delays, bandwidth limits and message loss tagged with the injection.
     ClearDelays,
-    /// Ends one pause of the server at this index.
-    ResumeServer(usize),
-    /// Ends one pause of the client at this index.
-    ResumeClient(usize),
-    /// Resumes responses to this external client.
-    UnstallClient(usize),
+    /// Gives this order for the server at this index.
+    Server(usize, ServerOrder),
+    /// Gives this order for the client at this index.
+    Client(usize, ClientOrder),
+    /// Makes this change to the program at this index.
+    Program(usize, ProgramChange),
     /// Stops applying the fault to new external clients.
     StopDisruptingNewClients,
-    /// Ends the fault's effect on the program at this index.
-    EndProgramFault(usize, programs::ProgramUndo),
     /// Restores DNS, the paths between hosts, and those between programs and servers.
     RestoreHostPaths,
     /// Closes the duplicate connection with this link number.
     CloseDuplicate(u32),
-    /// Ends this server's slow disk.
-    RestoreDiskSpeed(usize),
-    /// Ends this server's full disk.
-    RestoreDiskSpace(usize),
-    /// Ends this server's clock drift.
-    ClearDrift(usize),
-    /// Removes the delays from this server's pipeline stages.
-    ClearStageDelays(usize),
     /// Ends the service time that the injection gave to this server.
     EndOverload(usize),
     /// Starts a new ensemble from the injection's backup.
@@ -153,6 +149,13 @@ impl FaultOutcome {
         }
     }
 
+    fn refused(reason: String) -> FaultOutcome {
+        FaultOutcome {
+            refused: vec![reason],
+            ..FaultOutcome::default()
+        }
+    }
+
     fn join(mut self, more: FaultOutcome) -> FaultOutcome {
         self.applied.extend(more.applied);
         self.deferred.extend(more.deferred);
@@ -170,12 +173,11 @@ impl FaultOutcome {
         }
     }
 
-    /// Describes the outcome for the test or control command that requested the fault. The result
-    /// is an error if every effect was refused.
-    fn to_result(&self) -> Result<String, String> {
+    /// Describes the outcome for the test or control command that requested the fault.
+    fn to_injected(&self) -> Injected {
         match self.applied.is_empty() && self.deferred.is_empty() && !self.refused.is_empty() {
-            true => Err(self.describe()),
-            false => Ok(self.describe()),
+            true => Injected::Refused(self.describe()),
+            false => Injected::Applied(self.describe()),
         }
     }
 
@@ -192,37 +194,32 @@ impl FaultOutcome {
     }
 }
 
-impl Simulator {
-    /// Fires the fault at this index in the plan, or schedules a retry if it has no target. `ends`
-    /// has the sender and receiver of the triggering event.
-    pub(crate) fn fire_fault(&mut self, fault: usize, ends: Ends) {
-        if self.faults.are_healed() {
-            return;
-        }
-        if self.apply_fault(fault, ends).is_some() {
-            self.faults.has_planned_fired = true;
-        } else {
-            self.faults
-                .awaiting_target_since
-                .entry(fault)
-                .or_insert(self.now);
-            let fault = fault as u32;
-            self.queue
-                .push(self.now.plus(RETRY_US), Event::FireFault { fault });
-        }
+impl Faults {
+    /// Registers a step to perform when the injection ends.
+    fn undo_later(&mut self, context: FaultContext, undo: Undo) {
+        self.injections[context.injection].undo.push(undo);
     }
 
-    /// Injects a fault. Returns a description of its effect or the reason why it was refused, or
-    /// `None` if it had no target.
-    pub(crate) fn apply_fault(
-        &mut self,
-        fault: usize,
-        ends: Ends,
-    ) -> Option<Result<String, String>> {
+    /// Returns the labels of the scripted faults that were never injected.
+    pub(crate) fn untriggered(&self, plan: &Plan) -> Vec<String> {
+        let mut labels = self.nemesis.untriggered();
+        for (_, fault) in self.damage_budget.deferred_damage() {
+            let Fault {
+                label, generated, ..
+            } = &plan.faults[fault];
+            let known = self.applied.contains(&fault) || labels.contains(label);
+            if !known && !generated {
+                labels.push(label.clone());
+            }
+        }
+        labels
+    }
+}
+
+impl Injector<'_> {
+    /// Adds an injection of the fault at this index in the plan.
+    fn begin_injection(&mut self, fault: usize, ends: Ends) -> FaultContext {
         self.retarget_to_test_clients(fault);
-        let Fault {
-            action, lasts_us, ..
-        } = self.plan.faults[fault].clone();
         let injection = self.faults.injections.len();
         self.faults.injections.push(Injection {
             fault,
@@ -233,20 +230,27 @@ impl Simulator {
             is_undone: false,
             action: String::new(),
         });
-        let context = FaultContext {
+        FaultContext {
             fault,
             injection,
             ends,
-        };
-        let insert_at = self.recorder.records().timeline.len();
-        let Some(mut outcome) = self.apply_action(context, &action) else {
-            self.faults.injections.pop();
-            return None;
-        };
+        }
+    }
+
+    /// Records the outcome of an injection, and schedules its end and whatever waits for it.
+    fn finish_injection(
+        &mut self,
+        context: FaultContext,
+        mut outcome: FaultOutcome,
+        insert_at: usize,
+    ) -> Injected {
+        let FaultContext {
+            fault, injection, ..
+        } = context;
         outcome.targets.extend(std::mem::take(
             &mut self.faults.injections[injection].targets,
         ));
-        if !matches!(action, Action::Mark | Action::Heal) {
+        if !matches!(self.plan.faults[fault].action, Action::Mark | Action::Heal) {
             let Injection { undo, flap, .. } = &self.faults.injections[injection];
             let lasts = !undo.is_empty() || flap.is_some();
             self.faults
@@ -257,7 +261,7 @@ impl Simulator {
         self.report_outcome(fault, &outcome, insert_at);
         self.faults.injections[injection].action = outcome.applied.join("; ");
         self.record_lasting(injection);
-        if let Some(lasts) = lasts_us {
+        if let Some(lasts) = self.plan.faults[fault].lasts_us {
             let (injection, end) = (injection as u32, self.now.plus(lasts));
             self.queue.push(end, Event::EndFault { injection });
             let awaited_us = if lasts < TEST_US_MAX {
@@ -268,23 +272,18 @@ impl Simulator {
             self.faults.last_end = self.faults.last_end.max(self.now.plus(awaited_us));
         }
         for (at, op) in self.faults.nemesis.ops_after(fault, self.now) {
-            self.schedule_op(at, op);
+            self.orders.push(Order::ScheduleOp(at, op));
         }
         for (at, fault) in self.faults.nemesis.mark_fired(fault, self.now) {
             let fault = fault as u32;
-            self.queue.push(at, Event::FireFault { fault });
+            self.orders
+                .push(Order::Schedule(at, Event::FireFault { fault }));
         }
-        Some(outcome.to_result())
+        outcome.to_injected()
     }
 
-    /// Injects a fault that is not in the plan. Returns a description of its effect or the reason
-    /// why it was refused, or `None` if it had no target.
-    pub(super) fn inject_unplanned(
-        &mut self,
-        label: String,
-        action: Action,
-        lasts_us: Option<u64>,
-    ) -> Option<Result<String, String>> {
+    /// Adds a fault that is due now to the plan, and returns its index.
+    fn add_unplanned(&mut self, label: String, action: Action, lasts_us: Option<u64>) -> usize {
         let fault = Fault {
             label,
             trigger: Trigger::At(self.now),
@@ -294,12 +293,7 @@ impl Simulator {
         };
         let index = self.faults.nemesis.add(fault.clone(), self.seed);
         self.plan.faults.push(fault);
-        let injected = self.apply_fault(index, Ends::default());
-        if injected.is_none() {
-            self.faults.nemesis.give_up(index, self.now);
-            self.log_refusal(index, "no target matches");
-        }
-        injected
+        index
     }
 
     /// If an injection has lasting effects, marks it as active in the run's diagram.
@@ -387,30 +381,12 @@ impl Simulator {
     /// Records a refused fault and adds it to the timeline.
     pub(super) fn log_refusal(&mut self, fault: usize, reason: &str) {
         let reported = self.refuse(fault, reason);
-        self.log_text(Topic::Refused, "", reported);
-    }
-
-    /// Performs a fault's action on programs, servers and clients. Returns `None` if it had no
-    /// target.
-    fn apply_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
-        let host_outcome = self
-            .inject_into_hosts(context, action)
-            .map(FaultOutcome::applied);
-        let others = self.dispatch_action(context, action);
-        others
-            .into_iter()
-            .chain(host_outcome)
-            .reduce(FaultOutcome::join)
+        self.recorder
+            .log_text(self.now, Topic::Refused, "", reported);
     }
 
     /// Calls the handler for `action`. Returns `None` if it had no target.
     fn dispatch_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
-        if let Some(reason) = self.servers.backend().refuse_action(self, action) {
-            return Some(FaultOutcome {
-                refused: vec![reason.to_string()],
-                ..FaultOutcome::default()
-            });
-        }
         let description = match action {
             Action::Crash {
                 target,
@@ -481,12 +457,11 @@ impl Simulator {
             Action::FsyncError { target } => self.fail_disk(context, target, DiskFault::Persistent),
             Action::DiskErrorOnce { target } => self.fail_disk(context, target, DiskFault::Once),
             Action::DiskFull { target } => self.fill_disk(context, target),
-            Action::Wipe { target } => return self.damage_disks(context, target, Damage::Wipe),
-            Action::BitRot { target, .. } => {
-                return self.damage_disks(context, target, Damage::Rot);
-            }
-            Action::BadRead { target } => {
-                return self.damage_disks(context, target, Damage::BadRead);
+            Action::Wipe { .. }
+            | Action::BitRot { .. }
+            | Action::BadRead { .. }
+            | Action::Program { .. } => {
+                unreachable!("`apply_fault` handles {action:?}")
             }
             Action::ClockJump { target, by_us } => self.clock_jump(context, target, *by_us),
             Action::ClockDrift { target, ppm } => self.clock_drift(context, target, *ppm),
@@ -505,9 +480,6 @@ impl Simulator {
             Action::ClientStall { .. } => self.disrupt_clients(context, Disruption::Stalled),
             Action::ClientDuplicate { .. } => self.duplicate_clients(context),
             Action::ClientExpire { .. } => self.expire_clients(context),
-            Action::Program { programs, fault } => {
-                self.inject_into_programs(context, programs, fault)
-            }
             Action::Reject {
                 from,
                 to,
@@ -528,16 +500,7 @@ impl Simulator {
             Action::Mark => Some("is reached".to_string()),
             Action::Heal => {
                 self.undo_all();
-                self.heal_nodes();
-                if let Some(hosts) = &mut self.hosts {
-                    hosts.end_preemptions(&mut self.queue, self.now, &self.plan);
-                }
-                self.update_random_preemptions();
-                for server in 0..self.servers.len() {
-                    if !self.servers[server].is_up() {
-                        self.start_server_at(server, 0);
-                    }
-                }
+                self.orders.push(Order::Recover);
                 Some("ends all active faults".to_string())
             }
         };
@@ -551,11 +514,7 @@ impl Simulator {
             NextStep::Upgrade(upgrade) => self.continue_upgrade(injection, upgrade),
             NextStep::Disruption(disruption) => self.continue_disruption(injection, disruption),
             NextStep::Replacement(replacement) => self.replace_ensemble(injection, replacement),
-            NextStep::Operator(program) => {
-                let client = self.new_client();
-                self.faults.add_client();
-                self.start_program(client, program);
-            }
+            NextStep::Operator(program) => self.orders.push(Order::StartOperator(program)),
             _ if self.faults.injections[injection].is_undone => {}
             NextStep::Flap => self.flap_once(injection),
             NextStep::Restart(server) => self.restart_next(injection, server),
@@ -566,7 +525,8 @@ impl Simulator {
     fn continue_after(&mut self, injection: usize, next: NextStep, delay_us: u64) {
         self.faults.next_steps.insert(injection, next);
         let (injection, at) = (injection as u32, self.now.plus(delay_us));
-        self.queue.push(at, Event::ContinueFault { injection });
+        self.orders
+            .push(Order::Schedule(at, Event::ContinueFault { injection }));
     }
 
     // Ending faults.
@@ -582,11 +542,6 @@ impl Simulator {
             self.undo(injection);
             FaultOutcome::applied(format!("ends {label}"))
         })
-    }
-
-    /// Registers a step to perform when the injection ends.
-    fn undo_later(&mut self, context: FaultContext, undo: Undo) {
-        self.faults.injections[context.injection].undo.push(undo);
     }
 
     /// Undoes an injection. Repeated calls have no effect.
@@ -610,14 +565,15 @@ impl Simulator {
                 stage: FaultStage::Over,
                 text: "ended",
             };
-            self.record(Actor::Simulator, &entry);
+            self.observer().record(Actor::Simulator, &entry);
             if let Some(diagram) = self.recorder.diagram() {
                 diagram.fault_ended(self.now, &label);
             }
             let action = Some(std::mem::take(
                 &mut self.faults.injections[injection].action,
             ));
-            self.log_event(
+            self.recorder.log_event(
+                self.now,
                 Topic::FaultOver,
                 "",
                 &TimelineEvent::FaultEnded { label, action },
@@ -626,40 +582,26 @@ impl Simulator {
         if let Some(flap) = flap {
             self.end_flap(injection as u32, &flap);
         }
-        for undo in undo {
-            self.undo_part(injection as u32, undo);
-        }
+        let reverts = undo
+            .into_iter()
+            .map(|undo| Order::Revert(injection as u32, undo));
+        self.orders.extend(reverts);
     }
 
     /// Reverts one effect of an injection.
     fn undo_part(&mut self, injection: u32, undo: Undo) {
         match undo {
-            Undo::Unblock(from, to) => self.net.unblock(&mut self.queue, self.now, from, to),
-            Undo::Unstall(from, to) => self.net.unstall(&mut self.queue, self.now, from, to),
+            Undo::Unblock(from, to) => self.net.unblock(self.queue, self.now, from, to),
+            Undo::Unstall(from, to) => self.net.unstall(self.queue, self.now, from, to),
             Undo::ClearDelays => self.net.clear_delays(injection),
-            Undo::ResumeServer(server) => self.resume_server(server),
-            Undo::ResumeClient(client) => self.resume_client(client),
-            Undo::UnstallClient(client) => self.unstall_client(client),
-            Undo::StopDisruptingNewClients => self.stop_disrupting_new_clients(injection as usize),
-            Undo::EndProgramFault(program, undo) => {
-                self.end_program_fault(injection as usize, program, undo)
+            Undo::Server(server, order) => self.orders.push(Order::Server(server, order)),
+            Undo::Client(client, order) => self.orders.push(Order::Client(client, order)),
+            Undo::Program(index, change) => self.orders.push(Order::Program(index, change)),
+            Undo::StopDisruptingNewClients => {
+                self.faults.stop_disrupting_new_clients(injection as usize)
             }
             Undo::RestoreHostPaths => self.restore_hosts(injection),
-            Undo::CloseDuplicate(link) => self.close_duplicate(link),
-            Undo::RestoreDiskSpeed(server) => {
-                self.servers.disk(server).clear_slowdown(injection);
-                self.order_host(server, HostOrder::Restore { injection });
-            }
-            Undo::RestoreDiskSpace(server) => {
-                self.servers.disk(server).clear_full(injection);
-                self.order_host(server, HostOrder::Restore { injection });
-            }
-            Undo::ClearDrift(server) => {
-                self.servers.clock(server).clear_drift(self.now, injection);
-                self.adjust_timers(server);
-                self.order_host(server, HostOrder::Restore { injection });
-            }
-            Undo::ClearStageDelays(server) => self.servers.clear_stage_delays(server, injection),
+            Undo::CloseDuplicate(link) => self.orders.push(Order::CloseDuplicate(link)),
             Undo::EndOverload(server) => self.end_overload(injection, server),
             Undo::EndReconfiguration => self.faults.reconfigurations[&(injection as usize)].set(),
             Undo::RestoreBackup => self.restore_backup(injection as usize),
@@ -668,11 +610,29 @@ impl Simulator {
 
     /// Undoes all active faults.
     pub(crate) fn undo_all(&mut self) {
-        for injection in 0..self.faults.injections.len() {
-            self.undo(injection);
-        }
+        let injections = 0..self.faults.injections.len();
+        self.orders.extend(injections.map(Order::End));
     }
 
+    // Faults that never fired.
+
+    /// Adds timeline entries for faults that never had a target and for damage that is still
+    /// deferred.
+    pub(crate) fn log_missed_faults(&mut self) {
+        for (fault, since) in std::mem::take(&mut self.faults.awaiting_target_since) {
+            let label = &self.plan.faults[fault].label;
+            let what = format!("{label} never found a target (due at {since})");
+            self.recorder.log_text(self.now, Topic::Fault, "", what);
+        }
+        for (server, fault) in self.faults.damage_budget.deferred_damage() {
+            let label = &self.plan.faults[fault].label;
+            let what = format!("{label} was not injected because {server} never went down");
+            self.recorder.log_text(self.now, Topic::Fault, "", what);
+        }
+    }
+}
+
+impl Inspector<'_> {
     /// Describes the remaining effects of faults. The result must be empty after the heal.
     pub(crate) fn remaining_fault_effects(&self) -> Vec<String> {
         let mut remaining = self.net.remaining_fault_effects();
@@ -697,10 +657,10 @@ impl Simulator {
         for client in self.clients.iter().filter(|client| client.pause_count > 0) {
             remaining.push(format!("c{} is paused", client.id.0));
         }
-        let overloaded = self.overloaded_servers();
+        let overloaded = self.faults.overloaded_servers();
         remaining.extend(overloaded.map(|it| format!("{} is overloaded", self.servers[it].id)));
-        remaining.extend(self.remaining_program_effects());
-        remaining.extend(self.remaining_client_effects());
+        remaining.extend(self.faults.remaining_program_effects(self.clients));
+        remaining.extend(self.faults.remaining_client_effects(self.clients));
         remaining
     }
 
@@ -713,37 +673,5 @@ impl Simulator {
             "all faults ended, but {}",
             remaining.join(", ")
         );
-    }
-
-    // Faults that never fired.
-
-    /// Adds timeline entries for faults that never had a target and for damage that is still
-    /// deferred.
-    pub(crate) fn log_missed_faults(&mut self) {
-        for (fault, since) in std::mem::take(&mut self.faults.awaiting_target_since) {
-            let label = &self.plan.faults[fault].label;
-            let what = format!("{label} never found a target (due at {since})");
-            self.log_text(Topic::Fault, "", what);
-        }
-        for (server, fault) in self.faults.damage_budget.deferred_damage() {
-            let label = &self.plan.faults[fault].label;
-            let what = format!("{label} was not injected because {server} never went down");
-            self.log_text(Topic::Fault, "", what);
-        }
-    }
-
-    /// Returns the labels of the scripted faults that were never injected.
-    pub(crate) fn untriggered(&self) -> Vec<String> {
-        let mut labels = self.faults.nemesis.untriggered();
-        for (_, fault) in self.faults.damage_budget.deferred_damage() {
-            let Fault {
-                label, generated, ..
-            } = &self.plan.faults[fault];
-            let known = self.faults.applied.contains(&fault) || labels.contains(label);
-            if !known && !generated {
-                labels.push(label.clone());
-            }
-        }
-        labels
     }
 }

@@ -6,7 +6,7 @@ use super::targets::{format_range, paths_between, to_indexes};
 use super::{FaultContext, Undo};
 use crate::environment::host_event::{CloudFault, Impairment, NetworkOrder};
 use crate::environment::network::Node;
-use crate::simulator::Simulator;
+use crate::simulator::Injector;
 use crate::spec::Target;
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub(super) struct Flap {
     down: bool,
 }
 
-impl Simulator {
+impl Injector<'_> {
     /// Blocks the paths between all servers and programs that have no group in common. The DNS
     /// server is in the group that has `rest`. Without such a group, every host still reaches it.
     pub(super) fn partition(
@@ -33,7 +33,7 @@ impl Simulator {
         let resolved =
             self.faults
                 .nemesis
-                .resolve_groups(context.fault, groups, &self.servers, context.ends);
+                .resolve_groups(context.fault, groups, self.servers, context.ends);
         let mut sets: Vec<BTreeSet<usize>> = resolved
             .into_iter()
             .map(|group| to_indexes(group).into_iter().collect())
@@ -100,7 +100,7 @@ impl Simulator {
     pub(super) fn block_all(&mut self, context: FaultContext, paths: &[(Node, Node)]) {
         for (from, to) in self.impair(context, paths, Impairment::Block) {
             self.net.block(from, to);
-            self.undo_later(context, Undo::Unblock(from, to));
+            self.faults.undo_later(context, Undo::Unblock(from, to));
         }
     }
 
@@ -135,7 +135,7 @@ impl Simulator {
         for (from, to) in self.server_to_server_paths(&flap.paths) {
             match flap.down {
                 true => self.net.block(from, to),
-                false => self.net.unblock(&mut self.queue, self.now, from, to),
+                false => self.net.unblock(self.queue, self.now, from, to),
             }
         }
         let next = if flap.down { flap.down_us } else { flap.up_us };
@@ -148,7 +148,7 @@ impl Simulator {
         if flap.down {
             self.restore_hosts(injection);
             for (from, to) in self.server_to_server_paths(&flap.paths) {
-                self.net.unblock(&mut self.queue, self.now, from, to);
+                self.net.unblock(self.queue, self.now, from, to);
             }
         }
     }
@@ -215,7 +215,7 @@ impl Simulator {
         for (from, to) in self.impair(context, &paths, Impairment::Delay(extra_us)) {
             self.net.delay(context.injection as u32, from, to, extra_us);
         }
-        self.undo_later(context, Undo::ClearDelays);
+        self.faults.undo_later(context, Undo::ClearDelays);
         Some(format!(
             "delays {description} by {}",
             format_range(extra_us)
@@ -232,7 +232,7 @@ impl Simulator {
         let (paths, description) = self.resolve_paths(context, between, and)?;
         for (from, to) in self.impair(context, &paths, Impairment::Stall) {
             self.net.stall(from, to);
-            self.undo_later(context, Undo::Unstall(from, to));
+            self.faults.undo_later(context, Undo::Unstall(from, to));
         }
         Some(format!("stalls {description}"))
     }
@@ -249,7 +249,7 @@ impl Simulator {
             self.net
                 .limit(context.injection as u32, from, to, bytes_per_s);
         }
-        self.undo_later(context, Undo::ClearDelays);
+        self.faults.undo_later(context, Undo::ClearDelays);
         Some(format!("limits {description} to {bytes_per_s} bytes/s"))
     }
 
@@ -267,13 +267,13 @@ impl Simulator {
             lost: lost_per_mille,
             duplicated: repeated_per_mille,
         });
-        self.undo_later(context, Undo::RestoreHostPaths);
-        let what = if self.programs().is_empty() {
+        self.faults.undo_later(context, Undo::RestoreHostPaths);
+        let what = if self.clients.programs().is_empty() {
             "election messages"
         } else {
             "datagrams"
         };
-        self.undo_later(context, Undo::ClearDelays);
+        self.faults.undo_later(context, Undo::ClearDelays);
         Some(format!(
             "drops {lost_per_mille} and duplicates {repeated_per_mille} of every 1000 {what}"
         ))

@@ -5,7 +5,7 @@
 use super::{FaultContext, FaultOutcome, NextStep, Undo};
 use crate::environment::program::{Program, ProgramContext, Stopping};
 use crate::faults::aimed::matches_name;
-use crate::simulator::Simulator;
+use crate::simulator::Injector;
 use crate::spec::Target;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ struct Operator {
     digest: Option<Arc<str>>,
 }
 
-impl Simulator {
+impl Injector<'_> {
     pub(super) fn delete_node(&mut self, context: FaultContext, path: Arc<str>) -> Option<String> {
         let description = format!("deletes {path} as an operator");
         self.start_operator(context, move |operator| async move {
@@ -59,10 +59,7 @@ impl Simulator {
         servers.first()?;
         let Some(all) = self.plan.ensemble.rules.first_configuration.clone() else {
             let reason = "reconfiguration is disabled; set `reconfig_enabled = true`";
-            return Some(FaultOutcome {
-                refused: vec![reason.into()],
-                ..FaultOutcome::default()
-            });
+            return Some(FaultOutcome::refused(reason.into()));
         };
         let leaving = servers.iter().map(|it| (it + 1).to_string());
         let removal = leaving.fold(Reconfig::new(), |change, id| change.leave(&id));
@@ -70,7 +67,7 @@ impl Simulator {
         let addition = members.fold(Reconfig::new(), Reconfig::member);
         let end = Stopping::default();
         (self.faults.reconfigurations).insert(context.injection, end.clone());
-        self.undo_later(context, Undo::EndReconfiguration);
+        self.faults.undo_later(context, Undo::EndReconfiguration);
         self.start_operator(context, move |operator| async move {
             operator.reconfigure(&removal, Some(&end)).await;
             while !end.is_set() {

@@ -8,10 +8,11 @@
 //!
 //! Source: ZooKeeper 3.9 `ZooKeeperServer.shouldThrottle`, `ServerCnxn.incrOutstandingAndCheckThrottle`.
 
-use super::{FaultContext, Undo};
+use super::{FaultContext, Order, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::network::{Arrival, Item, LinkKind};
-use crate::simulator::Simulator;
+use crate::simulator::Injector;
+use crate::simulator::faults::Faults;
 use crate::spec::Target;
 use std::collections::VecDeque;
 use zabsim_client::reply_len;
@@ -103,7 +104,30 @@ fn written_bytes(op: &Op) -> usize {
     }
 }
 
-impl Simulator {
+impl Faults {
+    /// Whether [`Self::queue_if_overloaded`] can keep an arrival.
+    #[inline]
+    pub(in crate::simulator) fn has_overload(&self) -> bool {
+        !self.overloads.is_empty()
+    }
+
+    /// Removes the state of a server that has neither a limit nor a queue.
+    fn forget_overload(&mut self, server: usize) -> Option<()> {
+        let state = self.overloads.get(&server)?;
+        (state.limits.is_empty() && state.queue.read.is_empty()).then_some(())?;
+        self.overloads.remove(&server).map(drop)
+    }
+
+    /// Iterates over the servers whose capacity a fault limits.
+    pub(super) fn overloaded_servers(&self) -> impl Iterator<Item = usize> {
+        let overloads = self.overloads.iter();
+        overloads
+            .filter(|it| !it.1.limits.is_empty())
+            .map(|it| *it.0)
+    }
+}
+
+impl Injector<'_> {
     pub(super) fn overload(
         &mut self,
         context: FaultContext,
@@ -111,25 +135,20 @@ impl Simulator {
         (request_us, bytes_per_s): (u64, u64),
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        let overloads = self.apply_to_servers(context, &servers, "overloads", |it, server| {
-            (it.faults.overloads.entry(server).or_default().limits).push(Limit {
+        for &server in &servers {
+            (self.faults.overloads.entry(server).or_default().limits).push(Limit {
                 injection: context.injection as u32,
-                since: it.now,
+                since: self.now,
                 request_us,
                 bytes_per_s,
             });
-            it.undo_later(context, Undo::EndOverload(server));
-        })?;
+            self.faults.undo_later(context, Undo::EndOverload(server));
+        }
+        let overloads = self.describe_hosts(context, &servers, "overloads")?;
         Some(format!(
             "{overloads}, with {} per request",
             rounded_duration(request_us)
         ))
-    }
-
-    /// Whether [`Self::queue_if_overloaded`] can keep an arrival.
-    #[inline]
-    pub(in crate::simulator) fn has_overload(&self) -> bool {
-        !self.faults.overloads.is_empty()
     }
 
     /// Queues an arrival at an overloaded server. Returns it if it must be delivered now.
@@ -194,7 +213,8 @@ impl Simulator {
                 server: server as u8,
             },
         );
-        self.check_work(server, due, true);
+        self.checks
+            .check_work(self.now, self.plan, self.servers, server, due, true);
         Some(())
     }
 
@@ -203,19 +223,16 @@ impl Simulator {
         self.backlog(server)?;
         let state = self.faults.overloads.get_mut(&server)?;
         state.due.take_if(|due| *due <= self.now)?;
-        let arrival = state.queue.pop()?;
-        self.servers.backend().deliver(self, arrival);
+        self.orders.push(Order::Serve(state.queue.pop()?));
+        Some(())
+    }
+
+    /// Starts to handle the next frame, after the server has received one.
+    pub(super) fn continue_service(&mut self, server: usize) -> Option<()> {
         self.backlog(server)?;
         // Without a limit, the rest of the queue follows immediately.
         self.schedule_service(server)
-            .or_else(|| self.forget_overload(server))
-    }
-
-    /// Removes the state of a server that has neither a limit nor a queue.
-    fn forget_overload(&mut self, server: usize) -> Option<()> {
-        let state = self.faults.overloads.get(&server)?;
-        (state.limits.is_empty() && state.queue.read.is_empty()).then_some(())?;
-        self.faults.overloads.remove(&server).map(drop)
+            .or_else(|| self.faults.forget_overload(server))
     }
 
     pub(super) fn end_overload(&mut self, injection: u32, server: usize) {
@@ -232,15 +249,7 @@ impl Simulator {
         if state.limits.is_empty() {
             (state.due, state.sending_us) = (None, 0);
             self.schedule_service(server)
-                .or_else(|| self.forget_overload(server));
+                .or_else(|| self.faults.forget_overload(server));
         }
-    }
-
-    /// Iterates over the servers whose capacity a fault limits.
-    pub(super) fn overloaded_servers(&self) -> impl Iterator<Item = usize> {
-        let overloads = self.faults.overloads.iter();
-        overloads
-            .filter(|it| !it.1.limits.is_empty())
-            .map(|it| *it.0)
     }
 }

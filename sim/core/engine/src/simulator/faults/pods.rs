@@ -1,10 +1,15 @@
 //! Rollouts and evictions of the servers. Like Kubernetes, they trust the pods' readiness, so they
 //! fail the run if that lets them take the quorum away.
 
-use super::{FaultContext, NextStep};
-use crate::environment::host_event::HostOrder;
+use super::{FaultContext, NextStep, Order};
 use crate::faults::View;
+use crate::simulator::Injector;
 use crate::simulator::Simulator;
+use crate::simulator::faults::Faults;
+use crate::simulator::host_interface::HostSet;
+use crate::simulator::servers::ServerOrder;
+use crate::simulator::servers::Servers;
+use crate::spec::Plan;
 use crate::spec::{Action, PodChange, PodSettings, Target};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::run::Topic;
@@ -41,7 +46,75 @@ pub(super) struct Disruption {
     has_updated: bool,
 }
 
-impl Simulator {
+impl Servers {
+    /// Returns the settings of the server's pod, or `None` if it is not in one.
+    pub fn server_pod<'a>(
+        &self,
+        hosts: Option<&'a dyn HostSet>,
+        server: usize,
+    ) -> Option<&'a PodSettings> {
+        let hosts = hosts.filter(|_| server < self.len());
+        hosts?.pod_settings(server)
+    }
+
+    /// Returns the name of a server's pod, followed by that of the server.
+    pub fn pod_name(&self, hosts: Option<&dyn HostSet>, server: usize) -> String {
+        let pod = hosts.and_then(|hosts| hosts.pod_hostname(server));
+        let id = self[server].id;
+        pod.map_or(id.to_string(), |hostname| format!("{hostname} ({id})"))
+    }
+
+    /// Whether Kubernetes counts the server as available.
+    fn is_available(&self, hosts: Option<&dyn HostSet>, server: usize) -> bool {
+        match self.server_pod(hosts, server).and(hosts) {
+            Some(hosts) => hosts.is_pod_ready(server),
+            None => self[server].serves(),
+        }
+    }
+
+    /// Iterates over the servers, except those that are not meant to run.
+    fn existing_servers(&self) -> impl Iterator<Item = usize> {
+        (0..self.len()).filter(|it| !self[*it].stays_broken)
+    }
+
+    /// Returns the first server whose pod is not ready, if any.
+    pub fn first_unready_server(&self, hosts: Option<&dyn HostSet>) -> Option<usize> {
+        self.server_pod(hosts, 0)?;
+        self.existing_servers()
+            .find(|it| !self.is_available(hosts, *it))
+    }
+
+    /// Returns the time after the faults in which the servers' pods must become ready, in
+    /// microseconds. It is 0 without pods.
+    pub fn pod_recovery_us(&self, hosts: Option<&dyn HostSet>) -> u64 {
+        self.server_pod(hosts, 0).map_or(0, |pod| {
+            let probes = pod.startup.iter().chain(&pod.readiness);
+            READY_US_MAX + probes.map(|it| it.delay_us + it.every_us).sum::<u64>()
+        })
+    }
+}
+
+impl Faults {
+    /// Whether the fault with this index is a scripted rollout. Random ones only replace pods.
+    pub(super) fn applies_upgrade(&self, plan: &Plan, fault: usize) -> bool {
+        let fault = &plan.faults[fault];
+        matches!(fault.action, Action::Rollout { .. }) && !fault.generated
+    }
+
+    /// Returns the number of pods that wait for their turn in a scripted rollout. The faults end
+    /// only when that is 0, or has not changed for [`TURN_US_MAX`].
+    pub fn pending_turns(&self, plan: &Plan, hosts: Option<&dyn HostSet>) -> usize {
+        let is_scripted = |injection: u32| self.applies_upgrade(plan, self.fault_of(injection));
+        let servers = self.next_steps.iter().map(|it| match it.1 {
+            NextStep::Disruption(servers) if is_scripted(*it.0 as u32) => servers.remaining.len(),
+            _ => 0,
+        });
+        let programs = hosts.iter().flat_map(|hosts| hosts.queued_restarts());
+        servers.sum::<usize>() + programs.filter(|injection| is_scripted(*injection)).count()
+    }
+}
+
+impl Injector<'_> {
     pub(super) fn disrupt(
         &mut self,
         context: FaultContext,
@@ -50,7 +123,7 @@ impl Simulator {
     ) -> Option<String> {
         let mut remaining = self.resolve(context, target);
         let verb = if is_eviction { "evicts" } else { "rolls out" };
-        let description = self.apply_to_servers(context, &remaining, verb, |_, _| {})?;
+        let description = self.describe_hosts(context, &remaining, verb)?;
         if is_eviction {
             remaining.reverse();
         }
@@ -63,86 +136,14 @@ impl Simulator {
         Some(description)
     }
 
-    /// Returns the settings of the server's pod, or `None` if it is not in one.
-    pub fn server_pod(&self, server: usize) -> Option<&PodSettings> {
-        let hosts = self.hosts.as_ref().filter(|_| server < self.servers.len());
-        hosts?.pod_settings(server)
-    }
-
-    /// Returns the name of a server's pod, followed by that of the server.
-    pub fn pod_name(&self, server: usize) -> String {
-        let pod = self
-            .hosts
-            .as_ref()
-            .and_then(|hosts| hosts.pod_hostname(server));
-        let id = self.servers[server].id;
-        pod.map_or(id.to_string(), |hostname| format!("{hostname} ({id})"))
-    }
-
-    /// Fails the run because of the way in which ZooKeeper is deployed.
-    pub fn report_pod_violation(&mut self, found: Diagnosis) {
-        self.log_text(
-            Topic::Process,
-            "",
-            found.message.lines().next().unwrap_or_default().to_string(),
-        );
-        if let Some(hosts) = &mut self.hosts {
-            hosts.record_violation(self.now, found);
-        }
-        self.control.halt_at_violation();
-    }
-
-    /// Whether Kubernetes counts the server as available.
-    fn is_available(&self, server: usize) -> bool {
-        match self.server_pod(server).and(self.hosts.as_ref()) {
-            Some(hosts) => hosts.is_pod_ready(server),
-            None => self.servers[server].serves(),
-        }
-    }
-
-    /// Iterates over the servers, except those that are not meant to run.
-    fn existing_servers(&self) -> impl Iterator<Item = usize> {
-        (0..self.servers.len()).filter(|it| !self.servers[*it].stays_broken)
-    }
-
-    /// Returns the first server whose pod is not ready, if any.
-    pub fn first_unready_server(&self) -> Option<usize> {
-        self.server_pod(0)?;
-        self.existing_servers().find(|it| !self.is_available(*it))
-    }
-
-    /// Returns the time after the faults in which the servers' pods must become ready, in
-    /// microseconds. It is 0 without pods.
-    pub fn pod_recovery_us(&self) -> u64 {
-        self.server_pod(0).map_or(0, |pod| {
-            let probes = pod.startup.iter().chain(&pod.readiness);
-            READY_US_MAX + probes.map(|it| it.delay_us + it.every_us).sum::<u64>()
-        })
-    }
-
-    /// Whether the fault with this index is a scripted rollout. Random ones only replace pods.
-    pub(super) fn applies_upgrade(&self, fault: usize) -> bool {
-        let fault = &self.plan.faults[fault];
-        matches!(fault.action, Action::Rollout { .. }) && !fault.generated
-    }
-
-    /// Returns the number of pods that wait for their turn in a scripted rollout. The faults end
-    /// only when that is 0, or has not changed for [`TURN_US_MAX`].
-    pub fn pending_turns(&self) -> usize {
-        let is_scripted = |injection: u32| self.applies_upgrade(self.faults.fault_of(injection));
-        let servers = self.faults.next_steps.iter().map(|it| match it.1 {
-            NextStep::Disruption(servers) if is_scripted(*it.0 as u32) => servers.remaining.len(),
-            _ => 0,
-        });
-        let programs = self.hosts.iter().flat_map(|hosts| hosts.queued_restarts());
-        servers.sum::<usize>() + programs.filter(|injection| is_scripted(*injection)).count()
-    }
-
     fn pod_change(&self, server: usize) -> Option<&PodChange> {
-        self.server_pod(server)?.rollout.as_ref()
+        self.servers
+            .server_pod(self.hosts.as_deref(), server)?
+            .rollout
+            .as_ref()
     }
 
-    /// Stops the next servers if the budget allows that, and checks the quorum.
+    /// Checks the quorum, and starts the pods that a rollout adds.
     pub(super) fn continue_disruption(&mut self, injection: usize, mut state: Disruption) {
         let fault = self.faults.injections[injection].fault;
         let is_eviction = matches!(self.plan.faults[fault].action, Action::Evict { .. });
@@ -159,9 +160,12 @@ impl Simulator {
             let server = &self.servers[*server];
             server.incarnation < *incarnation || !server.serves() && !server.stays_broken
         });
-        let serves = |server: usize| self.servers[server].serves() && self.is_available(server);
+        let serves = |server: usize| {
+            self.servers[server].serves()
+                && self.servers.is_available(self.hosts.as_deref(), server)
+        };
         if state.absent.is_empty()
-            && self.existing_servers().all(serves)
+            && self.servers.existing_servers().all(serves)
             && !self.faults.any_active()
         {
             state.healthy_at_injection = Some(self.faults.injections.len());
@@ -170,7 +174,15 @@ impl Simulator {
         // An operator begins only when the ensemble is healthy.
         if state.healthy_at_injection.is_some() {
             self.add_servers(&mut state, fault);
-            self.stop_next_servers(&mut state, fault, is_eviction);
+        }
+        self.orders.push(Order::StopNextServers(injection, state));
+    }
+
+    /// Stops the next servers if the budget allows that, and schedules the next look at the pods.
+    pub(super) fn stop_next_servers(&mut self, injection: usize, mut state: Disruption) {
+        let fault = self.faults.injections[injection].fault;
+        if state.healthy_at_injection.is_some() {
+            self.stop_within_budget(&mut state, fault);
         }
         let is_pending = !state.remaining.is_empty() || !state.absent.is_empty();
         if let Some(diagram) = self.recorder.diagram() {
@@ -182,8 +194,8 @@ impl Simulator {
         }
         if is_pending {
             self.continue_after(injection, NextStep::Disruption(state), CHECK_US);
-        } else if state.has_updated && self.servers.iter().any(|it| it.stays_broken) {
-            self.servers.adopt_existing_pods(&self.plan);
+        } else if state.has_updated {
+            self.orders.push(Order::AdoptPods);
         }
     }
 
@@ -191,16 +203,20 @@ impl Simulator {
     fn add_servers(&mut self, state: &mut Disruption, fault: usize) {
         let is_missing = |it: &mut usize| self.servers[*it].stays_broken;
         for server in Vec::from_iter(state.remaining.extract_if(.., is_missing)) {
-            if self.applies_upgrade(fault) && self.pod_change(server) == Some(&PodChange::Adds) {
-                self.servers.add_pod(server, &self.plan);
-                self.log_text(Topic::Process, self.servers[server].id, "is added".into());
-                self.start_server(server);
+            if self.faults.applies_upgrade(self.plan, fault)
+                && self.pod_change(server) == Some(&PodChange::Adds)
+            {
+                self.orders.push(Order::Server(server, ServerOrder::AddPod));
             }
         }
     }
 
-    fn stop_next_servers(&mut self, state: &mut Disruption, fault: usize, is_eviction: bool) {
-        let pod = self.server_pod(0).filter(|_| is_eviction);
+    fn stop_within_budget(&mut self, state: &mut Disruption, fault: usize) {
+        let is_eviction = matches!(self.plan.faults[fault].action, Action::Evict { .. });
+        let pod = self
+            .servers
+            .server_pod(self.hosts.as_deref(), 0)
+            .filter(|_| is_eviction);
         let budget = pod.map_or(Some(1), |it| it.max_unavailable);
         while let Some(&server) = state.remaining.last()
             && self.servers[server].is_up()
@@ -211,16 +227,20 @@ impl Simulator {
                     *own == it && self.servers[it].incarnation < *incarnation
                 })
             };
-            let unavailable =
-                (0..self.servers.len()).filter(|it| is_stopping(*it) || !self.is_available(*it));
+            let unavailable = (0..self.servers.len()).filter(|it| {
+                is_stopping(*it) || !self.servers.is_available(self.hosts.as_deref(), *it)
+            });
             if budget.is_some_and(|it| unavailable.count() >= it as usize) {
                 break;
             }
             state.remaining.pop();
             (state.absent).push((server, self.servers[server].incarnation + 1));
-            self.replace_pod(server);
-            self.servers.backend().restart(self, server, REPLACEMENT_US);
-            if self.applies_upgrade(fault) {
+            self.faults
+                .replace_pod(self.plan, self.servers, self.clients, server);
+            let downtime_us = Some(REPLACEMENT_US);
+            self.orders
+                .push(Order::Server(server, ServerOrder::Restart { downtime_us }));
+            if self.faults.applies_upgrade(self.plan, fault) {
                 self.apply_pod_change(server, state);
             }
         }
@@ -228,22 +248,20 @@ impl Simulator {
 
     /// Removes or updates the pod of a server that a rollout is stopping.
     fn apply_pod_change(&mut self, server: usize, state: &mut Disruption) {
-        if self.pod_change(server) == Some(&PodChange::Removes)
-            && let Some(hosts) = &mut self.hosts
-        {
-            hosts.remove_container(self.now, server);
-            self.servers.keep_broken(server);
-            self.log_text(Topic::Process, self.servers[server].id, "is removed".into());
-        } else {
-            state.has_updated |= self.pod_change(server).is_some();
-            self.order_host(server, HostOrder::SelectVersion { is_upgraded: true });
-        }
+        let order = match self.pod_change(server) {
+            Some(PodChange::Removes) => ServerOrder::RemovePod,
+            change => {
+                state.has_updated |= change.is_some();
+                ServerOrder::SelectVersion { is_upgraded: true }
+            }
+        };
+        self.orders.push(Order::Server(server, order));
     }
 
     /// Fails the run if this fault alone has left no quorum for longer than an election.
     fn check_quorum(&mut self, state: &mut Disruption, is_eviction: bool) {
         let is_present = |server: &usize| state.absent.iter().all(|it| it.0 != *server);
-        let present = self.existing_servers().filter(is_present);
+        let present = self.servers.existing_servers().filter(is_present);
         let present = Vec::from_iter(present.map(|it| self.servers[it].id));
         let voters = self.servers.voters();
         let is_to_blame = voters.len() >= 3
@@ -251,8 +269,8 @@ impl Simulator {
             && !(self.servers.memberships()).is_quorum(present);
         state.no_quorum_since = is_to_blame.then(|| state.no_quorum_since.unwrap_or(self.now));
         let has_lasted = |since: Time| self.now.since(since) >= ELECTION_US_MAX;
-        let Some(pod) =
-            (self.server_pod(0)).filter(|_| state.no_quorum_since.is_some_and(has_lasted))
+        let Some(pod) = (self.servers.server_pod(self.hosts.as_deref(), 0))
+            .filter(|_| state.no_quorum_since.is_some_and(has_lasted))
         else {
             return;
         };
@@ -278,7 +296,9 @@ impl Simulator {
         let out = self.servers.iter().enumerate().filter(|(server, it)| {
             voters.contains(&it.id) && (it.stays_broken || !is_present(server))
         });
-        let names = Vec::from_iter(out.map(|it| self.pod_name(it.0))).join(", ");
+        let names =
+            Vec::from_iter(out.map(|it| self.servers.pod_name(self.hosts.as_deref(), it.0)))
+                .join(", ");
         let actor = if is_eviction {
             "an eviction"
         } else {
@@ -288,6 +308,24 @@ impl Simulator {
             "voluntary-quorum-loss",
             "{actor} took the quorum away, because it left {names} out at the same time\nhint: {hint}"
         );
-        self.report_pod_violation(found.with("setting", setting));
+        self.orders.push(Order::FailDeployment(Box::new(
+            found.with("setting", setting),
+        )));
+    }
+}
+
+impl Simulator {
+    /// Fails the run because of the way in which ZooKeeper is deployed.
+    pub fn report_pod_violation(&mut self, found: Diagnosis) {
+        self.recorder.log_text(
+            self.now,
+            Topic::Process,
+            "",
+            found.message.lines().next().unwrap_or_default().to_string(),
+        );
+        if let Some(hosts) = &mut self.hosts {
+            hosts.record_violation(self.now, found);
+        }
+        self.control.halt_at_violation();
     }
 }

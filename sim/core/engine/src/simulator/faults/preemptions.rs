@@ -2,6 +2,7 @@
 //! the servers first, then the programs.
 
 use super::{FaultContext, FaultOutcome};
+use crate::simulator::Injector;
 use crate::simulator::Simulator;
 use crate::spec::Target;
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
@@ -9,7 +10,7 @@ use std::sync::Arc;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::{Preemption, TimelineEvent};
 
-impl Simulator {
+impl Injector<'_> {
     /// Makes each target host preempt a thread when it reaches `site`.
     pub(super) fn preempt(
         &mut self,
@@ -21,19 +22,16 @@ impl Simulator {
         let mut hosts = self.resolve_hosts(context, target);
         hosts.first()?;
         hosts.retain(|host| match host.checked_sub(servers) {
-            Some(program) => !self.programs()[program].is_protected,
+            Some(program) => !self.clients.programs()[program].is_protected,
             None => self.plan.ensemble.real_servers.is_some(),
         });
         if hosts.is_empty() {
             let reason = "this fault applies only to real servers and unprotected programs";
-            return Some(FaultOutcome {
-                refused: vec![reason.into()],
-                ..FaultOutcome::default()
-            });
+            return Some(FaultOutcome::refused(reason.into()));
         }
         if let Some(all) = &mut self.hosts {
             for host in &hosts {
-                all.script_preemption(&self.plan, *host, context.fault);
+                all.script_preemption(self.plan, *host, context.fault);
             }
         }
         let names = self.target_hosts(context, &hosts);
@@ -42,7 +40,9 @@ impl Simulator {
             "waits to preempt {names}{site}"
         )))
     }
+}
 
+impl Simulator {
     /// Records that a thread of the host `name` stops.
     pub fn log_preemption(&mut self, name: Arc<str>, preemption: Preemption) {
         // The heal resumes the thread.
@@ -56,7 +56,13 @@ impl Simulator {
         if is_long {
             self.faults.periods.record_span(self.now, until);
         }
-        self.excuse_preemption(name.clone(), until, is_long);
-        self.log_event(Topic::Process, name, &TimelineEvent::Preempted(preemption));
+        self.clients
+            .excuse_preemption(self.now, name.clone(), until, is_long);
+        self.recorder.log_event(
+            self.now,
+            Topic::Process,
+            name,
+            &TimelineEvent::Preempted(preemption),
+        );
     }
 }

@@ -1,13 +1,40 @@
 //! Server process faults: crashes, restarts, pauses and slow pipeline stages. Each handler returns
 //! a description of its effect, or `None` if it had no target.
 
-use super::{FaultContext, NextStep, Period, Undo};
-use crate::environment::host_event::{HostOrder, NetworkOrder};
+use super::{FaultContext, NextStep, Order, Period};
 use crate::environment::server_process::{PendingCrash, STAGES};
+use crate::simulator::Injector;
 use crate::simulator::Simulator;
+use crate::simulator::faults::Faults;
+use crate::simulator::servers::ServerOrder;
+use crate::simulator::servers::Servers;
 use crate::spec::{Action, Target, Unsynced, streams};
+use zabsim_types::Time;
 
-impl Simulator {
+impl Faults {
+    /// Ends the period without a quorum, if the start of `server` restores one.
+    pub(in crate::simulator) fn end_outage(&mut self, now: Time, servers: &Servers, server: usize) {
+        if self.has_quorum_if(servers, server, true) {
+            self.periods.record_end(Period::NoQuorum, now);
+        }
+    }
+
+    /// Whether a quorum is running once the state of `server` has changed to `is_up`. A server with
+    /// a damaged disk may be unable to vote, so it does not count.
+    fn has_quorum_if(&self, servers: &Servers, server: usize, is_up: bool) -> bool {
+        let changed = servers[server].id;
+        let up = servers.iter().filter(|it| match it.id == changed {
+            true => is_up,
+            false => it.is_up() && it.crash.is_none(),
+        });
+        let intact = up
+            .map(|server| server.id)
+            .filter(|id| !self.damage_budget.is_damaged(*id));
+        servers.memberships().is_quorum(intact)
+    }
+}
+
+impl Injector<'_> {
     /// Crashes the target servers, each after it has performed `after_effects` more effects, such
     /// as sends and disk writes. `unsynced` selects which unsynced writes survive.
     pub(super) fn crash(
@@ -24,13 +51,20 @@ impl Simulator {
         // because the fault will be retried.
         if unsynced != Unsynced::Kept && !servers.is_empty() {
             for server in down {
-                self.servers.backend().power_off(self, server, unsynced);
-                self.replace_pod(server);
+                self.orders
+                    .push(Order::Server(server, ServerOrder::PowerOff(unsynced)));
+                self.faults
+                    .replace_pod(self.plan, self.servers, self.clients, server);
             }
         }
-        self.apply_to_servers(context, &servers, "crashes", |simulator, server| {
-            simulator.crash_one(context, server, after_effects, unsynced);
-        })
+        self.orders
+            .extend(servers.iter().map(|&server| Order::Crash {
+                fault: context.fault,
+                server,
+                after_effects,
+                unsynced,
+            }));
+        self.describe_hosts(context, &servers, "crashes")
     }
 
     /// Kills the running target servers, so that they restart at new IP addresses.
@@ -40,90 +74,44 @@ impl Simulator {
         target: &Target,
     ) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.apply_to_servers(
-            context,
-            &servers,
-            "changes the address of",
-            |simulator, server| {
-                simulator.crash_one(context, server, 0, Unsynced::Kept);
-                simulator.order_network(NetworkOrder::Move(server));
-                simulator.order_all(HostOrder::ServerMoved(simulator.servers[server].id));
-            },
-        )
-    }
-
-    /// Crashes a server, either now or after it has performed `after_effects` more effects.
-    fn crash_one(
-        &mut self,
-        context: FaultContext,
-        server: usize,
-        after_effects: u32,
-        unsynced: Unsynced,
-    ) {
-        let lasts_us = self.plan.faults[context.fault].lasts_us;
-        let restart = self.downtime_us(server, lasts_us);
-        // A server that is handling an input can crash only between two effects, so defer the
-        // crash. Also defer it if `after_effects` is positive. For a server that is between inputs,
-        // `after_effects` counts the effects of its next input, such as NEWLEADER.
-        if self.servers.is_stepping(server) || after_effects > 0 {
-            let crash = PendingCrash {
-                after_effects,
-                unsynced,
-                restart_after_us: Some(restart),
+        for &server in &servers {
+            let crash = Order::Crash {
+                fault: context.fault,
+                server,
+                after_effects: 0,
+                unsynced: Unsynced::Kept,
             };
-            self.crash_after(server, crash);
-        } else {
-            self.crash_server(server, unsynced, Some(restart));
+            self.orders.extend([crash, Order::Move(server)]);
         }
-        if !self.has_quorum_if(server, false) {
-            (self.faults.periods).record_start(Period::NoQuorum, self.now, true);
-        }
-    }
-
-    /// Ends the period without a quorum, if the start of `server` restores one.
-    pub(in crate::simulator) fn end_outage(&mut self, server: usize) {
-        if self.has_quorum_if(server, true) {
-            self.faults.periods.record_end(Period::NoQuorum, self.now);
-        }
-    }
-
-    /// Whether a quorum is running once the state of `server` has changed to `is_up`. A server with
-    /// a damaged disk may be unable to vote, so it does not count.
-    fn has_quorum_if(&self, server: usize, is_up: bool) -> bool {
-        let changed = self.servers[server].id;
-        let up = self.servers.iter().filter(|it| match it.id == changed {
-            true => is_up,
-            false => it.is_up() && it.crash.is_none(),
-        });
-        let intact = up
-            .map(|server| server.id)
-            .filter(|id| !self.faults.damage_budget.is_damaged(*id));
-        self.servers.memberships().is_quorum(intact)
+        self.describe_hosts(context, &servers, "changes the address of")
     }
 
     /// Starts the target servers that are down.
     pub(super) fn restart(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let mut servers = self.resolve(context, target);
         servers.retain(|&server| !self.servers[server].is_up());
-        self.apply_to_servers(context, &servers, "starts", |simulator, server| {
-            simulator.start_server_at(server, 0);
-        })
+        self.order_servers(context, &servers, "starts", (ServerOrder::Start, None))
     }
 
     pub(super) fn pause(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.apply_to_servers(context, &servers, "pauses", |simulator, server| {
-            simulator.pause_server(server);
-            simulator.undo_later(context, Undo::ResumeServer(server));
-        })
+        self.order_servers(
+            context,
+            &servers,
+            "pauses",
+            (ServerOrder::Pause, Some(ServerOrder::Resume)),
+        )
     }
 
     /// Stops a running server as an operator would, and starts it again.
     pub(super) fn restart_gracefully(&mut self, server: usize) {
         if self.servers[server].is_up() {
-            let restart = self.downtime_us(server, None);
-            self.replace_pod(server);
-            self.servers.backend().restart(self, server, restart);
+            self.faults
+                .replace_pod(self.plan, self.servers, self.clients, server);
+            self.orders.push(Order::Server(
+                server,
+                ServerOrder::Restart { downtime_us: None },
+            ));
         }
     }
 
@@ -159,12 +147,47 @@ impl Simulator {
             streams::APPLY => "slows the apply stage of",
             _ => "slows the snapshot stage of",
         };
-        self.apply_to_servers(context, &servers, what, |simulator, server| {
-            let injection = context.injection as u32;
-            simulator
-                .servers
-                .delay_stage(server, slot, injection, extra_us);
-            simulator.undo_later(context, Undo::ClearStageDelays(server));
-        })
+        let injection = context.injection as u32;
+        let delay = ServerOrder::DelayStage {
+            slot,
+            injection,
+            extra_us,
+        };
+        self.order_servers(
+            context,
+            &servers,
+            what,
+            (delay, Some(ServerOrder::ClearStageDelays(injection))),
+        )
+    }
+}
+
+impl Simulator {
+    /// Crashes a server, either now or after it has performed `after_effects` more effects.
+    pub(super) fn crash_one(
+        &mut self,
+        fault: usize,
+        server: usize,
+        after_effects: u32,
+        unsynced: Unsynced,
+    ) {
+        let lasts_us = self.plan.faults[fault].lasts_us;
+        let restart = self.servers.downtime_us(&self.plan, server, lasts_us);
+        // A server that is handling an input can crash only between two effects, so defer the
+        // crash. Also defer it if `after_effects` is positive. For a server that is between inputs,
+        // `after_effects` counts the effects of its next input, such as NEWLEADER.
+        if self.servers.is_stepping(server) || after_effects > 0 {
+            let crash = PendingCrash {
+                after_effects,
+                unsynced,
+                restart_after_us: Some(restart),
+            };
+            self.servers.crash_after(server, crash);
+        } else {
+            self.crash_server(server, unsynced, Some(restart));
+        }
+        if !self.faults.has_quorum_if(&self.servers, server, false) {
+            self.faults.begin_outage(self.now);
+        }
     }
 }

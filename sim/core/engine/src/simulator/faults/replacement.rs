@@ -1,10 +1,9 @@
 //! The faults that replace the built-in ensemble with a new one: a rebuild, and the restoration of a
 //! backup. `servers/data_loss.rs` forms the new ensemble.
 
-use super::{FaultContext, NextStep, Period, Undo};
+use super::{FaultContext, NextStep, Order, Undo};
 use crate::environment::starting_tree::StartingTree;
-use crate::simulator::Simulator;
-use crate::spec::Unsynced;
+use crate::simulator::Injector;
 use zabsim_guarantees::{InitialNode, InitialTree, Life};
 use zabsim_server::Owner;
 use zabsim_types::recording::Lane;
@@ -13,14 +12,15 @@ use zabsim_types::{CONFIG_NODE, SessionId};
 /// A new ensemble.
 pub(super) struct Replacement {
     /// The nodes that it has, or `None` for those with which the run began.
-    backup: Option<StartingTree>,
+    pub(super) backup: Option<StartingTree>,
     /// The time until it starts in microseconds, or `None` for an ordinary restart delay.
-    downtime_us: Option<u64>,
+    pub(super) downtime_us: Option<u64>,
 }
 
-impl Simulator {
+impl Injector<'_> {
     pub(super) fn rebuild(&mut self, context: FaultContext) -> Option<String> {
-        self.add_targets(context, self.servers.ids().into_iter().map(Lane::Server));
+        self.faults
+            .add_targets(context, self.servers.ids().into_iter().map(Lane::Server));
         let replacement = Replacement {
             backup: None,
             downtime_us: self.plan.faults[context.fault].lasts_us,
@@ -31,8 +31,8 @@ impl Simulator {
 
     /// Copies the leader's nodes, apart from the ephemeral ones, as a backup tool does.
     pub(super) fn take_backup(&mut self, context: FaultContext) -> Option<String> {
-        let id = self.established_leader()?;
-        let nodes = self.built_in_server(id)?.nodes();
+        let id = self.servers.established_leader()?;
+        let nodes = self.servers.built_in_server(id)?.nodes();
         let nodes = nodes
             .filter(|it| it.stat.ephemeral_owner == SessionId::NONE && &*it.path != CONFIG_NODE);
         let nodes = nodes.map(|it| {
@@ -48,8 +48,9 @@ impl Simulator {
         let zxid = self.servers[usize::from(id.0) - 1].applied;
         let tree = InitialTree::new(zxid, Default::default(), nodes.collect()).ok()?;
         (self.faults.backups).insert(context.injection, StartingTree::new(tree));
-        self.undo_later(context, Undo::RestoreBackup);
-        self.add_targets(context, self.servers.ids().into_iter().map(Lane::Server));
+        self.faults.undo_later(context, Undo::RestoreBackup);
+        self.faults
+            .add_targets(context, self.servers.ids().into_iter().map(Lane::Server));
         Some("takes the backup that an operator later restores".into())
     }
 
@@ -66,11 +67,6 @@ impl Simulator {
         if (0..self.servers.len()).any(|it| self.servers.is_stepping(it)) {
             return self.continue_after(injection, NextStep::Replacement(replacement), 0);
         }
-        for server in 0..self.servers.len() {
-            let downtime_us = self.downtime_us(server, replacement.downtime_us);
-            self.crash_server(server, Unsynced::Kept, Some(downtime_us));
-        }
-        (self.faults.periods).record_start(Period::NoQuorum, self.now, true);
-        self.form_new_ensemble(replacement.backup);
+        self.orders.push(Order::ReplaceEnsemble(replacement));
     }
 }

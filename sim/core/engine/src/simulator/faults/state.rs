@@ -1,6 +1,7 @@
 //! The state of fault injection, and the operations that other subsystems can perform on it.
 
 use super::clients::Disruption;
+use super::hosts::PathFault;
 use super::periods::{FaultPeriods, Period};
 use super::{Injection, NextStep};
 use crate::environment::event_queue::{Event, Queue};
@@ -30,6 +31,9 @@ pub struct Faults {
     /// The active faults that also apply to clients that connect later, as (injection number,
     /// effect).
     pub(super) new_client_faults: Vec<(usize, Disruption)>,
+    /// The faults on the paths between a program and the servers, by the program's index. They also
+    /// apply to its future clients.
+    pub(super) program_paths: SortedMap<usize, Vec<PathFault>>,
     pub(super) periods: FaultPeriods,
     /// The indexes of the hosts that get a new address when they next start.
     pub(super) replaced_pods: LookupSet<usize>,
@@ -66,6 +70,7 @@ impl Faults {
             awaiting_target_since: SortedMap::new(),
             applied: LookupSet::new(),
             new_client_faults: Vec::new(),
+            program_paths: SortedMap::new(),
             periods: FaultPeriods::default(),
             replaced_pods: LookupSet::new(),
             next_steps: SortedMap::new(),
@@ -181,6 +186,11 @@ impl Faults {
     /// Returns the start and end of each injection. Those that are still active end at `now`.
     pub fn periods(&self, now: Time) -> Vec<(Time, Time)> {
         self.periods.spans(now)
+    }
+
+    /// Starts the period in which too few servers run for a quorum.
+    pub(super) fn begin_outage(&mut self, now: Time) {
+        self.periods.record_start(Period::NoQuorum, now, true);
     }
 
     /// Starts the period in which a program stops gracefully, which is not fault-free.

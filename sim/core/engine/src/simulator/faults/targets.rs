@@ -1,9 +1,11 @@
 //! Resolves fault targets to server and client indexes, records them for reports, and formats them
 //! for descriptions.
 
-use super::FaultContext;
+use super::{FaultContext, Order, Undo};
 use crate::environment::network::Node;
-use crate::simulator::Simulator;
+use crate::simulator::Injector;
+use crate::simulator::faults::Faults;
+use crate::simulator::servers::ServerOrder;
 use crate::spec::Target;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
@@ -11,13 +13,25 @@ use zabsim_types::recording::Lane;
 use zabsim_types::text::rounded_duration;
 use zabsim_types::{ProgramId, ServerId};
 
-impl Simulator {
+impl Faults {
+    /// Records processes as targets of the current firing of a fault. A [`Lane`] identifies a
+    /// server, client or program in reports.
+    pub(super) fn add_targets(
+        &mut self,
+        context: FaultContext,
+        lanes: impl IntoIterator<Item = Lane>,
+    ) {
+        self.injections[context.injection].targets.extend(lanes);
+    }
+}
+
+impl Injector<'_> {
     /// Resolves `target` to server indexes.
     pub(super) fn resolve(&mut self, context: FaultContext, target: &Target) -> Vec<usize> {
         to_indexes(
             self.faults
                 .nemesis
-                .resolve(context.fault, target, &self.servers, context.ends),
+                .resolve(context.fault, target, self.servers, context.ends),
         )
     }
 
@@ -33,7 +47,7 @@ impl Simulator {
             context.fault,
             between,
             and,
-            &self.servers,
+            self.servers,
             context.ends,
         );
         let near = self.resolve_programs(context, between, &BTreeSet::new());
@@ -76,18 +90,6 @@ impl Simulator {
         (!both.is_empty()).then_some((both, description))
     }
 
-    /// Records processes as targets of the current firing of a fault. A [`Lane`] identifies a
-    /// server, client or program in reports.
-    pub(super) fn add_targets(
-        &mut self,
-        context: FaultContext,
-        lanes: impl IntoIterator<Item = Lane>,
-    ) {
-        self.faults.injections[context.injection]
-            .targets
-            .extend(lanes);
-    }
-
     /// Records the servers and programs with these host indexes as targets, and joins their names.
     pub(super) fn target_hosts(&mut self, context: FaultContext, hosts: &[usize]) -> String {
         let mut names = Vec::new();
@@ -99,28 +101,42 @@ impl Simulator {
                 }
                 Some(index) => (
                     Lane::Program(ProgramId(index as u32 + 1)),
-                    self.programs()[index].name().to_string(),
+                    self.clients.programs()[index].name().to_string(),
                 ),
             };
-            self.add_targets(context, Some(lane));
+            self.faults.add_targets(context, Some(lane));
             names.push(name);
         }
         names.join(" ")
     }
 
-    /// Calls `act` for each server. Returns `what` followed by their names, or `None` if there are
-    /// no servers.
-    pub(super) fn apply_to_servers(
+    /// Gives `order` to each server, and `undo` when the injection ends. Returns `what` followed by
+    /// their names, or `None` if there are no servers.
+    pub(super) fn order_servers(
         &mut self,
         context: FaultContext,
         servers: &[usize],
         what: &str,
-        mut act: impl FnMut(&mut Simulator, usize),
+        (order, undo): (ServerOrder, Option<ServerOrder>),
     ) -> Option<String> {
         for &server in servers {
-            act(self, server);
+            self.orders.push(Order::Server(server, order));
+            if let Some(undo) = undo {
+                self.faults.undo_later(context, Undo::Server(server, undo));
+            }
         }
-        (!servers.is_empty()).then(|| format!("{what} {}", self.target_hosts(context, servers)))
+        self.describe_hosts(context, servers, what)
+    }
+
+    /// Records the hosts as targets. Returns `what` followed by their names, or `None` if there are
+    /// no hosts.
+    pub(super) fn describe_hosts(
+        &mut self,
+        context: FaultContext,
+        hosts: &[usize],
+        what: &str,
+    ) -> Option<String> {
+        (!hosts.is_empty()).then(|| format!("{what} {}", self.target_hosts(context, hosts)))
     }
 
     /// Calls `act` for each client. Returns `what` followed by their names, or `None` if there are
@@ -130,7 +146,7 @@ impl Simulator {
         context: FaultContext,
         clients: &[usize],
         what: &str,
-        mut act: impl FnMut(&mut Simulator, usize),
+        act: impl Fn(&mut Self, usize),
     ) -> Option<String> {
         for &client in clients {
             act(self, client);
@@ -141,7 +157,8 @@ impl Simulator {
     /// Records the clients with these indexes as targets, and joins their names.
     pub(super) fn target_clients(&mut self, context: FaultContext, clients: &[usize]) -> String {
         for &client in clients {
-            self.add_targets(context, Some(Lane::Client(self.clients[client].id)));
+            self.faults
+                .add_targets(context, Some(Lane::Client(self.clients[client].id)));
         }
         let names = clients.iter().map(|&client| self.clients[client].name());
         join_names(names.collect(), self.clients.len(), "clients")

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::environment::executor::Bare;
+use crate::simulator::Simulator;
 use crate::simulator::tests::{EchoSoftware, plan};
 use crate::spec::{Target, Trigger};
 use zabsim_types::{ServerId, Time};
@@ -103,7 +104,7 @@ fn overlapping_faults_are_undone_independently() {
             let mut simulator = inject_twice(&action, times);
             for (tenths, lasts) in [(9, false), (15, true), (25, true), (35, true), (45, false)] {
                 simulator.run_until(Time(tenths * SEC / 10));
-                let left = simulator.remaining_fault_effects();
+                let left = simulator.inspector().remaining_fault_effects();
                 assert_eq!(
                     !left.is_empty(),
                     lasts,
@@ -124,13 +125,13 @@ fn healing_undoes_every_fault() {
             simulator.run_until(Time(tenths * SEC / 10));
             simulator.heal();
             assert_eq!(
-                simulator.remaining_fault_effects(),
+                simulator.inspector().remaining_fault_effects(),
                 Vec::<String>::new(),
                 "{action:?} {tenths}"
             );
             simulator.run_until(Time(6 * SEC));
             assert_eq!(
-                simulator.remaining_fault_effects(),
+                simulator.inspector().remaining_fault_effects(),
                 Vec::<String>::new(),
                 "{action:?} {tenths}"
             );
@@ -155,12 +156,12 @@ fn pending_faults_do_not_fire_after_the_heal() {
         let mut simulator = inject_twice(&action, [(10, 20), (11, 21)]);
         simulator.run_until(Time(12 * SEC / 10));
         assert!(
-            !simulator.remaining_fault_effects().is_empty(),
+            !simulator.inspector().remaining_fault_effects().is_empty(),
             "{action:?}"
         );
         simulator.heal();
         assert_eq!(
-            simulator.remaining_fault_effects(),
+            simulator.inspector().remaining_fault_effects(),
             Vec::<String>::new(),
             "{action:?}"
         );

@@ -1,23 +1,104 @@
 //! Passes server and client events to the *nemesis*, and fires the faults that they trigger.
 //! `server` and `client` are zero-based indexes.
 
+use super::Order;
 use crate::environment::event_queue::Event;
 use crate::environment::network::Node;
 use crate::faults::{
     Ends, EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
 };
+use crate::simulator::Injector;
 use crate::simulator::Simulator;
+use crate::simulator::clients::ClientTrigger;
+use crate::simulator::clients::Clients;
+use crate::simulator::faults::Faults;
+use crate::simulator::recorder::Recorder;
 use crate::spec::{Aim, EventPattern, HostTarget, Target};
 use zabsim_server::Effect;
 use zabsim_types::ServerId;
+use zabsim_types::Time;
 
-impl Simulator {
+impl Faults {
     /// Whether protocol events must be passed to [`Self::fire_triggers`].
     #[inline]
-    pub fn observes_events(&self) -> bool {
-        self.recorder.collects_landmarks() || self.faults.nemesis.has_event_triggers()
+    pub fn observes_events(&self, recorder: &Recorder) -> bool {
+        recorder.collects_landmarks() || self.nemesis.has_event_triggers()
     }
 
+    /// Counts an event of the program at this index, and returns the faults that it triggers.
+    /// `matches` accepts the patterns that describe the event.
+    pub fn count_program_event(
+        &mut self,
+        now: Time,
+        clients: &Clients,
+        program: usize,
+        matches: impl Fn(&EventPattern) -> bool,
+    ) -> Vec<usize> {
+        let program = &clients.programs()[program];
+        let selects = |member: &Target| match member.as_hosts() {
+            Some(HostTarget::Program(name) | HostTarget::AnyCopy(name)) => {
+                program.matches_name(name)
+            }
+            Some(HostTarget::Holder(what)) => clients.holds_claim(now, program.name(), what),
+            Some(HostTarget::Servers) => false,
+            Some(HostTarget::Programs) | None => true,
+        };
+        let mut waiting = self.nemesis.program_triggers(now, matches);
+        waiting.retain(|(_, filter)| {
+            (filter.as_ref()).is_none_or(|it| it.members().into_iter().any(selects))
+        });
+        let faults = waiting.into_iter().map(|(fault, _)| fault);
+        (faults.filter(|fault| self.nemesis.count_trigger(*fault))).collect()
+    }
+}
+
+impl Injector<'_> {
+    /// Fires the fault with this label, which the program at this index has triggered.
+    pub(in crate::simulator) fn fire_program_trigger(&mut self, program: usize, label: &str) {
+        if let Some(fault) = self.plan.faults.iter().rposition(|it| it.label == label) {
+            let ends = Ends {
+                program: Some(program),
+                ..Ends::default()
+            };
+            self.orders.push(Order::Fire(fault, ends));
+        }
+    }
+
+    /// Adds the faults of `aim` to the plan, and starts them. If it has a site, the program at this
+    /// index has just reached it.
+    pub(in crate::simulator) fn add_aimed_faults(&mut self, program: usize, aim: &Aim) {
+        let first = self.plan.faults.len();
+        aim.add_to(self.plan);
+        for fault in &self.plan.faults[first..] {
+            self.faults.nemesis.add(fault.clone(), self.seed);
+        }
+        if aim.site.is_some() {
+            self.fire_program_trigger(program, &aim.label());
+        } else if let Some(origin) = self.faults.origin()
+            && first < self.plan.faults.len()
+        {
+            let (at, fault) = (origin.plus(aim.at_us).max(self.now), first as u32);
+            self.queue.push(at, Event::FireFault { fault });
+        }
+    }
+
+    /// Passes the event to the nemesis and fires the faults that the nemesis returns.
+    #[inline(never)]
+    fn notify_nemesis(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
+        let event = ProtocolEvent {
+            at: self.now,
+            server: self.servers[server].id,
+            peer,
+            kind,
+        };
+        let faults = self.faults.nemesis.observe(&event, self.servers);
+        let ends = event.ends();
+        self.orders
+            .extend(faults.into_iter().map(|fault| Order::Fire(fault, ends)));
+    }
+}
+
+impl Simulator {
     /// Fires the faults that wait for an input that a server is about to receive.
     pub(in crate::simulator) fn fire_input_triggers(&mut self, server: usize, input: &zab::Input) {
         match input {
@@ -70,71 +151,26 @@ impl Simulator {
         self.fire_triggers(server, peer, kind);
     }
 
-    /// Fires the faults that wait for a client's response or watch notification. `kind` builds the
-    /// event from the client's one-based number.
-    pub(in crate::simulator) fn fire_client_triggers(
-        &mut self,
-        client: usize,
-        kind: fn(u32) -> EventKind<'static>,
-    ) {
-        if self.faults.nemesis.has_event_triggers()
-            && let Some(server) = self.clients[client].attached_to()
-        {
-            let kind = kind(client as u32 + 1);
-            self.fire_triggers(usize::from(server.0) - 1, None, kind);
-        }
-    }
-
-    /// Counts an event of the program at this index, and returns the faults that it triggers.
-    /// `matches` accepts the patterns that describe the event.
-    pub fn count_program_event(
-        &mut self,
-        program: usize,
-        matches: impl Fn(&EventPattern) -> bool,
-    ) -> Vec<usize> {
-        let program = &self.programs()[program];
-        let selects = |member: &Target| match member.as_hosts() {
-            Some(HostTarget::Program(name) | HostTarget::AnyCopy(name)) => {
-                program.matches_name(name)
-            }
-            Some(HostTarget::Holder(what)) => self.holds_claim(program.name(), what),
-            Some(HostTarget::Servers) => false,
-            Some(HostTarget::Programs) | None => true,
+    /// Fires the faults that wait for a client's response or watch notification, if there was one.
+    #[inline]
+    pub(in crate::simulator) fn fire_client_trigger(&mut self, trigger: Option<ClientTrigger>) {
+        let (index, kind) = match trigger.filter(|_| self.faults.nemesis.has_event_triggers()) {
+            Some(ClientTrigger::Reply(index)) => (
+                index,
+                EventKind::Reply {
+                    client: index as u32 + 1,
+                },
+            ),
+            Some(ClientTrigger::Notified(index)) => (
+                index,
+                EventKind::Notified {
+                    client: index as u32 + 1,
+                },
+            ),
+            None => return,
         };
-        let mut waiting = self.faults.nemesis.program_triggers(self.now, matches);
-        waiting.retain(|(_, filter)| {
-            (filter.as_ref()).is_none_or(|it| it.members().into_iter().any(selects))
-        });
-        let faults = waiting.into_iter().map(|(fault, _)| fault);
-        (faults.filter(|fault| self.faults.nemesis.count_trigger(*fault))).collect()
-    }
-
-    /// Fires the fault with this label, which the program at this index has triggered.
-    pub(in crate::simulator) fn fire_program_trigger(&mut self, program: usize, label: &str) {
-        if let Some(fault) = self.plan.faults.iter().rposition(|it| it.label == label) {
-            let ends = Ends {
-                program: Some(program),
-                ..Ends::default()
-            };
-            self.fire_fault(fault, ends);
-        }
-    }
-
-    /// Adds the faults of `aim` to the plan, and starts them. If it has a site, the program at this
-    /// index has just reached it.
-    pub(in crate::simulator) fn add_aimed_faults(&mut self, program: usize, aim: &Aim) {
-        let first = self.plan.faults.len();
-        aim.add_to(&mut self.plan);
-        for fault in &self.plan.faults[first..] {
-            self.faults.nemesis.add(fault.clone(), self.seed);
-        }
-        if aim.site.is_some() {
-            self.fire_program_trigger(program, &aim.label());
-        } else if let Some(origin) = self.faults.origin()
-            && first < self.plan.faults.len()
-        {
-            let (at, fault) = (origin.plus(aim.at_us).max(self.now), first as u32);
-            self.queue.push(at, Event::FireFault { fault });
+        if let Some(server) = self.clients[index].attached_to() {
+            self.fire_triggers(usize::from(server.0) - 1, None, kind);
         }
     }
 
@@ -143,26 +179,11 @@ impl Simulator {
     #[inline]
     pub fn fire_triggers(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
         if self.recorder.collects_landmarks() {
-            self.observe_protocol_landmark(server, peer, kind);
+            self.observer()
+                .observe_protocol_landmark(server, peer, kind);
         }
         if self.faults.nemesis.waits_for(&kind, self.now) {
-            self.notify_nemesis(server, peer, kind);
-        }
-    }
-
-    /// Passes the event to the nemesis and fires the faults that the nemesis returns.
-    #[inline(never)]
-    fn notify_nemesis(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
-        let event = ProtocolEvent {
-            at: self.now,
-            server: self.servers[server].id,
-            peer,
-            kind,
-        };
-        let faults = self.faults.nemesis.observe(&event, &self.servers);
-        let ends = event.ends();
-        for fault in faults {
-            self.fire_fault(fault, ends);
+            self.inject(|injector| injector.notify_nemesis(server, peer, kind));
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Rolling upgrades and rollbacks of servers. The next server stops once the previous one serves
 //! clients again. Built-in servers have only one version, so they just restart.
 
-use super::{FaultContext, NextStep};
-use crate::environment::host_event::HostOrder;
-use crate::simulator::Simulator;
+use super::{FaultContext, NextStep, Order};
+use crate::simulator::Injector;
+use crate::simulator::servers::ServerOrder;
 use crate::spec::Target;
 
 /// The interval at which the operator checks the previous server, in microseconds.
@@ -17,7 +17,7 @@ pub(super) struct ServerUpgrade {
     previous: Option<(usize, u32)>,
 }
 
-impl Simulator {
+impl Injector<'_> {
     pub(super) fn upgrade(
         &mut self,
         context: FaultContext,
@@ -25,7 +25,7 @@ impl Simulator {
         verb: &str,
     ) -> Option<String> {
         let mut remaining = self.resolve(context, target);
-        let description = self.apply_to_servers(context, &remaining, verb, |_, _| {})?;
+        let description = self.describe_hosts(context, &remaining, verb)?;
         remaining.reverse();
         let upgrade = ServerUpgrade {
             remaining,
@@ -60,7 +60,10 @@ impl Simulator {
             let is_up = self.servers[server].is_up();
             upgrade.previous = Some((server, self.servers[server].incarnation + u32::from(is_up)));
             let is_upgraded = self.plan.faults[fault].action.upgrades() == Some(true);
-            self.order_host(server, HostOrder::SelectVersion { is_upgraded });
+            self.orders.push(Order::Server(
+                server,
+                ServerOrder::SelectVersion { is_upgraded },
+            ));
             self.restart_gracefully(server);
         }
         if !upgrade.remaining.is_empty() {

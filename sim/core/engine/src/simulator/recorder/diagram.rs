@@ -1,59 +1,81 @@
 //! Feeds the simulator's events and state to the recorder, which collects the data for the run's
 //! diagram. A run has a recorder only if a diagram was requested.
 
+use crate::environment::network::Net;
 use crate::environment::network::{Datagram, Node};
-use crate::record::recording::{Recorder, RecorderLinks};
+use crate::record::recording::RecorderLinks;
 use crate::record::trace::{Actor, Entry};
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
+use crate::simulator::recorder::Recorder;
+use crate::simulator::servers::Servers;
+use zabsim_types::Time;
 
-impl Simulator {
+impl Recorder {
     /// Passes a trace entry to the recorder.
     #[inline(never)]
-    pub(in crate::simulator) fn feed_recorder(&mut self, actor: Actor, entry: &Entry<'_>) {
+    pub(in crate::simulator) fn feed_recorder(
+        &mut self,
+        now: Time,
+        net: &Net,
+        servers: &Servers,
+        clients: &Clients,
+        actor: Actor,
+        entry: &Entry<'_>,
+    ) {
         let (session_link, probe_link) = match actor {
             Actor::Client(id) => {
-                let client = &self.clients[id as usize - 1];
+                let client = &clients[id as usize - 1];
                 (client.link, client.probe)
             }
             _ => (None, None),
         };
         let links = RecorderLinks {
-            net: &self.net,
+            net: net,
             session_link,
             probe_link,
-            servers: self.servers.len() as u32,
+            servers: servers.len() as u32,
         };
-        if let Some(recorder) = &mut self.recorder.diagram {
-            recorder.record(self.now, actor, entry, &links);
+        if let Some(recorder) = &mut self.diagram {
+            recorder.record(now, actor, entry, &links);
         }
     }
 
     /// Records the arrival of an election message, unless the receiver is down.
-    pub(in crate::simulator) fn record_vote_arrival(&mut self, datagram: &Datagram) {
-        if let Some(recorder) = &mut self.recorder.diagram
-            && self.servers[datagram.to as usize].is_up()
+    pub(in crate::simulator) fn record_vote_arrival(
+        &mut self,
+        servers: &Servers,
+        datagram: &Datagram,
+    ) {
+        if let Some(recorder) = &mut self.diagram
+            && servers[datagram.to as usize].is_up()
         {
             recorder.vote_arrives(datagram.to, datagram.number);
         }
     }
+}
 
+impl Simulator {
     /// Records each server's zxids and epochs, and the blocked network paths. Call it after each
     /// event.
     #[inline]
     pub(in crate::simulator) fn record_server_states(&mut self) {
-        if let Some(mut recorder) = self.recorder.diagram.take() {
-            self.feed_server_states(&mut recorder);
-            self.recorder.diagram = Some(recorder);
+        if self.recorder.diagram.is_some() {
+            self.feed_server_states();
         }
     }
 
     #[inline(never)]
-    fn feed_server_states(&mut self, recorder: &mut Recorder) {
-        for (index, server) in self.servers.iter().enumerate() {
+    fn feed_server_states(&mut self) {
+        let Some(recorder) = &mut self.recorder.diagram else {
+            return;
+        };
+        let (backend, hosts) = (self.servers.backend(), self.hosts.as_deref());
+        for server in self.servers.iter() {
             recorder.state(
                 self.now,
                 server.id,
-                self.servers.backend().progress(self, index),
+                backend.progress(&self.checks, hosts, server),
             );
         }
         // Scan the paths only if one has changed. With many clients, the scan would otherwise

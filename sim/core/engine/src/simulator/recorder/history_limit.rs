@@ -1,7 +1,9 @@
 //! Stops injecting faults and ends the run early when its history reaches the size limit, so that
 //! the run does not exhaust memory.
 
-use crate::simulator::Simulator;
+use crate::simulator::Observer;
+use crate::simulator::faults::Faults;
+use crate::simulator::recorder::Recorder;
 use crate::simulator::recorder::record_size;
 use crate::spec::limits::{HISTORY_LIMIT_VARIABLE, history_limit_mib};
 use zabsim_types::run::{CheckKind, Class, Finding, Topic};
@@ -30,7 +32,28 @@ impl HistorySize {
     }
 }
 
-impl Simulator {
+impl Recorder {
+    /// Whether the history has reached the limit while faults are still being injected. The run
+    /// must then move on to its final phases.
+    pub(crate) fn is_history_full(&self, faults: &Faults) -> bool {
+        self.history_size.limit_reached_at.is_some() && !faults.are_healed()
+    }
+
+    /// Returns the reason why the run is undecided if it reached the limit, and otherwise `None`.
+    pub(crate) fn history_limit_violation(&self) -> Option<Finding> {
+        let at = self.history_size.limit_reached_at?;
+        let found = diagnosis!(
+            "history-limit",
+            "the history reached its limit of {} MiB, so the run ended early; no check failed \
+             until then. Run more seeds with a shorter duration, or raise {HISTORY_LIMIT_VARIABLE}",
+            self.history_size.limit_mib
+        );
+        let check = CheckKind::HistoryLimit;
+        Some(Finding::new(check, Class::Incomplete, at, found))
+    }
+}
+
+impl Observer<'_> {
     /// Adds the newest history and timeline entries to the size estimate. External clients are not
     /// counted, because they have their own limit. Runs driven by a test are exempt, because the
     /// test decides when they end.
@@ -42,7 +65,7 @@ impl Simulator {
         if lengths == self.recorder.history_size.counted
             || self.faults.are_healed()
             || !self.recorder.is_recording
-            || self.has_test_driver()
+            || self.clients.has_test_driver()
         {
             return;
         }
@@ -58,26 +81,7 @@ impl Simulator {
         if size.bytes >> 20 >= u64::from(mib) && size.limit_reached_at.is_none() {
             size.limit_reached_at = Some(self.now);
             let what = format!("the history reaches its limit of {mib} MiB; the run ends early");
-            self.log_text(Topic::Phase, "", what);
+            self.recorder.log_text(self.now, Topic::Phase, "", what);
         }
-    }
-
-    /// Whether the history has reached the limit while faults are still being injected. The run
-    /// must then move on to its final phases.
-    pub(crate) fn is_history_full(&self) -> bool {
-        self.recorder.history_size.limit_reached_at.is_some() && !self.faults.are_healed()
-    }
-
-    /// Returns the reason why the run is undecided if it reached the limit, and otherwise `None`.
-    pub(crate) fn history_limit_violation(&self) -> Option<Finding> {
-        let at = self.recorder.history_size.limit_reached_at?;
-        let found = diagnosis!(
-            "history-limit",
-            "the history reached its limit of {} MiB, so the run ended early; no check failed \
-             until then. Run more seeds with a shorter duration, or raise {HISTORY_LIMIT_VARIABLE}",
-            self.recorder.history_size.limit_mib
-        );
-        let check = CheckKind::HistoryLimit;
-        Some(Finding::new(check, Class::Incomplete, at, found))
     }
 }

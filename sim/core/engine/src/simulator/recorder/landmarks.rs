@@ -15,7 +15,10 @@
 use super::disk_step::DiskStep;
 use crate::environment::server_process::ServerProcess;
 use crate::faults::{EventKind, file_prefix};
-use crate::simulator::Simulator;
+use crate::simulator::Observer;
+use crate::simulator::faults::Faults;
+use crate::simulator::recorder::Recorder;
+use crate::simulator::servers::Servers;
 use crate::spec::limits::{LANDMARKS_MAX, Landmark, LandmarkEvent, Process};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -126,7 +129,73 @@ impl Landmarks {
     }
 }
 
-impl Simulator {
+impl Servers {
+    /// Returns the process on a host. Host IDs number the servers first, and then the programs.
+    fn process_on(&self, host: usize) -> Process {
+        match self.get(host) {
+            Some(server) => Process::Server(server.id),
+            None => Process::Program((host - self.len()) as u32),
+        }
+    }
+}
+
+impl Recorder {
+    /// Records an event that no event trigger matches, so that a fault can target it only by its
+    /// time.
+    fn record_timed_landmark(
+        &mut self,
+        now: Time,
+        faults: &Faults,
+        process: Process,
+        site: u64,
+        context: u64,
+        event: LandmarkEvent,
+    ) {
+        let occurrence = Occurrence {
+            process,
+            peer: None,
+            nth: 1,
+            site,
+            contexts: [Some(context), None, None],
+        };
+        self.record_landmarks(now, faults, &occurrence, || event.clone());
+    }
+
+    /// Adds a landmark for each new state of `occurrence`, if a fault may fire now.
+    fn record_landmarks(
+        &mut self,
+        now: Time,
+        faults: &Faults,
+        occurrence: &Occurrence,
+        event: impl Fn() -> LandmarkEvent,
+    ) {
+        let (Some(landmarks), Some(origin)) = (&mut self.landmarks, faults.origin()) else {
+            return;
+        };
+        let at_us = now.since(origin);
+        if faults.are_healed() || Some(at_us) < self.trace.capture.landmarks_from_us {
+            return;
+        }
+        for (index, context) in (0..).zip(occurrence.contexts) {
+            let Some(context) = context else { continue };
+            let state = mix(mix(occurrence.site, index), context);
+            if landmarks.found.len() < LANDMARKS_MAX && landmarks.states.insert(state) {
+                landmarks.found.push(Landmark {
+                    site: occurrence.site,
+                    state,
+                    at_us,
+                    events_before: self.trace.events(),
+                    process: occurrence.process,
+                    peer: occurrence.peer,
+                    event: event(),
+                    nth: occurrence.nth,
+                });
+            }
+        }
+    }
+}
+
+impl Observer<'_> {
     /// Stores the landmarks in the run's `Capture`, from which the caller of the run takes them.
     /// Call it at the end of the run.
     pub(crate) fn capture_landmarks(&mut self) {
@@ -152,14 +221,19 @@ impl Simulator {
         let at_us = at.0.checked_sub(self.faults.origin()?.0)?;
         let period_us = self.recorder.trace.capture.landmarks_from_us?..self.plan.safety_us;
         let servers = self.servers.iter().map(|it| it.id.to_string());
-        let mut hosts = servers.chain(self.programs().iter().map(|it| it.name().to_string()));
+        let mut hosts = servers.chain(
+            self.clients
+                .programs()
+                .iter()
+                .map(|it| it.name().to_string()),
+        );
         period_us.contains(&at_us).then_some(Landmark {
             site,
             state: site,
             at_us,
             // Hosts run ahead of the simulator, so estimate the number from the time.
             events_before: self.recorder.trace.events().saturating_mul(at.0) / self.now.0.max(1),
-            process: self.process_on(hosts.position(|it| it == host)?),
+            process: self.servers.process_on(hosts.position(|it| it == host)?),
             peer: None,
             event: LandmarkEvent::Other,
             nth: 1,
@@ -193,7 +267,7 @@ impl Simulator {
             named(mode, 0) & !1 | u64::from(has_proposals)
         });
         let mut site = mix(mix(name, role), synchronization);
-        let mut contexts = [Some(ensemble_context(&self.servers, server)), None, None];
+        let mut contexts = [Some(ensemble_context(self.servers, server)), None, None];
         match kind {
             EventKind::Disk { op, file } => {
                 site = mix(site, std::mem::replace(&mut past.disk_step, name));
@@ -220,7 +294,8 @@ impl Simulator {
             site,
             contexts,
         };
-        self.record_landmarks(&occurrence, || landmark_event(kind));
+        self.recorder
+            .record_landmarks(self.now, self.faults, &occurrence, || landmark_event(kind));
     }
 
     /// Records the states of an event in a client's history.
@@ -266,21 +341,35 @@ impl Simulator {
         if is_notable {
             (past.notable, past.notable_for) = (site, CLIENT_CONTEXT_EVENTS);
         }
-        self.record_timed_landmark(process, site, context, LandmarkEvent::Other);
+        self.recorder.record_timed_landmark(
+            self.now,
+            self.faults,
+            process,
+            site,
+            context,
+            LandmarkEvent::Other,
+        );
     }
 
     /// Records the state of a line that a real process has printed, logged or passed to an SDK.
     pub fn observe_line_landmark(&mut self, host: usize, line: &[u8]) {
         if self.recorder.landmarks.is_some() {
-            let (process, site) = (self.process_on(host), named("line", template(line)));
+            let (process, site) = (self.servers.process_on(host), named("line", template(line)));
             let context = u64::from(self.faults.any_active());
-            self.record_timed_landmark(process, site, context, LandmarkEvent::Other);
+            self.recorder.record_timed_landmark(
+                self.now,
+                self.faults,
+                process,
+                site,
+                context,
+                LandmarkEvent::Other,
+            );
         }
     }
 
     /// Records the state of a program's disk operation `op` on the file with this path.
     pub fn observe_program_disk_landmark(&mut self, host: usize, op: &str, path: &[u8]) {
-        let process = self.process_on(host);
+        let process = self.servers.process_on(host);
         let Some(landmarks) = &mut self.recorder.landmarks else {
             return;
         };
@@ -288,62 +377,14 @@ impl Simulator {
         let step = named(op, template(name));
         let past = landmarks.pasts.entry(process).or_default();
         let site = mix(step, std::mem::replace(&mut past.disk_step, step));
-        self.record_timed_landmark(process, site, 0, LandmarkEvent::ProgramDisk);
-    }
-
-    /// Returns the process on a host. Host IDs number the servers first, and then the programs.
-    fn process_on(&self, host: usize) -> Process {
-        match self.servers.get(host) {
-            Some(server) => Process::Server(server.id),
-            None => Process::Program((host - self.servers.len()) as u32),
-        }
-    }
-
-    /// Records an event that no event trigger matches, so that a fault can target it only by its
-    /// time.
-    fn record_timed_landmark(
-        &mut self,
-        process: Process,
-        site: u64,
-        context: u64,
-        event: LandmarkEvent,
-    ) {
-        let occurrence = Occurrence {
+        self.recorder.record_timed_landmark(
+            self.now,
+            self.faults,
             process,
-            peer: None,
-            nth: 1,
             site,
-            contexts: [Some(context), None, None],
-        };
-        self.record_landmarks(&occurrence, || event.clone());
-    }
-
-    /// Adds a landmark for each new state of `occurrence`, if a fault may fire now.
-    fn record_landmarks(&mut self, occurrence: &Occurrence, event: impl Fn() -> LandmarkEvent) {
-        let (Some(landmarks), Some(origin)) = (&mut self.recorder.landmarks, self.faults.origin())
-        else {
-            return;
-        };
-        let at_us = self.now.since(origin);
-        if self.faults.are_healed() || Some(at_us) < self.recorder.trace.capture.landmarks_from_us {
-            return;
-        }
-        for (index, context) in (0..).zip(occurrence.contexts) {
-            let Some(context) = context else { continue };
-            let state = mix(mix(occurrence.site, index), context);
-            if landmarks.found.len() < LANDMARKS_MAX && landmarks.states.insert(state) {
-                landmarks.found.push(Landmark {
-                    site: occurrence.site,
-                    state,
-                    at_us,
-                    events_before: self.recorder.trace.events(),
-                    process: occurrence.process,
-                    peer: occurrence.peer,
-                    event: event(),
-                    nth: occurrence.nth,
-                });
-            }
-        }
+            0,
+            LandmarkEvent::ProgramDisk,
+        );
     }
 }
 

@@ -11,7 +11,7 @@ use crate::record::downtime::PauseChange;
 use crate::record::recording::Recorder as Diagram;
 use crate::record::redaction::Redaction;
 use crate::record::trace::{Actor, Entry, Trace, TraceLine};
-use crate::simulator::Simulator;
+use crate::simulator::Observer;
 use crate::spec::limits::Capture;
 use zabsim_client::SharedLog;
 use zabsim_collections::SortedMap;
@@ -177,25 +177,40 @@ impl Recorder {
     }
 }
 
-impl Simulator {
+impl Recorder {
     /// Adds a free-text timeline entry. Such an entry is only displayed, and no code interprets it.
-    pub fn log_text(&mut self, topic: Topic, who: impl ToString, text: String) {
-        let entry = TimelineEntry::note(self.now, who.to_string(), topic, text);
-        self.recorder.records.timeline.push(entry);
+    pub fn log_text(&mut self, now: Time, topic: Topic, who: impl ToString, text: String) {
+        let entry = TimelineEntry::note(now, who.to_string(), topic, text);
+        self.records.timeline.push(entry);
     }
 
     /// Adds an event to the timeline.
-    pub fn log_event(&mut self, topic: Topic, who: impl ToString, event: &TimelineEvent) {
-        let entry = TimelineEntry::new(self.now, who.to_string(), topic, event);
-        self.recorder.records.timeline.push(entry);
+    pub fn log_event(
+        &mut self,
+        now: Time,
+        topic: Topic,
+        who: impl ToString,
+        event: &TimelineEvent,
+    ) {
+        let entry = TimelineEntry::new(now, who.to_string(), topic, event);
+        self.records.timeline.push(entry);
     }
+}
 
+impl Observer<'_> {
     /// Adds an entry to the trace, and to the diagram if one is recorded.
     #[inline(always)]
     pub fn record(&mut self, actor: Actor, entry: &Entry<'_>) {
         self.recorder.trace.record(self.now, actor, entry);
         if self.recorder.diagram.is_some() {
-            self.feed_recorder(actor, entry);
+            self.recorder.feed_recorder(
+                self.now,
+                self.net,
+                self.servers,
+                self.clients,
+                actor,
+                entry,
+            );
         }
     }
 }

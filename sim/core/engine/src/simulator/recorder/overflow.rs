@@ -5,6 +5,29 @@
 
 use crate::environment::external::RecordedInputs;
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
+use crate::simulator::recorder::Recorder;
+use crate::simulator::servers::Servers;
+
+impl Recorder {
+    /// If recording has stopped, drops the data that only a record needs.
+    pub(in crate::simulator) fn drop_unrecorded_data(
+        &mut self,
+        servers: &mut Servers,
+        clients: &mut Clients,
+    ) {
+        if self.is_recording {
+            return;
+        }
+        let records = &mut self.records;
+        records.history.clear();
+        records.timeline.clear();
+        records.faults.clear();
+        records.refused.clear();
+        servers.drop_committed();
+        clients.forget_inputs();
+    }
+}
 
 impl Simulator {
     /// Returns the inputs recorded so far and stops recording.
@@ -19,19 +42,5 @@ impl Simulator {
         self.recorder.api_log.close();
         self.servers.free_committed();
         recorded
-    }
-
-    /// If recording has stopped, drops the data that only a record needs.
-    pub(in crate::simulator) fn drop_unrecorded_data(&mut self) {
-        if self.recorder.is_recording {
-            return;
-        }
-        let records = &mut self.recorder.records;
-        records.history.clear();
-        records.timeline.clear();
-        records.faults.clear();
-        records.refused.clear();
-        self.servers.drop_committed();
-        self.clients.forget_inputs();
     }
 }

@@ -7,7 +7,11 @@
 use crate::environment::network::{Arrival, Termination};
 use crate::environment::server_process::ServerProcess;
 use crate::simulator::Simulator;
-use crate::spec::{Action, Unsynced};
+use crate::simulator::StepChecks;
+use crate::simulator::clients::Clients;
+use crate::simulator::host_interface::HostSet;
+use crate::simulator::servers::Servers;
+use crate::spec::{Action, Plan, Unsynced};
 use zabsim_types::recording::ServerState;
 use zabsim_types::run::{CheckReport, Finding};
 use zabsim_types::{Op, OpResult, ServerId, SessionId};
@@ -65,13 +69,18 @@ pub trait ServerBackend: Sync {
     // Faults.
 
     /// Returns the reason why `action` cannot be injected, if there is one.
-    fn refuse_action(&self, _simulator: &Simulator, _action: &Action) -> Option<&'static str> {
+    fn refuse_action(&self, _clients: &Clients, _action: &Action) -> Option<&'static str> {
         None
     }
 
     /// Returns the backend's own reason to refuse to erase the server's disk, if any. The caller
     /// separately checks that the ensemble can survive the loss.
-    fn refuse_wipe(&self, _simulator: &Simulator, _server: usize) -> Option<&'static str> {
+    fn refuse_wipe(
+        &self,
+        _plan: &Plan,
+        _servers: &Servers,
+        _server: usize,
+    ) -> Option<&'static str> {
         None
     }
 
@@ -84,7 +93,12 @@ pub trait ServerBackend: Sync {
     fn all_serve(&self, simulator: &Simulator) -> bool;
 
     /// Returns a server's zxids and epochs, for the diagram.
-    fn progress(&self, simulator: &Simulator, server: usize) -> ServerState;
+    fn progress(
+        &self,
+        checks: &StepChecks,
+        hosts: Option<&dyn HostSet>,
+        server: &ServerProcess,
+    ) -> ServerState;
 
     /// Describes a running server, to explain why a run is stuck.
     fn describe(&self, server: &ServerProcess) -> String;

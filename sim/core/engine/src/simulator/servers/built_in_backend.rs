@@ -4,8 +4,9 @@
 use crate::environment::host_event::NetworkOrder;
 use crate::environment::network::{Arrival, Item, LinkKind, Termination};
 use crate::environment::server_process::ServerProcess;
-use crate::simulator::Simulator;
+use crate::simulator::host_interface::HostSet;
 use crate::simulator::servers::backend::{Crash, ServerBackend};
+use crate::simulator::{Simulator, StepChecks};
 use crate::spec::Unsynced;
 use zab::PeerId;
 use zabsim_server::{ConnId, Input, Serves};
@@ -16,12 +17,14 @@ pub(super) struct BuiltInBackend;
 
 impl ServerBackend for BuiltInBackend {
     fn boot(&self, simulator: &mut Simulator, server: usize) {
-        simulator.order_network(NetworkOrder::Power(server, true));
+        simulator.inject(|injector| injector.order_network(NetworkOrder::Power(server, true)));
         simulator.server_input(server, Input::Zab(zab::Input::Boot));
     }
 
     fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash {
-        simulator.order_network(NetworkOrder::Power(server, unsynced == Unsynced::Kept));
+        simulator.inject(|injector| {
+            injector.order_network(NetworkOrder::Power(server, unsynced == Unsynced::Kept))
+        });
         Crash {
             disk: simulator.servers.processes[server]
                 .disk
@@ -37,7 +40,7 @@ impl ServerBackend for BuiltInBackend {
     /// Leaves the disk alone, because the crash that stopped the server has already resolved its
     /// unsynced writes.
     fn power_off(&self, simulator: &mut Simulator, server: usize, _: Unsynced) {
-        simulator.order_network(NetworkOrder::Power(server, false));
+        simulator.inject(|injector| injector.order_network(NetworkOrder::Power(server, false)));
     }
 
     /// Kills the server, which has no shutdown procedure.
@@ -97,7 +100,7 @@ impl ServerBackend for BuiltInBackend {
     fn wipe(&self, simulator: &mut Simulator, server: usize) {
         simulator.servers.processes[server].disk.wipe();
         simulator.faults.observe_wipe();
-        simulator.check_disk_after_crash(server);
+        simulator.checker().check_disk_after_crash(server);
     }
 
     fn all_serve(&self, simulator: &Simulator) -> bool {
@@ -105,7 +108,7 @@ impl ServerBackend for BuiltInBackend {
             .servers
             .iter()
             .flat_map(|server| &server.state_machine);
-        simulator.working_leader().is_some()
+        simulator.servers.working_leader(&simulator.net).is_some()
             && running.all(|machine| {
                 machine
                     .server()
@@ -113,11 +116,13 @@ impl ServerBackend for BuiltInBackend {
             })
     }
 
-    fn progress(&self, simulator: &Simulator, server: usize) -> ServerState {
-        simulator
-            .checks
-            .invariants()
-            .standing(simulator.servers[server].id)
+    fn progress(
+        &self,
+        checks: &StepChecks,
+        _: Option<&dyn HostSet>,
+        server: &ServerProcess,
+    ) -> ServerState {
+        checks.invariants().standing(server.id)
     }
 
     fn describe(&self, server: &ServerProcess) -> String {

@@ -13,23 +13,57 @@ use crate::environment::membership::MembershipHistory;
 use crate::environment::starting_tree::StartingTree;
 use crate::record::committed_log::LostEnsemble;
 use crate::simulator::Simulator;
+use crate::simulator::control::Control;
+use crate::simulator::faults::Faults;
+use crate::simulator::servers::Servers;
+use crate::spec::Plan;
 use crate::spec::{Unsynced, quorum_config};
 use zabsim_guarantees::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_invariants::Observed;
 use zabsim_types::run::Topic;
 use zabsim_types::{Xid, Zxid};
 
-impl Simulator {
+impl Servers {
     /// Whether faults have left no built-in server with an initialized disk.
-    pub(super) fn has_lost_all_data(&mut self) -> bool {
+    pub(super) fn has_lost_all_data(
+        &mut self,
+        plan: &Plan,
+        control: &Control,
+        faults: &Faults,
+    ) -> bool {
         let marker = zab::FileName::Initialized;
-        self.faults.has_wiped()
-            && self.plan.data_loss_allowed
-            && !self.control.is_halted()
-            && (self.servers.processes.iter_mut())
+        faults.has_wiped()
+            && plan.data_loss_allowed
+            && !control.is_halted()
+            && (self.processes.iter_mut())
                 .all(|server| !server.disk.durable().contains_key(&marker))
     }
 
+    /// Takes the committed log. Appends a `closeSession` for each open session, because the
+    /// sessions were lost with the data.
+    fn close_log(&mut self) -> CommittedLog {
+        let mut log = std::mem::take(&mut self.log);
+        self.log.lost = std::mem::take(&mut log.lost);
+        let open = log.all_open();
+        let mut txns = log.committed_so_far().txns.clone();
+        if let Some((last, time_ms)) = txns.last().map(|txn| (txn.zxid, txn.time_ms)) {
+            txns.extend(
+                (last.0 + 1..)
+                    .zip(open)
+                    .map(|(zxid, session)| CommittedTxn {
+                        zxid: Zxid(zxid),
+                        session,
+                        cxid: Xid(0),
+                        time_ms,
+                        what: TxnKind::CloseSession,
+                    }),
+            );
+        }
+        CommittedLog { txns }
+    }
+}
+
+impl Simulator {
     /// Formats all disks and starts the checks and the committed log from the beginning. The servers
     /// get the nodes of `backup`, or else those with which the run began.
     pub(in crate::simulator) fn form_new_ensemble(&mut self, backup: Option<StartingTree>) {
@@ -37,7 +71,8 @@ impl Simulator {
             Some(_) => "a backup is restored: the servers lose all sessions and later changes",
             None => "all data is lost: the servers form a new, empty ensemble",
         };
-        self.log_text(Topic::Recovery, "", what.to_string());
+        self.recorder
+            .log_text(self.now, Topic::Recovery, "", what.to_string());
         // Restart the running servers too. They started with a blank disk while other servers still
         // had data, so they are waiting for a leader.
         for server in 0..self.servers.len() {
@@ -53,7 +88,7 @@ impl Simulator {
         let lost = LostEnsemble {
             start: self.servers.starting_tree.clone(),
             history_len: self.recorder.history().len(),
-            log: self.close_log(),
+            log: self.servers.close_log(),
             checks: self.checks.invariants().reports(),
         };
         self.servers.log.lost.push(lost);
@@ -71,7 +106,7 @@ impl Simulator {
         if self.servers.starting_tree.is_some() || start.is_some() {
             self.servers.set_starting_tree(start);
         }
-        self.expect_starting_tree();
+        self.servers.expect_starting_tree(&mut self.checks);
         let accepted = zab::Epoch(plan.ensemble.first_epoch - 1);
         for server in 0..self.servers.len() {
             let process = &mut self.servers.processes[server];
@@ -81,31 +116,9 @@ impl Simulator {
                 process.disk.install(self.servers.software.files(accepted));
             }
             if process.pause_count > 0 {
-                self.check_observation(server, &Observed::Paused(true));
+                self.checker()
+                    .check_observation(server, &Observed::Paused(true));
             }
         }
-    }
-
-    /// Takes the committed log. Appends a `closeSession` for each open session, because the
-    /// sessions were lost with the data.
-    fn close_log(&mut self) -> CommittedLog {
-        let mut log = std::mem::take(&mut self.servers.log);
-        self.servers.log.lost = std::mem::take(&mut log.lost);
-        let open = log.all_open();
-        let mut txns = log.committed_so_far().txns.clone();
-        if let Some((last, time_ms)) = txns.last().map(|txn| (txn.zxid, txn.time_ms)) {
-            txns.extend(
-                (last.0 + 1..)
-                    .zip(open)
-                    .map(|(zxid, session)| CommittedTxn {
-                        zxid: Zxid(zxid),
-                        session,
-                        cxid: Xid(0),
-                        time_ms,
-                        what: TxnKind::CloseSession,
-                    }),
-            );
-        }
-        CommittedLog { txns }
     }
 }

@@ -2,46 +2,74 @@
 //! crashes and pauses. `server` is a zero-based index, and `injection` numbers a fault's firing.
 
 use super::Servers;
-use crate::environment::clock::Clock;
-use crate::environment::disk::Disk;
+use crate::environment::disk::{Disk, DiskFault};
 use crate::environment::event_queue::Event;
+use crate::environment::event_queue::Queue;
+use crate::environment::host_event::HostOrder;
 use crate::environment::server_process::PendingCrash;
 use crate::faults::damage_budget::Damage;
 use crate::simulator::Simulator;
+use crate::simulator::checks::StepChecks;
+use crate::spec::Plan;
+use crate::spec::Unsynced;
 use zabsim_invariants::{Observed, ProgressEvent};
 use zabsim_types::ServerId;
+use zabsim_types::Time;
 use zabsim_types::run::Topic;
+
+/// What a fault does to one server. A `u32` is the number of an injection.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::simulator) enum ServerOrder {
+    /// Starts a server that is down.
+    Start,
+    /// Stops a running server as an operator would. `None` samples the time until its start.
+    Restart {
+        downtime_us: Option<u64>,
+    },
+    /// Crashes the machine of a server that is down.
+    PowerOff(Unsynced),
+    Pause,
+    Resume,
+    SlowDisk {
+        injection: u32,
+        extra_us: (u64, u64),
+    },
+    RestoreDiskSpeed(u32),
+    FillDisk(u32),
+    RestoreDiskSpace(u32),
+    FailSync(DiskFault),
+    JumpClock {
+        by_us: u64,
+    },
+    Drift {
+        injection: u32,
+        ppm: i32,
+    },
+    ClearDrift(u32),
+    /// Adds a delay from the range `extra_us` to the pipeline stage in `slot`.
+    DelayStage {
+        slot: usize,
+        injection: u32,
+        extra_us: (u64, u64),
+    },
+    ClearStageDelays(u32),
+    /// Selects the software of a real server's next start.
+    SelectVersion {
+        is_upgraded: bool,
+    },
+    /// Starts a server that a rollout adds.
+    AddPod,
+    /// Keeps a server down that a rollout removes.
+    RemovePod,
+}
 
 impl Servers {
     pub(in crate::simulator) fn disk(&mut self, server: usize) -> &mut Disk {
         &mut self.processes[server].disk
     }
 
-    /// Returns a server's clock. Call [`Simulator::adjust_timers`] after changing it.
-    pub(in crate::simulator) fn clock(&mut self, server: usize) -> &mut Clock {
-        &mut self.processes[server].clock
-    }
-
     pub(in crate::simulator) fn has_corrupt_disk(&self, id: ServerId) -> bool {
         self[usize::from(id.0) - 1].disk.is_corrupt()
-    }
-
-    /// Adds a delay from the range `extra_us` to the pipeline stage in `slot`.
-    pub(in crate::simulator) fn delay_stage(
-        &mut self,
-        server: usize,
-        slot: usize,
-        injection: u32,
-        extra_us: (u64, u64),
-    ) {
-        let stage = &mut self.processes[server].stages[slot];
-        stage.delays.push((injection, extra_us));
-    }
-
-    pub(in crate::simulator) fn clear_stage_delays(&mut self, server: usize, injection: u32) {
-        for stage in &mut self.processes[server].stages {
-            stage.delays.retain(|(by, _)| *by != injection);
-        }
     }
 
     /// Keeps a server down or paused after all faults end.
@@ -69,13 +97,19 @@ impl Servers {
     }
 }
 
-impl Simulator {
+impl Servers {
     /// Reschedules a server's timers after its clock has jumped or changed its rate.
-    pub(in crate::simulator) fn adjust_timers(&mut self, server: usize) {
-        self.check_progress(ProgressEvent::ClockChanges(self.servers[server].id));
-        let process = &mut self.servers.processes[server];
+    fn adjust_timers(
+        &mut self,
+        now: Time,
+        queue: &mut Queue,
+        checks: &mut StepChecks,
+        server: usize,
+    ) {
+        checks.check_progress(now, ProgressEvent::ClockChanges(self[server].id));
+        let process = &mut self.processes[server];
         for (slot, timer) in process.timers.iter_mut().enumerate() {
-            timer.adjust(&mut self.queue, &process.clock, self.now, |generation| {
+            timer.adjust(queue, &process.clock, now, |generation| {
                 Event::ServerTimer {
                     server: server as u8,
                     timer: slot as u8,
@@ -88,17 +122,115 @@ impl Simulator {
     /// Returns `lasts_us` if the fault has a duration, and otherwise samples a restart delay.
     pub(in crate::simulator) fn downtime_us(
         &mut self,
+        plan: &Plan,
         server: usize,
         lasts_us: Option<u64>,
     ) -> u64 {
-        let range = self.plan.environment.restart_us;
-        lasts_us.unwrap_or_else(|| self.servers.processes[server].restart_stream.range(range))
+        let range = plan.environment.restart_us;
+        lasts_us.unwrap_or_else(|| self.processes[server].restart_stream.range(range))
+    }
+}
+
+impl Simulator {
+    /// Applies a fault, or its end, to a server and to its host, if it has one.
+    pub(in crate::simulator) fn order_server(&mut self, server: usize, order: ServerOrder) {
+        let (backend, process) = (self.servers.backend, &mut self.servers.processes[server]);
+        let id = process.id;
+        match order {
+            ServerOrder::Start => {
+                self.servers
+                    .start_server_at(self.now, &mut self.queue, server, 0)
+            }
+            ServerOrder::Restart { downtime_us } => {
+                let downtime_us = self.servers.downtime_us(&self.plan, server, downtime_us);
+                backend.restart(self, server, downtime_us);
+            }
+            ServerOrder::PowerOff(unsynced) => backend.power_off(self, server, unsynced),
+            ServerOrder::Pause => self.pause_server(server),
+            ServerOrder::Resume => self.resume_server(server),
+            ServerOrder::SlowDisk {
+                injection,
+                extra_us,
+            } => {
+                process.disk.slow(injection, extra_us);
+                self.order_host(
+                    server,
+                    HostOrder::SlowDisk {
+                        injection,
+                        extra_us,
+                    },
+                );
+            }
+            ServerOrder::RestoreDiskSpeed(injection) => {
+                process.disk.clear_slowdown(injection);
+                self.order_host(server, HostOrder::Restore { injection });
+            }
+            ServerOrder::FillDisk(injection) => {
+                process.disk.fill(injection);
+                self.order_host(server, HostOrder::FillDisk { injection });
+            }
+            ServerOrder::RestoreDiskSpace(injection) => {
+                process.disk.clear_full(injection);
+                self.order_host(server, HostOrder::Restore { injection });
+            }
+            ServerOrder::FailSync(fault) => {
+                process.disk.fail_next_sync(fault);
+                self.order_host(server, HostOrder::FailNextSync);
+            }
+            ServerOrder::JumpClock { by_us } => {
+                process.clock.jump(self.now, by_us);
+                self.servers
+                    .adjust_timers(self.now, &mut self.queue, &mut self.checks, server);
+            }
+            ServerOrder::Drift { injection, ppm } => {
+                process.clock.drift(self.now, injection, ppm);
+                self.order_host(server, HostOrder::Drift { injection, ppm });
+                self.servers
+                    .adjust_timers(self.now, &mut self.queue, &mut self.checks, server);
+            }
+            ServerOrder::ClearDrift(injection) => {
+                process.clock.clear_drift(self.now, injection);
+                self.servers
+                    .adjust_timers(self.now, &mut self.queue, &mut self.checks, server);
+                self.order_host(server, HostOrder::Restore { injection });
+            }
+            ServerOrder::DelayStage {
+                slot,
+                injection,
+                extra_us,
+            } => {
+                process.stages[slot].delays.push((injection, extra_us));
+            }
+            ServerOrder::ClearStageDelays(injection) => {
+                for stage in &mut process.stages {
+                    stage.delays.retain(|(by, _)| *by != injection);
+                }
+            }
+            ServerOrder::SelectVersion { is_upgraded } => {
+                self.order_host(server, HostOrder::SelectVersion { is_upgraded });
+            }
+            ServerOrder::AddPod => {
+                self.servers.add_pod(server, &self.plan);
+                self.recorder
+                    .log_text(self.now, Topic::Process, id, "is added".into());
+                self.start_server(server);
+            }
+            ServerOrder::RemovePod => {
+                process.stays_broken = true;
+                if let Some(hosts) = &mut self.hosts {
+                    hosts.remove_container(self.now, server);
+                }
+                self.recorder
+                    .log_text(self.now, Topic::Process, id, "is removed".into());
+            }
+        }
     }
 
     /// Reports that a server's durable data is about to be destroyed.
     pub(in crate::simulator) fn notify_checks_of_damage(&mut self, server: usize, damage: Damage) {
         self.servers.processes[server].damaged = true;
-        self.check_observation(server, &Observed::Damaged(damage));
+        self.checker()
+            .check_observation(server, &Observed::Damaged(damage));
     }
 
     /// Clears a server's damaged flag after a leader has synchronized it. The leader may be
@@ -113,7 +245,8 @@ impl Simulator {
             .contains_key(&zab::FileName::Initialized);
         if process.damaged && marked && !process.disk.is_corrupt() {
             process.damaged = false;
-            self.check_observation(server, &Observed::Resynchronized);
+            self.checker()
+                .check_observation(server, &Observed::Resynchronized);
         }
     }
 
@@ -126,8 +259,13 @@ impl Simulator {
             let id = process.id;
             self.notify_checks_of_damage(server, Damage::Wipe);
             self.servers.processes[server].disk.wipe();
-            self.log_text(Topic::Process, id, "gets a replacement disk".to_string());
-            self.check_disk_after_crash(server);
+            self.recorder.log_text(
+                self.now,
+                Topic::Process,
+                id,
+                "gets a replacement disk".to_string(),
+            );
+            self.checker().check_disk_after_crash(server);
         }
     }
 }

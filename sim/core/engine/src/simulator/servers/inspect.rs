@@ -1,9 +1,11 @@
 //! Read-only queries for the code that serves external clients: server status and client addresses.
 
 use crate::environment::client_process::{ClientProcess, program_address};
+use crate::environment::network::Net;
 use crate::environment::network::Node;
 use crate::environment::server_status::ServerStatus;
-use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
+use crate::simulator::servers::Servers;
 use std::net::Ipv4Addr;
 use zab::PeerState;
 use zabsim_collections::Lookup;
@@ -19,10 +21,10 @@ fn address_of(client: &ClientProcess) -> Option<Ipv4Addr> {
     client.external.as_ref()?.program.map(program_address)
 }
 
-impl Simulator {
+impl Servers {
     /// The built-in server with this ID, or `None` if it is down or a real server replaces it.
     pub fn built_in_server(&self, server: ServerId) -> Option<&Server> {
-        self.servers[usize::from(server.0) - 1]
+        self[usize::from(server.0) - 1]
             .state_machine
             .as_ref()?
             .server()
@@ -33,7 +35,7 @@ impl Simulator {
         match (serves, state) {
             (Serves::Nobody, _) => None,
             (Serves::Readers, _) => Some("read-only"),
-            (Serves::All, _) if self.servers.len() == 1 => Some("standalone"),
+            (Serves::All, _) if self.len() == 1 => Some("standalone"),
             (Serves::All, PeerState::Leading) => Some("leader"),
             (Serves::All, PeerState::Observing) => Some("observer"),
             (Serves::All, _) => Some("follower"),
@@ -41,16 +43,16 @@ impl Simulator {
     }
 
     /// A server's status, without traffic counters.
-    pub fn server_status(&self, server: ServerId) -> ServerStatus {
-        let process = &self.servers[usize::from(server.0) - 1];
+    pub fn server_status(&self, net: &Net, server: ServerId) -> ServerStatus {
+        let process = &self[usize::from(server.0) - 1];
         let (serves, nodes) = match self.built_in_server(server) {
             Some(server) => (server.serves(), server.node_count()),
             None if process.serves() => (Serves::All, self.committed_nodes()),
             None => (Serves::Nobody, 0),
         };
         let mode = self.server_mode(serves, process.role.state);
-        let links = self.net.live_at(Node::from(server.0) - 1).iter();
-        let is_client = |link: &&u32| self.net.initiator(**link) as usize >= self.servers.len();
+        let links = net.live_at(Node::from(server.0) - 1).iter();
+        let is_client = |link: &&u32| net.initiator(**link) as usize >= self.len();
         ServerStatus {
             is_up: process.is_up(),
             mode,
@@ -66,7 +68,7 @@ impl Simulator {
     /// be read.
     fn committed_nodes(&self) -> usize {
         let (mut count, mut owners) = (SYSTEM_NODES, Lookup::<&str, SessionId>::new());
-        for txn in &self.servers.log.committed_so_far().txns {
+        for txn in &self.log.committed_so_far().txns {
             let parts = match &txn.what {
                 TxnKind::Multi { parts } => parts.as_slice(),
                 what => std::slice::from_ref(what),
@@ -87,19 +89,17 @@ impl Simulator {
         }
         count + owners.len()
     }
+}
 
+impl Clients {
     /// The address of the client at `node`, or `None` if it connects from the loopback address.
-    pub fn client_address(&self, node: Node) -> Option<Ipv4Addr> {
-        address_of(
-            self.clients
-                .get((node as usize).checked_sub(self.servers.len())?)?,
-        )
+    pub fn client_address(&self, servers: &Servers, node: Node) -> Option<Ipv4Addr> {
+        address_of(self.get((node as usize).checked_sub(servers.len())?)?)
     }
 
     /// The clients that belong to programs, with their programs' addresses.
     pub(crate) fn client_addresses(&self) -> impl Iterator<Item = (ProcessId, Ipv4Addr)> {
-        self.clients
-            .iter()
+        self.iter()
             .filter_map(|client| Some((client.id, address_of(client)?)))
     }
 }

@@ -9,6 +9,8 @@ mod inspect;
 mod notes;
 mod setup;
 mod steps;
+
+pub(super) use fault_effects::ServerOrder;
 mod view;
 
 pub use setup::CLOCK_START_US;
@@ -155,12 +157,12 @@ impl Servers {
     }
 
     /// Whether `session` is open according to the committed log.
-    pub fn is_session_open(&mut self, session: SessionId) -> bool {
+    pub fn is_session_open(&self, session: SessionId) -> bool {
         self.log.is_open(session)
     }
 
     /// Returns all sessions that are open according to the committed log.
-    pub fn open_sessions(&mut self) -> Vec<SessionId> {
+    pub fn open_sessions(&self) -> Vec<SessionId> {
         self.log.all_open()
     }
 

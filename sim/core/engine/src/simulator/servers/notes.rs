@@ -3,18 +3,29 @@
 
 use crate::faults::sync_marks;
 use crate::simulator::Simulator;
+use crate::simulator::checks::StepChecks;
+use crate::simulator::recorder::Recorder;
+use crate::simulator::servers::Servers;
 use zab::Note;
 use zabsim_types::ServerId;
+use zabsim_types::Time;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 
-impl Simulator {
+impl Servers {
     /// Stores a server's new role and adds it to the timeline.
-    pub fn role_changed(&mut self, server: usize, role: zab::Role) {
-        let process = &mut self.servers.processes[server];
+    pub fn role_changed(
+        &mut self,
+        now: Time,
+        checks: &mut StepChecks,
+        recorder: &mut Recorder,
+        server: usize,
+        role: zab::Role,
+    ) {
+        let process = &mut self.processes[server];
         let (id, before) = (process.id, process.role);
         process.role = role;
-        self.checks.record_disturbance(self.now);
+        checks.record_disturbance(now);
         if role.state != zab::PeerState::Leading {
             process.established = None;
             process.synchronizing.clear();
@@ -23,8 +34,8 @@ impl Simulator {
             process.failed_starts = 0;
         }
         // Skip the timeline entry if a step-down has just added one, which includes the reason.
-        let is_logged = self.recorder.records().timeline.last().is_some_and(|line| {
-            line.at == self.now && line.topic == Topic::Role && line.who == id.to_string()
+        let is_logged = recorder.records().timeline.last().is_some_and(|line| {
+            line.at == now && line.topic == Topic::Role && line.who == id.to_string()
         });
         let is_logged = is_logged && role.state == zab::PeerState::Looking;
         if role.state != before.state && !is_logged {
@@ -33,36 +44,48 @@ impl Simulator {
                 (zab::PeerState::Leading, _) => TimelineEvent::Elected,
                 (zab::PeerState::Following, Some(leader)) => TimelineEvent::Following { leader },
                 (zab::PeerState::Observing, Some(leader)) => TimelineEvent::Observing { leader },
-                (state, None) => return self.log_text(Topic::Role, id, format!("{state:?}")),
+                (state, None) => {
+                    return recorder.log_text(now, Topic::Role, id, format!("{state:?}"));
+                }
             };
-            self.log_event(Topic::Role, id, &event);
+            recorder.log_event(now, Topic::Role, id, &event);
         }
     }
 
     /// Applies a note of the server `by` to the membership, and returns whether that changed it.
-    pub fn update_membership(&mut self, by: ServerId, note: &Note) -> bool {
-        if !self.servers.memberships.observe(note) {
+    pub fn update_membership(
+        &mut self,
+        now: Time,
+        checks: &mut StepChecks,
+        recorder: &mut Recorder,
+        by: ServerId,
+        note: &Note,
+    ) -> bool {
+        if !self.memberships.observe(note) {
             return false;
         }
-        self.checks.record_disturbance(self.now);
-        self.servers.update_voters();
+        checks.record_disturbance(now);
+        self.update_voters();
         let what = match note {
             Note::ConfigurationPending(config) => format!("proposes the configuration {config}"),
             Note::ConfigurationActive(config) => format!("activates the configuration {config}"),
             _ => format!(
                 "discards the pending configuration and keeps {}",
-                self.servers.memberships.active()
+                self.memberships.active()
             ),
         };
-        self.log_text(Topic::Leader, by, what);
+        recorder.log_text(now, Topic::Leader, by, what);
         true
     }
+}
 
+impl Simulator {
     /// Updates the damage budget, membership, committed log, coverage and timeline from a ZAB note.
     pub(super) fn handle_zab_note(&mut self, server: usize, note: &Note) {
         let id = self.servers[server].id;
         self.faults.observe_note(id, note);
-        self.update_membership(id, note);
+        self.servers
+            .update_membership(self.now, &mut self.checks, &mut self.recorder, id, note);
         if self.servers[server].role.state == zab::PeerState::Leading {
             // The invariant checks have already seen this note, so reuse the transactions that they
             // decoded.
@@ -74,7 +97,8 @@ impl Simulator {
                 self.servers.establish(server, *epoch);
                 self.mark_resynchronized(server);
                 self.recorder.count_election();
-                self.log_event(
+                self.recorder.log_event(
+                    self.now,
                     Topic::Leader,
                     id,
                     &TimelineEvent::LeaderEstablished { epoch: epoch.0 },
@@ -92,7 +116,8 @@ impl Simulator {
                     self.recorder.count_mark(mark);
                 }
                 self.servers.begin_sync(server, ServerId(learner.0));
-                self.log_text(
+                self.recorder.log_text(
+                    self.now,
                     Topic::Recovery,
                     ServerId(learner.0),
                     // Omit the prefix `sync-` of the mark's name.
@@ -104,7 +129,7 @@ impl Simulator {
                 self.mark_resynchronized(usize::from(learner.0) - 1);
             }
             Note::SteppedDown { reason } => {
-                self.record_step_down(reason);
+                self.checks.record_step_down(self.now, reason);
                 let reason = reason.to_string();
                 let event = match self.servers[server].role.state {
                     zab::PeerState::Leading => TimelineEvent::SteppedDown { reason },
@@ -112,10 +137,15 @@ impl Simulator {
                         reason: Some(reason),
                     },
                 };
-                self.log_event(Topic::Role, id, &event);
+                self.recorder.log_event(self.now, Topic::Role, id, &event);
             }
             Note::Truncated { to } => {
-                self.log_text(Topic::Recovery, id, format!("truncates its log to {to}"));
+                self.recorder.log_text(
+                    self.now,
+                    Topic::Recovery,
+                    id,
+                    format!("truncates its log to {to}"),
+                );
             }
             Note::Recovered {
                 last, torn_bytes, ..
@@ -124,7 +154,8 @@ impl Simulator {
                     0 => String::new(),
                     bytes => format!(", discarding {bytes} torn bytes"),
                 };
-                self.log_text(
+                self.recorder.log_text(
+                    self.now,
                     Topic::Recovery,
                     id,
                     format!("recovers from disk up to {last}{torn}"),
@@ -159,7 +190,8 @@ impl Simulator {
                     owner: None,
                     superseded: false,
                 };
-                self.log_event(Topic::Session, id, &event);
+                self.recorder
+                    .log_event(self.now, Topic::Session, id, &event);
             }
             zabsim_server::Note::RefusedFromFuture { .. } => {
                 self.recorder.count_mark("refused-from-future")

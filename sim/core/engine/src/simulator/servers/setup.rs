@@ -7,7 +7,7 @@ use crate::environment::external::ExternalSettings;
 use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Software, StageSlot};
 use crate::environment::software::{BuiltInSoftware, PreloadedSoftware};
 use crate::environment::starting_tree::StartingTree;
-use crate::simulator::Simulator;
+use crate::simulator::checks::StepChecks;
 use crate::spec::{Plan, streams};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -28,65 +28,64 @@ impl Servers {
     }
 }
 
-impl Simulator {
+impl Servers {
     /// Makes the servers start from `start`. Call this before any server starts.
-    pub(crate) fn start_from(&mut self, start: StartingTree) {
-        self.servers.set_starting_tree(Some(start));
-        let clock_start_us = self.clock_start_us();
-        for server in &mut self.servers.processes {
+    pub(crate) fn start_from(&mut self, plan: &Plan, checks: &mut StepChecks, start: StartingTree) {
+        self.set_starting_tree(Some(start));
+        let clock_start_us = self.clock_start_us(plan);
+        for server in &mut self.processes {
             server
                 .clock
-                .start_at(clock_start_us, planned_start_us(&self.plan));
+                .start_at(clock_start_us, planned_start_us(plan));
         }
-        self.expect_starting_tree();
+        self.expect_starting_tree(checks);
     }
 
     /// Makes newly created step checks and a new committed log expect the starting tree, if there
     /// is one.
-    pub(in crate::simulator) fn expect_starting_tree(&mut self) {
-        if let Some(start) = &self.servers.starting_tree {
-            self.checks.start_from(start);
-            self.servers
-                .log
-                .add_open(start.tree().sessions().keys().copied());
+    pub(in crate::simulator) fn expect_starting_tree(&mut self, checks: &mut StepChecks) {
+        if let Some(start) = &self.starting_tree {
+            checks.start_from(start);
+            self.log.add_open(start.tree().sessions().keys().copied());
         }
     }
 
     /// The tree that the servers started from, or `None` for an empty database.
     pub fn initial_tree(&self) -> Option<&Arc<InitialTree>> {
-        self.servers.starting_tree.as_ref().map(StartingTree::tree)
+        self.starting_tree.as_ref().map(StartingTree::tree)
     }
 
     /// Returns an incremental checker for a history that begins when the servers first start.
-    pub fn new_pieces(&self) -> Pieces {
-        self.pieces_from(self.servers.starting_tree.as_ref())
+    pub fn new_pieces(&self, plan: &Plan) -> Pieces {
+        self.pieces_from(plan, self.starting_tree.as_ref())
     }
 
     /// Like [`Self::new_pieces`], for an ensemble that started from `start`.
-    pub(crate) fn pieces_from(&self, start: Option<&StartingTree>) -> Pieces {
+    pub(crate) fn pieces_from(&self, plan: &Plan, start: Option<&StartingTree>) -> Pieces {
         let pieces = Pieces::starting_from(start.map(|it| it.tree().clone()));
-        pieces.with_access(self.plan.ensemble.access_control())
+        pieces.with_access(plan.ensemble.access_control())
     }
 
     /// Returns the servers' default clock reading at time zero, in microseconds. It is not earlier
     /// than the last change to the starting tree, so that TTL nodes expire and timestamps keep
     /// increasing.
-    pub(in crate::simulator) fn clock_start_us(&self) -> u64 {
-        let modified_us = self
-            .servers
-            .starting_tree
-            .as_ref()
-            .map(|start| start.modified_us);
-        modified_us.unwrap_or(0).max(planned_start_us(&self.plan))
+    pub(in crate::simulator) fn clock_start_us(&self, plan: &Plan) -> u64 {
+        let modified_us = self.starting_tree.as_ref().map(|start| start.modified_us);
+        modified_us.unwrap_or(0).max(planned_start_us(plan))
     }
 
     /// Applies the session timeouts and the clock that external clients expect.
-    pub(in crate::simulator) fn configure_servers(&mut self, settings: &ExternalSettings) {
-        let default_start_us = self.clock_start_us();
+    pub(in crate::simulator) fn configure_servers(
+        &mut self,
+        plan: &Plan,
+        checks: &mut StepChecks,
+        settings: &ExternalSettings,
+    ) {
+        let default_start_us = self.clock_start_us(plan);
         if let Some(timeout_range_ms) = settings.session_timeout_ms {
-            self.checks.set_session_timeouts(timeout_range_ms);
+            checks.set_session_timeouts(timeout_range_ms);
         }
-        for server in &mut self.servers.processes {
+        for server in &mut self.processes {
             if let Some(timeout_range_ms) = settings.session_timeout_ms {
                 server.config.session_timeout_ms = timeout_range_ms;
             }

@@ -5,6 +5,7 @@
 //! Examples are sends, disk writes and notes. A *note* reports an event inside the server.
 
 use crate::environment::event_queue::Event;
+use crate::environment::event_queue::Queue;
 use crate::environment::host_event::HostOrder;
 use crate::environment::network::{Datagram, Item, LinkKind};
 use crate::environment::server_process::{
@@ -12,23 +13,77 @@ use crate::environment::server_process::{
 };
 use crate::record::trace::{Actor, Entry, ProcessEvent};
 use crate::simulator::Simulator;
+use crate::simulator::host_interface::HostSet;
+use crate::simulator::servers::Servers;
 use crate::simulator::servers::backend::Crash;
+use crate::spec::Plan;
 use crate::spec::{KUBELET_BACKOFF_US, KUBELET_FIRST_RESTART_US, Unsynced};
 use std::collections::VecDeque;
 use zab::PeerId;
 use zabsim_invariants::Observed;
 use zabsim_server::{Effect, Input, Stage};
+use zabsim_types::Time;
 use zabsim_types::diagnosis;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 
+impl Servers {
+    /// Counts a failure of the server, and returns the time until its restart, in microseconds.
+    pub fn advance_backoff(
+        &mut self,
+        plan: &Plan,
+        hosts: Option<&dyn HostSet>,
+        server: usize,
+    ) -> u64 {
+        let is_pod = self.server_pod(hosts, server).is_some();
+        let process = &mut self.processes[server];
+        process.failed_starts += 1;
+        let doublings = process.failed_starts.min(8);
+        if is_pod {
+            let (first_us, max_us) = KUBELET_BACKOFF_US;
+            return match doublings {
+                1 => KUBELET_FIRST_RESTART_US,
+                _ => max_us.min(first_us << (doublings - 2)),
+            };
+        }
+        let first_us = (process.restart_stream).range(plan.environment.restart_us);
+        first_us.max(1_000) << doublings
+    }
+
+    /// Schedules the start of a crashed server in `after_us` microseconds.
+    pub(crate) fn start_server_at(
+        &mut self,
+        now: Time,
+        queue: &mut Queue,
+        server: usize,
+        after_us: u64,
+    ) {
+        let at = now.plus(after_us);
+        let process = &mut self.processes[server];
+        process.start_at = Some(at);
+        let event = Event::RestartServer {
+            server: server as u8,
+            incarnation: process.incarnation,
+        };
+        queue.push(at, event);
+    }
+
+    /// Schedules a crash after a number of further effects.
+    pub(crate) fn crash_after(&mut self, server: usize, crash: PendingCrash) {
+        self.processes[server].crash = Some(crash);
+    }
+}
+
 impl Simulator {
     /// Starts a server that is down.
     pub(crate) fn start_server(&mut self, server: usize) {
-        if self.has_lost_all_data() {
+        if self
+            .servers
+            .has_lost_all_data(&self.plan, &self.control, &self.faults)
+        {
             self.form_new_ensemble(None);
         }
-        self.end_outage(server);
+        self.faults.end_outage(self.now, &self.servers, server);
         let process = &mut self.servers.processes[server];
         assert!(!process.is_up(), "{} is already running", process.id);
         let mut machine = self.servers.software.start(&process.config);
@@ -41,12 +96,14 @@ impl Simulator {
         let id = process.id;
         let had_crashed = process.incarnation > 0;
         self.checks.record_disturbance(self.now);
-        self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Starts));
+        self.observer()
+            .record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Starts));
         if had_crashed {
-            self.log_event(Topic::Process, id, &TimelineEvent::Restarted);
+            self.recorder
+                .log_event(self.now, Topic::Process, id, &TimelineEvent::Restarted);
         }
-        self.move_replaced_pod(server);
-        self.check_observation(server, &Observed::Booted);
+        self.inject(|injector| injector.move_replaced_pod(server));
+        self.checker().check_observation(server, &Observed::Booted);
         self.servers.backend.boot(self, server);
     }
 
@@ -65,7 +122,7 @@ impl Simulator {
 
     /// Delivers an election message.
     pub(in crate::simulator) fn deliver_vote(&mut self, datagram: Datagram) {
-        self.record_vote_arrival(&datagram);
+        self.recorder.record_vote_arrival(&self.servers, &datagram);
         let input = zab::Input::Notification {
             from: PeerId(self.servers[datagram.from as usize].id.0),
             notification: datagram.notification,
@@ -85,9 +142,9 @@ impl Simulator {
     /// operations complete even while the process is paused.
     pub(in crate::simulator) fn disk_operation_due(&mut self, server: usize, incarnation: u32) {
         if self.servers[server].incarnation == incarnation {
-            self.check_crash_state(server);
+            self.checker().check_crash_state(server);
             let input = self.servers.processes[server].disk.complete(self.now);
-            self.check_completion(server, &input);
+            self.checker().check_completion(server, &input);
             self.server_input(server, Input::Zab(input));
         }
     }
@@ -123,23 +180,26 @@ impl Simulator {
     /// Passes an input to the server's state machine and performs the resulting effects.
     fn step_server(&mut self, server: usize, input: Input) {
         let actor = Actor::Server(self.servers[server].id.0);
-        self.record(actor, &Entry::ServerInput(&input));
+        self.observer().record(actor, &Entry::ServerInput(&input));
         if let Input::Zab(zab::Input::DiskFailed { .. }) = input {
             self.servers.processes[server].disk.receive_error();
-            self.check_observation(server, &Observed::DiskFailed);
+            self.checker()
+                .check_observation(server, &Observed::DiskFailed);
         }
         let stepping_server = self.servers.replace_stepping(Some(server));
-        if self.observes_events()
+        if self.faults.observes_events(&self.recorder)
             && let Input::Zab(input) = &input
         {
             self.fire_input_triggers(server, input);
         }
         let local = zab::Time(self.servers[server].clock.read(self.now));
-        self.check_input(server, local, &input);
+        self.checker().check_input(server, local, &input);
         let opened = match input {
             Input::ClientOpened { conn } if self.clients.accept_external() => {
                 let client = self.net.initiator(conn.0 as u32);
-                self.client_address(client).map(|address| (conn, address))
+                self.clients
+                    .client_address(&self.servers, client)
+                    .map(|address| (conn, address))
             }
             _ => None,
         };
@@ -195,11 +255,12 @@ impl Simulator {
     /// it.
     fn perform_effect(&mut self, server: usize, effect: Effect) {
         let id = self.servers[server].id;
-        self.record(Actor::Server(id.0), &Entry::ServerEffect(&effect));
-        if self.observes_events() {
+        self.observer()
+            .record(Actor::Server(id.0), &Entry::ServerEffect(&effect));
+        if self.faults.observes_events(&self.recorder) {
             self.fire_effect_triggers(server, &effect);
         }
-        self.check_effect(server, &effect);
+        self.checker().check_effect(server, &effect);
         match effect {
             Effect::Zab(effect) => self.perform_zab_effect(server, effect),
             Effect::SetTimer { timer, at } => {
@@ -230,10 +291,24 @@ impl Simulator {
                     incarnation: process.incarnation,
                 };
                 self.queue.push(self.now.plus(delay), event);
-                self.check_work(server, self.now.plus(delay), stage == Stage::Snapshot);
+                self.checks.check_work(
+                    self.now,
+                    &self.plan,
+                    &self.servers,
+                    server,
+                    self.now.plus(delay),
+                    stage == Stage::Snapshot,
+                );
             }
             Effect::Frame { conn, frame } => {
-                self.send_server_frame(server as u32, conn.0 as u32, frame);
+                self.clients.send_server_frame(
+                    self.now,
+                    &mut self.queue,
+                    &mut self.net,
+                    server as u32,
+                    conn.0 as u32,
+                    frame,
+                );
             }
             Effect::CloseClient { conn } => {
                 self.net
@@ -283,10 +358,17 @@ impl Simulator {
                         incarnation: process.incarnation,
                     };
                     self.queue.push(due, event);
-                    self.check_work(server, due, reads);
+                    self.checks
+                        .check_work(self.now, &self.plan, &self.servers, server, due, reads);
                 }
             }
-            zab::Effect::RoleChanged(role) => self.role_changed(server, role),
+            zab::Effect::RoleChanged(role) => self.servers.role_changed(
+                self.now,
+                &mut self.checks,
+                &mut self.recorder,
+                server,
+                role,
+            ),
             zab::Effect::Fatal { reason } => self.server_stopped(server, &reason.to_string()),
             zab::Effect::Note(note) => self.handle_zab_note(server, &note),
             zab::Effect::SetTimer { .. }
@@ -304,27 +386,15 @@ impl Simulator {
         }
     }
 
-    /// Counts a failure of the server, and returns the time until its restart, in microseconds.
-    pub fn advance_backoff(&mut self, server: usize) -> u64 {
-        let is_pod = self.server_pod(server).is_some();
-        let process = &mut self.servers.processes[server];
-        process.failed_starts += 1;
-        let doublings = process.failed_starts.min(8);
-        if is_pod {
-            let (first_us, max_us) = KUBELET_BACKOFF_US;
-            return match doublings {
-                1 => KUBELET_FIRST_RESTART_US,
-                _ => max_us.min(first_us << (doublings - 2)),
-            };
-        }
-        let first_us = (process.restart_stream).range(self.plan.environment.restart_us);
-        first_us.max(1_000) << doublings
-    }
-
     /// Handles a server's fatal error. The server stops, and restarts with exponential backoff.
     pub fn server_stopped(&mut self, server: usize, reason: &str) {
-        let (id, wait) = (self.servers[server].id, self.advance_backoff(server));
-        self.log_text(Topic::Process, id, format!("stops: {reason}"));
+        let (id, wait) = (
+            self.servers[server].id,
+            self.servers
+                .advance_backoff(&self.plan, self.hosts.as_deref(), server),
+        );
+        self.recorder
+            .log_text(self.now, Topic::Process, id, format!("stops: {reason}"));
         self.recorder.count_mark("fatal");
         self.faults.observe_fatal_error(id);
         self.servers.processes[server].fatal = Some(reason.to_string());
@@ -358,41 +428,27 @@ impl Simulator {
         }
         process.end_incarnation();
         if unsynced != Unsynced::Kept {
-            self.replace_pod(server);
+            self.faults
+                .replace_pod(&self.plan, &self.servers, &self.clients, server);
         }
         self.checks.record_disturbance(self.now);
         let Crash { disk, termination } = self.servers.backend.crash(self, server, unsynced);
         self.net
             .terminate(&mut self.queue, self.now, server as u32, termination);
-        self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Crashes));
+        self.observer()
+            .record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Crashes));
         let event = TimelineEvent::Crashed {
             disk: Some(disk),
             in_flight: 0,
         };
-        self.log_event(Topic::Death, id, &event);
-        self.check_observation(server, &Observed::Crashed);
-        self.check_disk_after_crash(server);
+        self.recorder.log_event(self.now, Topic::Death, id, &event);
+        self.checker().check_observation(server, &Observed::Crashed);
+        self.checker().check_disk_after_crash(server);
         if let Some(after) = restart_after_us {
-            self.start_server_at(server, after);
+            self.servers
+                .start_server_at(self.now, &mut self.queue, server, after);
         }
         self.inject_deferred_damage(server);
-    }
-
-    /// Schedules the start of a crashed server in `after_us` microseconds.
-    pub(crate) fn start_server_at(&mut self, server: usize, after_us: u64) {
-        let at = self.now.plus(after_us);
-        let process = &mut self.servers.processes[server];
-        process.start_at = Some(at);
-        let event = Event::RestartServer {
-            server: server as u8,
-            incarnation: process.incarnation,
-        };
-        self.queue.push(at, event);
-    }
-
-    /// Schedules a crash after a number of further effects.
-    pub(crate) fn crash_after(&mut self, server: usize, crash: PendingCrash) {
-        self.servers.processes[server].crash = Some(crash);
     }
 
     /// Pauses a server. It stays paused until every call has been matched by `resume_server`.
@@ -400,10 +456,12 @@ impl Simulator {
         self.servers.processes[server].pause_count += 1;
         self.order_host(server, HostOrder::Pause);
         let id = self.servers[server].id;
-        self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Pauses));
+        self.observer()
+            .record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Pauses));
         self.checks.record_disturbance(self.now);
         self.recorder.record_pause(self.now, id, true);
-        self.check_observation(server, &Observed::Paused(true));
+        self.checker()
+            .check_observation(server, &Observed::Paused(true));
     }
 
     /// Ends one pause. After the last one, the server finishes its interrupted step and then
@@ -413,11 +471,13 @@ impl Simulator {
         assert!(process.pause_count > 0, "{} is not paused", process.id);
         process.pause_count -= 1;
         let id = process.id;
-        self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Resumes));
+        self.observer()
+            .record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Resumes));
         self.checks.record_disturbance(self.now);
         if self.servers[server].pause_count == 0 {
             self.recorder.record_pause(self.now, id, false);
-            self.check_observation(server, &Observed::Paused(false));
+            self.checker()
+                .check_observation(server, &Observed::Paused(false));
         }
         let remaining_effects: VecDeque<Effect> =
             std::mem::take(&mut self.servers.processes[server].remaining_effects);

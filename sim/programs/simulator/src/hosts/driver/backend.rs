@@ -9,10 +9,12 @@ use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::environment::network::{Arrival, LinkKind, Node, Termination};
 use zabsim_engine::environment::server_process::ServerProcess;
 use zabsim_engine::record::trace::describe_program_event;
-use zabsim_engine::simulator::Simulator;
-use zabsim_engine::simulator::clients::put_in_order;
+use zabsim_engine::simulator::clients::{Clients, put_in_order};
+use zabsim_engine::simulator::host_interface::HostSet;
+use zabsim_engine::simulator::servers::Servers;
 use zabsim_engine::simulator::servers::backend::{Crash, ServerBackend};
-use zabsim_engine::spec::{Action, FIRST_REAL_VERSION, STOP_TIMEOUT_US, Target, Unsynced};
+use zabsim_engine::simulator::{Simulator, StepChecks};
+use zabsim_engine::spec::{Action, FIRST_REAL_VERSION, Plan, STOP_TIMEOUT_US, Target, Unsynced};
 use zabsim_machine::Loss;
 use zabsim_types::recording::ServerState;
 use zabsim_types::run::{CheckReport, Class, Finding, Topic};
@@ -103,7 +105,7 @@ impl ServerBackend for HostBackend {
             return false;
         };
         let (from, to) = (
-            simulator.client_node(client),
+            simulator.servers.client_node(client),
             Node::from(home.unwrap_or(leader).0) - 1,
         );
         let (queue, now) = (&mut simulator.queue, simulator.now);
@@ -114,9 +116,9 @@ impl ServerBackend for HostBackend {
         true
     }
 
-    fn refuse_action(&self, simulator: &Simulator, action: &Action) -> Option<&'static str> {
+    fn refuse_action(&self, clients: &Clients, action: &Action) -> Option<&'static str> {
         let affects_udp =
-            matches!(action, Action::ElectionLoss { .. }) && !simulator.programs().is_empty();
+            matches!(action, Action::ElectionLoss { .. }) && !clients.programs().is_empty();
         let affects_only_programs = action.machine_target().is_some_and(Target::is_programs);
         (action.row().properties.is_simulated_only && !affects_udp && !affects_only_programs)
             .then_some("this fault does not apply to real servers")
@@ -125,18 +127,17 @@ impl ServerBackend for HostBackend {
     /// Refuses a wipe unless the other serving, up-to-date servers are a quorum. This rule is
     /// conservative, because the simulator does not know which transactions real servers have on
     /// disk.
-    fn refuse_wipe(&self, simulator: &Simulator, server: usize) -> Option<&'static str> {
-        let newest = simulator.servers.iter().map(|one| one.applied).max();
-        let others = simulator.servers.iter().enumerate();
+    fn refuse_wipe(&self, plan: &Plan, servers: &Servers, server: usize) -> Option<&'static str> {
+        let newest = servers.iter().map(|one| one.applied).max();
+        let others = servers.iter().enumerate();
         let others = others.filter(|(index, other)| {
             *index != server && other.serves() && Some(other.applied) == newest
         });
-        let is_safe = !simulator.plan.ensemble.is_opaque()
-            && simulator
-                .servers
+        let is_safe = !plan.ensemble.is_opaque()
+            && servers
                 .memberships()
                 .is_quorum(others.map(|(_, other)| other.id));
-        (!is_safe && !simulator.plan.data_loss_allowed).then_some(
+        (!is_safe && !plan.data_loss_allowed).then_some(
             "the other up-to-date servers do not form a quorum, so committed data could be lost",
         )
     }
@@ -150,13 +151,19 @@ impl ServerBackend for HostBackend {
 
     fn all_serve(&self, simulator: &Simulator) -> bool {
         let mut running = simulator.servers.iter().filter(|server| server.is_up());
-        simulator.has_leader_if_observable() && running.all(ServerProcess::serves)
+        simulator.servers.has_leader_if_observable(&simulator.plan)
+            && running.all(ServerProcess::serves)
     }
 
-    fn progress(&self, simulator: &Simulator, server: usize) -> ServerState {
-        let hosts = Hosts::of(simulator).expect("the run has hosts");
-        let (logged, epoch) = hosts.ensemble.servers[server].reached;
-        let applied = simulator.servers[server].applied;
+    fn progress(
+        &self,
+        _: &StepChecks,
+        hosts: Option<&dyn HostSet>,
+        server: &ServerProcess,
+    ) -> ServerState {
+        let hosts = Hosts::of(hosts).expect("the run has hosts");
+        let (logged, epoch) = hosts.ensemble.servers[usize::from(server.id.0) - 1].reached;
+        let applied = server.applied;
         ServerState {
             logged,
             synced: logged,
@@ -184,11 +191,13 @@ impl ServerBackend for HostBackend {
             .iter()
             .filter(|server| !server.stays_broken);
         for id in serving.map(|server| server.id).collect::<Vec<_>>() {
-            let client = simulator.new_client_of(vec![id]);
+            let client = simulator.client_context().new_client_of(vec![id]);
             let event = TimelineEvent::FinalReads {
                 client: simulator.clients[client].name(),
             };
-            simulator.log_event(Topic::Phase, id, &event);
+            simulator
+                .recorder
+                .log_event(simulator.now, Topic::Phase, id, &event);
             simulator.start_program(client, final_reads());
         }
         true
@@ -207,7 +216,7 @@ impl ServerBackend for HostBackend {
         checks: &mut Vec<CheckReport>,
     ) -> Option<Finding> {
         let (hosts, elections) = (
-            Hosts::of(simulator)?,
+            Hosts::of(simulator.hosts.as_deref())?,
             simulator.recorder.records().elections,
         );
         let (report, lost) = hosts.ensemble.durability(elections.into());
@@ -227,5 +236,10 @@ impl ServerBackend for HostBackend {
 /// Adds a timeline entry for an event of a server's host.
 pub(super) fn log_host_event(simulator: &mut Simulator, server: usize, event: HostEvent) {
     let text = describe_program_event(&event.into());
-    simulator.log_text(Topic::Process, simulator.servers[server].id, text);
+    simulator.recorder.log_text(
+        simulator.now,
+        Topic::Process,
+        simulator.servers[server].id,
+        text,
+    );
 }

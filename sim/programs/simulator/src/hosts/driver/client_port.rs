@@ -35,7 +35,7 @@ impl Driver<'_> {
                 self.hosts().observe_trait(host, Trait::Ensemble);
                 self.submit_input(ExternalInput::Connect(program, server));
                 let (to, hosts) = (
-                    (self.simulator.last_external_connection(), server),
+                    (self.simulator.clients.last_external_connection(), server),
                     present(&mut self.simulator.hosts),
                 );
                 hosts.open_ensemble_connection(
@@ -54,7 +54,7 @@ impl Driver<'_> {
 
     /// Delivers the servers' pending frames and connection events to the programs.
     pub(super) fn deliver_frames(&mut self) {
-        for id in self.simulator.take_accepted() {
+        for id in self.simulator.clients.take_accepted() {
             present(&mut self.simulator.hosts).accept_ensemble_connection(self.simulator.now, id);
         }
         for copy in self.simulator.clients.take_expiries() {
@@ -66,7 +66,7 @@ impl Driver<'_> {
             );
         }
         let mut outputs = Vec::new();
-        self.simulator.take_external_outputs(&mut outputs);
+        self.simulator.clients.take_external_outputs(&mut outputs);
         for output in outputs {
             let (hosts, timeout_us) = (
                 present(&mut self.simulator.hosts),
@@ -97,13 +97,13 @@ impl Driver<'_> {
         let (id, index) = (connection.id, usize::from(connection.server.0) - 1);
         // This matters for the responses that do not pass through the servers' network.
         let can_respond = self.simulator.servers[index].pause_count == 0
-            && !id.is_some_and(|id| self.simulator.is_stalled(id))
+            && !id.is_some_and(|id| self.simulator.clients.is_stalled(id))
             && self.hosts().network.is_reachable((index, host));
         let (now, wall_us) = (
             self.simulator.now,
             self.simulator.servers[index].clock.read(self.simulator.now),
         );
-        let is_expired = self.simulator.programs()[host - self.simulator.servers.len()]
+        let is_expired = self.simulator.clients.programs()[host - self.simulator.servers.len()]
             .faults
             .expired_certificates
             > 0;
@@ -149,7 +149,10 @@ impl Driver<'_> {
         if !can_respond || !has_word {
             return;
         }
-        let status = self.simulator.server_status(server);
+        let status = self
+            .simulator
+            .servers
+            .server_status(&self.simulator.net, server);
         if let Some(connection) = self.instance(host).connections.get_mut(&number) {
             connection.respond_to_word(&status);
         }

@@ -25,19 +25,21 @@ impl StoppedRun for Driver<'_> {
     }
 
     fn hosts(&self) -> Vec<(String, HostState)> {
-        let hosts = Hosts::of(self.simulator).into_iter();
+        let hosts = Hosts::of(self.simulator.hosts.as_deref()).into_iter();
         let hosts = hosts.flat_map(|hosts| hosts.names.iter().zip(&hosts.machines));
         let states = hosts.filter_map(|(name, host)| Some((name.clone(), host.as_ref()?.state())));
         states.collect()
     }
 
     fn program(&mut self, name: &str) -> Option<&mut Program> {
-        let host = Hosts::of(self.simulator)?.host_named(name)?;
+        let host = Hosts::of(self.simulator.hosts.as_deref())?.host_named(name)?;
         self.host(host).idle_program()
     }
 
     fn wake(&mut self, name: &str) {
-        if let Some(host) = Hosts::of(self.simulator).and_then(|it| it.host_named(name)) {
+        if let Some(host) =
+            Hosts::of(self.simulator.hosts.as_deref()).and_then(|it| it.host_named(name))
+        {
             self.host(host).wake();
             self.schedule_host(host);
         }

@@ -57,9 +57,11 @@ impl Driver<'_> {
                 ..
             } => self
                 .simulator
+                .observer()
                 .observe_program_disk_landmark(host, "sync", name),
             FileEvent::Renamed { to, .. } => self
                 .simulator
+                .observer()
                 .observe_program_disk_landmark(host, "rename", to),
             FileEvent::Misread { name } => {
                 let name = String::from_utf8_lossy(name);
@@ -79,10 +81,12 @@ impl Driver<'_> {
             } => names.contains(&op.as_str()) && prefix.iter().all(|it| file.starts_with(it)),
             _ => false,
         };
-        for fault in self
-            .simulator
-            .count_program_event(host - self.simulator.servers.len(), matches)
-        {
+        for fault in self.simulator.faults.count_program_event(
+            self.simulator.now,
+            &self.simulator.clients,
+            host - self.simulator.servers.len(),
+            matches,
+        ) {
             present(&mut self.simulator.hosts)
                 .instance(host)
                 .trigger(&self.simulator.plan, fault);

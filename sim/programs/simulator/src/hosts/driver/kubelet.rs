@@ -116,7 +116,9 @@ impl Driver<'_> {
 
     fn restart_probed_server(&mut self, server: usize, probe: &str, output: &str) {
         let (pod, serves) = (
-            self.simulator.pod_name(server),
+            self.simulator
+                .servers
+                .pod_name(self.simulator.hosts.as_deref(), server),
             self.simulator.servers[server].serves(),
         );
         let is_ensemble = self.simulator.plan.ensemble.voters > 1;
@@ -154,7 +156,11 @@ impl Driver<'_> {
             self.simulator
                 .report_pod_violation(found.with("probe", probe));
         }
-        let delay_us = self.simulator.advance_backoff(server);
+        let delay_us = self.simulator.servers.advance_backoff(
+            &self.simulator.plan,
+            self.simulator.hosts.as_deref(),
+            server,
+        );
         self.simulator
             .servers
             .backend()
@@ -165,10 +171,18 @@ impl Driver<'_> {
     pub(super) fn check_not_standalone(&mut self, server: usize) {
         let servers = &self.simulator.servers;
         if servers.len() > 1
-            && self.simulator.server_pod(server).is_some()
+            && self
+                .simulator
+                .servers
+                .server_pod(self.simulator.hosts.as_deref(), server)
+                .is_some()
             && servers.iter().all(|other| other.role == NO_ROLE)
         {
-            let names = (0..servers.len()).map(|other| self.simulator.pod_name(other));
+            let names = (0..servers.len()).map(|other| {
+                self.simulator
+                    .servers
+                    .pod_name(self.simulator.hosts.as_deref(), other)
+            });
             let names = Vec::from_iter(names).join(", ");
             self.simulator.report_pod_violation(diagnosis!(
                 "standalone-replicas",
@@ -182,10 +196,19 @@ impl Driver<'_> {
     pub(super) fn check_single_leader(&mut self, server: usize, epoch: zab::Epoch) {
         let mut others = (0..self.simulator.servers.len()).filter(|it| *it != server);
         let rival = others.find(|it| self.simulator.servers[*it].established == Some(epoch));
-        if let Some(rival) = rival.filter(|_| self.simulator.server_pod(server).is_some()) {
+        if let Some(rival) = rival.filter(|_| {
+            self.simulator
+                .servers
+                .server_pod(self.simulator.hosts.as_deref(), server)
+                .is_some()
+        }) {
             let (first, second) = (
-                self.simulator.pod_name(rival),
-                self.simulator.pod_name(server),
+                self.simulator
+                    .servers
+                    .pod_name(self.simulator.hosts.as_deref(), rival),
+                self.simulator
+                    .servers
+                    .pod_name(self.simulator.hosts.as_deref(), server),
             );
             self.simulator.report_pod_violation(diagnosis!(
                 "split-brain",
@@ -233,7 +256,10 @@ impl Driver<'_> {
             Ok(in_layer.or(in_pod.then_some("an emptyDir")))
         });
         if let Some(place) = lost {
-            let pod = self.simulator.pod_name(server);
+            let pod = self
+                .simulator
+                .servers
+                .pod_name(self.simulator.hosts.as_deref(), server);
             let found = diagnosis!(
                 "log-not-persistent",
                 "{pod} restarts without its transaction log, which was on {place}\n\
@@ -248,14 +274,20 @@ impl Driver<'_> {
     pub(super) fn unready_server_pod(&self) -> Option<Diagnosis> {
         let has_had_time = self.simulator.faults.are_healed()
             && self.simulator.now.since(self.simulator.faults.healed_at())
-                >= self.simulator.pod_recovery_us();
+                >= self
+                    .simulator
+                    .servers
+                    .pod_recovery_us(self.simulator.hosts.as_deref());
         let server = self
             .simulator
-            .first_unready_server()
+            .servers
+            .first_unready_server(self.simulator.hosts.as_deref())
             .filter(|_| has_had_time)?;
-        let hosts = Hosts::of(self.simulator)?;
+        let hosts = Hosts::of(self.simulator.hosts.as_deref())?;
         let (pod, reason) = (
-            self.simulator.pod_name(server),
+            self.simulator
+                .servers
+                .pod_name(self.simulator.hosts.as_deref(), server),
             hosts.describe_unready_pod(server)?,
         );
         Some(diagnosis!(

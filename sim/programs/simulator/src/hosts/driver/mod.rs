@@ -265,7 +265,8 @@ impl Driver<'_> {
     /// Makes half-open connections respond with resets, and ends the preemptions and pending fsync
     /// errors. Call it when all faults end. These faults have no duration that would end them.
     pub(super) fn heal_hosts(&mut self) {
-        self.simulator.order_network(NetworkOrder::ClearBlackholes);
+        self.simulator
+            .inject(|injector| injector.order_network(NetworkOrder::ClearBlackholes));
         self.heal_preemptions();
         self.hosts().heal();
     }

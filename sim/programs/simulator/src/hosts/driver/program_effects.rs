@@ -106,7 +106,7 @@ impl Driver<'_> {
             }
             Report::Note(note) => self.submit_input(ExternalInput::Note(note)),
             Report::Limitation(reason) => self.report_limitation(host, reason),
-            Report::Line(line) => self.simulator.observe_line_landmark(host, &line),
+            Report::Line(line) => self.simulator.observer().observe_line_landmark(host, &line),
             Report::Site(site) => self.at_site(host, Some(site), None, |_| ()),
             Report::Ready => self.supervise(supervisor::Input::Ready(copy)),
             Report::CheckFailed => self.supervise(supervisor::Input::CheckFailed(copy)),

@@ -27,8 +27,16 @@ impl Driver<'_> {
         }
         let actor = Actor::Server(self.simulator.servers[server].id.0);
         let effect = Effect::Zab(zab::Effect::RoleChanged(role));
-        self.simulator.record(actor, &Entry::ServerEffect(&effect));
-        self.simulator.role_changed(server, role);
+        self.simulator
+            .observer()
+            .record(actor, &Entry::ServerEffect(&effect));
+        self.simulator.servers.role_changed(
+            self.simulator.now,
+            &mut self.simulator.checks,
+            &mut self.simulator.recorder,
+            server,
+            role,
+        );
     }
 
     /// Records that a real server has become the established leader of `epoch`.
@@ -38,7 +46,8 @@ impl Driver<'_> {
         self.simulator.servers.establish(server, epoch);
         self.simulator.recorder.count_election();
         let id = self.simulator.servers[server].id;
-        self.simulator.log_event(
+        self.simulator.recorder.log_event(
+            self.simulator.now,
             Topic::Leader,
             id,
             &TimelineEvent::LeaderEstablished { epoch: epoch.0 },
@@ -91,7 +100,12 @@ impl Driver<'_> {
                     "synchronizes with {}: {sync_mode}",
                     self.simulator.servers[server].id
                 );
-                self.simulator.log_text(Topic::Recovery, learner, what);
+                self.simulator.recorder.log_text(
+                    self.simulator.now,
+                    Topic::Recovery,
+                    learner,
+                    what,
+                );
                 self.fire_note_triggers(server, Some(learner), mark);
                 self.fire_note_triggers(server, Some(learner), "sync-chosen");
             }
@@ -120,7 +134,11 @@ impl Driver<'_> {
 
     /// Fires the faults that wait for `note`, which a built-in server would emit at this point.
     fn fire_note_triggers(&mut self, server: usize, peer: Option<ServerId>, note: &'static str) {
-        if self.simulator.observes_events() {
+        if self
+            .simulator
+            .faults
+            .observes_events(&self.simulator.recorder)
+        {
             self.simulator
                 .fire_triggers(server, peer, EventKind::Note(note));
         }
@@ -199,10 +217,13 @@ impl Driver<'_> {
     /// Updates the membership from a note that a built-in server would emit at this point, and
     /// fires the faults that wait for that note.
     fn observe_membership(&mut self, server: usize, note: &Note) {
-        if self
-            .simulator
-            .update_membership(self.simulator.servers[server].id, note)
-        {
+        if self.simulator.servers.update_membership(
+            self.simulator.now,
+            &mut self.simulator.checks,
+            &mut self.simulator.recorder,
+            self.simulator.servers[server].id,
+            note,
+        ) {
             match note {
                 Note::ConfigurationPending(_) => {
                     self.fire_note_triggers(server, None, CONFIGURATION_PENDING)

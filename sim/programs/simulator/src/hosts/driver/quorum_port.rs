@@ -53,6 +53,7 @@ impl Driver<'_> {
                     return;
                 };
                 self.simulator
+                    .observer()
                     .record(actor, &bytes_entry(flow, true, bytes));
                 let observer = &mut self.hosts().ensemble;
                 for packet in observer.parse(server, (connection, true), flow, bytes) {
@@ -60,6 +61,7 @@ impl Driver<'_> {
                     let is_to_learner =
                         is_incoming(connection) && self.hosts().ensemble.is_quorum_port(flow.port);
                     self.simulator
+                        .observer()
                         .record(actor, &packet_entry(flow, true, name, &packet));
                     // This comes first, because a fault that the packet triggers may crash the
                     // leader, whose history is committed by then.
@@ -114,6 +116,7 @@ impl Driver<'_> {
             _ => return,
         };
         self.simulator
+            .observer()
             .record(actor, &bytes_entry(flow, false, bytes));
         let observer = &mut self.hosts().ensemble;
         for packet in observer.parse(server, (connection, false), flow, bytes) {
@@ -127,6 +130,7 @@ impl Driver<'_> {
                 return;
             }
             self.simulator
+                .observer()
                 .record(actor, &packet_entry(flow, false, name, &packet));
             if !is_incoming(connection) {
                 let relayed = self.simulator.servers[flow.peer]

@@ -41,7 +41,7 @@ impl Driver<'_> {
             run,
         ) {
             Ok(mut hosts) => {
-                if self.simulator.clients_start() > Time::ZERO {
+                if self.simulator.branches.clients_start() > Time::ZERO {
                     hosts.prepare_servers_for_warm_up(&self.simulator.plan);
                 }
                 self.simulator.hosts = Some(Box::new(hosts));
@@ -62,7 +62,7 @@ impl Driver<'_> {
             return;
         }
         for id in self.simulator.servers.voters().to_vec() {
-            let client = self.simulator.new_client_of(vec![id]);
+            let client = self.simulator.client_context().new_client_of(vec![id]);
             self.simulator
                 .start_program(client, warm_up_requests(id, end));
         }
@@ -77,8 +77,12 @@ impl Driver<'_> {
             if let Some(holes) =
                 present(&mut self.simulator.hosts).describe_log_holes(server, committed)
             {
-                self.simulator
-                    .log_text(Topic::Process, self.simulator.servers[server].id, holes);
+                self.simulator.recorder.log_text(
+                    self.simulator.now,
+                    Topic::Process,
+                    self.simulator.servers[server].id,
+                    holes,
+                );
             }
         }
         if self.hosts().ensemble.standalone_log.is_some() {
@@ -194,8 +198,12 @@ impl Driver<'_> {
         let mut reason = describe_program_event(&ProgramEvent::Ends(end));
         let observed = self.hosts().observed(server);
         if let Some(shutdown) = observed.shutdown.filter(|_| was_orderly) {
-            self.simulator
-                .log_text(Topic::Process, self.simulator.servers[server].id, reason);
+            self.simulator.recorder.log_text(
+                self.simulator.now,
+                Topic::Process,
+                self.simulator.servers[server].id,
+                reason,
+            );
             return self
                 .simulator
                 .crash_server(server, Unsynced::Kept, Some(shutdown.downtime_us));
@@ -215,7 +223,9 @@ impl Driver<'_> {
                 let line = String::from_utf8_lossy(&bytes);
                 let line = self.simulator.recorder.redaction.mask().apply(&line);
                 (self.hosts().observed(server).output).append(now, line.as_bytes());
-                self.simulator.observe_line_landmark(server, &bytes);
+                self.simulator
+                    .observer()
+                    .observe_line_landmark(server, &bytes);
                 if let Some(reason) = sanitizers::limitation(&line) {
                     self.report_limitation(server, reason);
                 }
@@ -319,6 +329,7 @@ impl Driver<'_> {
                 frame: Box::new(frame),
             };
             self.simulator
+                .observer()
                 .record(Actor::Server(id.0), &Entry::ServerEffect(&effect));
             if let ServerEffect::Frame { frame, .. } = effect {
                 self.simulator.net.send(
@@ -340,7 +351,8 @@ impl Driver<'_> {
             Item::Syn => {
                 let address = self
                     .simulator
-                    .client_address(arrival.from)
+                    .clients
+                    .client_address(&self.simulator.servers, arrival.from)
                     .unwrap_or(Ipv4Addr::LOCALHOST);
                 Some(self.hosts().accept_client(server, link, address))
             }
@@ -352,7 +364,7 @@ impl Driver<'_> {
                     Actor::Server(self.simulator.servers[server].id.0),
                     ConnId(link.into()),
                 );
-                self.simulator.record(
+                self.simulator.observer().record(
                     actor,
                     &Entry::ServerInput(&ServerInput::ClientFrame { conn, frame }),
                 );
@@ -388,7 +400,10 @@ impl Driver<'_> {
             return false;
         };
         if let [.., op @ ("sync" | "replace")] = names
-            && self.simulator.observes_events()
+            && self
+                .simulator
+                .faults
+                .observes_events(&self.simulator.recorder)
         {
             if let Some(file) = file_name(&file) {
                 let file = Some(&file);

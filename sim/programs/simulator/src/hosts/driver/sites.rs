@@ -53,7 +53,8 @@ impl Driver<'_> {
     ) {
         let copy = host - self.simulator.servers.len();
         let is_crashed = |driver: &mut Self| {
-            driver.instance(host).has_site_fault && driver.simulator.programs()[copy].is_crashed()
+            driver.instance(host).has_site_fault
+                && driver.simulator.clients.programs()[copy].is_crashed()
         };
         let is_running = self.hosts().supervised(host).is_running();
         let Some(site) = site.filter(|_| is_running && !self.simulator.faults.are_healed()) else {
@@ -116,7 +117,8 @@ impl Driver<'_> {
             |pattern: &_| matches!(pattern, EventPattern::Site { site, .. } if is_named(site));
         let scripted = self
             .simulator
-            .count_program_event(copy, matches)
+            .faults
+            .count_program_event(self.simulator.now, &self.simulator.clients, copy, matches)
             .into_iter();
         let mut due = Vec::from_iter(scripted.map(|index| {
             let fault = &self.simulator.plan.faults[index];
@@ -127,7 +129,11 @@ impl Driver<'_> {
         let is_holder = self.hosts().is_aiming()
             && !self
                 .simulator
-                .claims_of(self.simulator.programs()[copy].name())
+                .clients
+                .claims_of(
+                    self.simulator.now,
+                    self.simulator.clients.programs()[copy].name(),
+                )
                 .is_empty();
         let (faults, origin) = (&self.simulator.faults, self.simulator.faults.origin());
         let now_us = origin.map_or(0, |origin| self.simulator.now.since(origin));
@@ -148,13 +154,19 @@ impl Driver<'_> {
         &mut self,
         choose: impl FnOnce(&mut Aimer, &Situation<'_>) -> Option<T>,
     ) -> Option<T> {
-        let hosts = Hosts::of(self.simulator)?;
+        let hosts = Hosts::of(self.simulator.hosts.as_deref())?;
         let copies = hosts
             .program_hosts()
-            .zip(self.simulator.programs())
+            .zip(self.simulator.clients.programs())
             .map(|(host, it)| {
                 let may_run = it.is_up() && it.faults.pause_count == 0;
-                hosts.copy_state(host, may_run, self.simulator.claims_of(it.name()))
+                hosts.copy_state(
+                    host,
+                    may_run,
+                    self.simulator
+                        .clients
+                        .claims_of(self.simulator.now, it.name()),
+                )
             });
         let copies = copies.collect();
         let mut aimer = self.hosts().aimer.take()?;

@@ -27,7 +27,10 @@ impl Driver<'_> {
                 Effect::SetTimer => self.schedule_host(host),
                 Effect::Starting => {
                     self.hosts().observe_usage(host, Usage::observe_start);
-                    if self.simulator.move_replaced_pod(host) {
+                    if self
+                        .simulator
+                        .inject(|injector| injector.move_replaced_pod(host))
+                    {
                         self.report(host, HostEvent::NewAddress);
                     }
                     let reports = self.hosts().start_reports(host);
@@ -73,11 +76,16 @@ impl Driver<'_> {
                         self.report(host, HostEvent::PowerLost(loss.to_string()));
                     }
                 }
-                Effect::ReleaseMachine => self.simulator.replace_pod(host),
+                Effect::ReleaseMachine => self.simulator.faults.replace_pod(
+                    &self.simulator.plan,
+                    &self.simulator.servers,
+                    &self.simulator.clients,
+                    host,
+                ),
                 Effect::Stopped(end) => {
                     self.report(host, ProgramEvent::Stops(end));
                     if self.hosts().programs.unstartable.contains(&copy)
-                        && self.simulator.keeps_failing_to_start(copy)
+                        && self.simulator.clients.keeps_failing_to_start(copy)
                     {
                         self.supervise(Input::Abandon(copy));
                     }
@@ -149,7 +157,11 @@ impl Driver<'_> {
             HostOrder::BitRot { fault } => instance.bit_rot.push(fault),
             HostOrder::Wipe => self.supervise(Input::Wipe(copy)),
             HostOrder::NewAddress if instance.options.shared_with.is_some() => {}
-            HostOrder::NewAddress => _ = self.simulator.order_network(NetworkOrder::Move(host)),
+            HostOrder::NewAddress => {
+                _ = self
+                    .simulator
+                    .inject(|injector| injector.order_network(NetworkOrder::Move(host)))
+            }
             HostOrder::Restart {
                 injection,
                 upgrades,

@@ -30,7 +30,8 @@ impl Driver<'_> {
             match self.hosts().is_server(host) {
                 true => {
                     let warning = TimelineEvent::Warning { summary };
-                    self.simulator.log_event(
+                    self.simulator.recorder.log_event(
+                        self.simulator.now,
                         Topic::Process,
                         self.simulator.servers[host].id,
                         &warning,
@@ -59,8 +60,12 @@ impl Driver<'_> {
             Event::Instrumented { method } if is_server => {
                 let method = method.clone();
                 let event = TimelineEvent::Instrumented { method };
-                self.simulator
-                    .log_event(Topic::Process, self.simulator.servers[host].id, &event);
+                self.simulator.recorder.log_event(
+                    self.simulator.now,
+                    Topic::Process,
+                    self.simulator.servers[host].id,
+                    &event,
+                );
             }
             Event::Instrumented { method } => {
                 self.report(host, HostEvent::Instrumented(method.clone()));

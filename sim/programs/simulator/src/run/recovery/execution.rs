@@ -83,7 +83,7 @@ impl Schedule {
                     Schedule::Replay(_) => false,
                 };
                 let mut seen = self.follow(live);
-                let hosts = Hosts::of_mut(live.simulator).filter(|_| needs_goroutines);
+                let hosts = Hosts::of_mut(&mut live.simulator.hosts).filter(|_| needs_goroutines);
                 seen.threads.go_receiver = hosts.map(Hosts::request_go_stacks);
                 _ = sender.send(seen);
             }),
@@ -195,7 +195,7 @@ impl Executor<'_> {
                 preloads: Preloads::default(),
                 unstartable: BTreeSet::new(),
                 after_recovery: Box::new(move |live| {
-                    if let Some(hosts) = Hosts::of_mut(live.simulator) {
+                    if let Some(hosts) = Hosts::of_mut(&mut live.simulator.hosts) {
                         _ = sender.send(hosts.take_preloads());
                     }
                 }),

@@ -31,18 +31,18 @@ const LINE_CHARS_MAX: usize = 120;
 impl Observation {
     /// Observes a run whose faults have ended.
     pub(super) fn of(simulator: &mut Simulator) -> Observation {
-        let ports = Hosts::of_mut(simulator).map(|it| it.listening_ports());
-        let threads = Hosts::of_mut(simulator).map(Hosts::threads);
+        let ports = Hosts::of_mut(&mut simulator.hosts).map(|it| it.listening_ports());
+        let threads = Hosts::of_mut(&mut simulator.hosts).map(Hosts::threads);
         let has_fired = |is_wanted: fn(&Action) -> bool| {
             let mut faults = simulator.plan.faults.iter();
             faults.any(|fault| is_wanted(&fault.action) && simulator.faults.has_fired(&fault.label))
         };
         let (inputs, end) = (simulator.clients.inputs(), simulator.now);
-        let index = Index::new(&simulator.program_lanes(), inputs, end);
+        let index = Index::new(&simulator.clients.program_lanes(), inputs, end);
         let activity = Activity::new(
             &index,
             simulator.recorder.history(),
-            simulator.initial_tree().map(|tree| &**tree),
+            simulator.servers.initial_tree().map(|tree| &**tree),
             simulator.servers.log().committed_so_far(),
         );
         let timeouts_us = activity.sessions.values().map(|it| it.timeout_us);

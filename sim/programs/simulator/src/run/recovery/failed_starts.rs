@@ -92,13 +92,13 @@ impl<'a> Trial<'a> {
 /// Returns the copies that still cannot start at the end of a trial.
 fn try_last_starts(live: &mut Live<'_>) -> Copies {
     let mut failing = Copies::from_iter(0..live.supervisor().units().len());
-    failing.retain(|copy| live.simulator.keeps_failing_to_start(*copy));
+    failing.retain(|copy| live.simulator.clients.keeps_failing_to_start(*copy));
     let limit = live.now().plus(LAST_STARTS_US);
     advance_while(live, limit, |live| {
         !failing
             .iter()
-            .all(|copy| live.simulator.cannot_start(*copy))
+            .all(|copy| live.simulator.clients.cannot_start(*copy))
     });
-    failing.retain(|copy| live.simulator.cannot_start(*copy));
+    failing.retain(|copy| live.simulator.clients.cannot_start(*copy));
     failing
 }

@@ -14,8 +14,12 @@ use super::{Connection, PendingFrame, State};
 use crate::environment::client_process::ExternalClient;
 use crate::environment::external::{ConnectionId, ExternalOutput};
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
-use crate::record::trace::{Actor, Entry};
+use crate::record::trace::Entry;
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
+use crate::simulator::clients::ClientTrigger;
+use crate::simulator::clients::Clients;
+use crate::simulator::clients::sessions::actor_of;
 use crate::simulator::recorder::record_size;
 use std::collections::VecDeque;
 use zabsim_client::{Effect, Input, Outcome};
@@ -27,77 +31,34 @@ use zabsim_types::{
 /// The call IDs of unsent requests follow this one. Other requests use their xids, which are lower.
 const FIRST_UNSENT_CALL: u64 = 1 << 31;
 
-impl Simulator {
-    /// Opens a connection to `server`. As its placeholder client, the connection reuses a client
-    /// that has no session, or else gets a new one. `program` is the program that owns the
-    /// connection, if any.
-    pub(super) fn open_external(&mut self, server: ServerId, program: Option<ProgramId>) {
-        let clients = &self.clients.processes;
-        let is_owned = |client: &usize| {
-            let external = clients[*client].external.as_ref();
-            external.is_some_and(|external| external.program == program)
-        };
-        let unused = self
-            .clients
-            .external
-            .as_mut()
-            .map(|external| &mut external.unused);
-        let unused = unused.and_then(|unused| {
-            let index = unused.iter().rposition(is_owned)?;
-            Some(unused.remove(index))
-        });
-        let client = unused.or_else(|| self.reuse_ended_client(program));
-        let client = match client {
-            Some(client) => {
-                // An active fault on all clients may not have been applied to the reused client
-                // yet.
-                if program.is_none() {
-                    self.disrupt_new_client(client);
-                }
-                client
-            }
-            None => self.new_external_client(program),
-        };
-        let (node, to) = (self.client_node(client), Node::from(server.0) - 1);
-        let kind = LinkKind::External;
-        let link = self.net.connect(&mut self.queue, self.now, kind, node, to);
-        self.clients.processes[client].link = Some(link);
-        self.record_external(client, &Entry::ClientEffect(&Effect::Connect { server }));
-        let external = self.clients.external_mut();
-        external.opened_count += 1;
-        let id = ConnectionId(external.opened_count);
-        external.by_link.insert(link, id);
-        let connection = Connection {
-            link,
-            server,
-            client,
-            state: State::Opening,
-            held: VecDeque::new(),
-            pending: VecDeque::new(),
-        };
-        external.connections.insert(id, connection);
+impl Clients {
+    fn pop_pending_frame(&mut self, id: ConnectionId) -> Option<PendingFrame> {
+        let connection = self.external_mut().connections.get_mut(&id)?;
+        connection.pending.pop_front()
     }
 
-    /// Adds an external client, applies the active faults to it, and returns its index.
-    fn new_external_client(&mut self, program: Option<ProgramId>) -> usize {
-        let client = self.new_client();
-        self.clients.processes[client].external = Some(Box::new(ExternalClient::new(program)));
-        // Treat the client like a test's client, for which the simulator opens no session by
-        // itself.
-        self.clients.processes[client].is_test_client = true;
-        let (node, link_us) = (
-            self.client_node(client),
-            self.clients.external_mut().settings.link_us,
-        );
-        self.net.set_latency(node, link_us);
-        self.faults.add_client();
-        match program {
-            Some(program) => self.impair_new_client(program, client),
-            None => self.disrupt_new_client(client),
+    fn set_state(&mut self, id: ConnectionId, state: State) {
+        if let Some(connection) = self.external_mut().connections.get_mut(&id) {
+            connection.state = state;
         }
-        client
     }
 
+    /// Retires a client whose session has ended. The next session is a new client, even in the same
+    /// program.
+    fn end_external_session(&mut self, client: usize) {
+        let Some(external) = &mut self.processes[client].external else {
+            return;
+        };
+        external.server = None;
+        let (session, connection) = (external.session, external.connection.take());
+        if let Some(id) = connection {
+            self.set_state(id, State::Detached);
+        }
+        self.external_mut().by_session.remove(&session);
+    }
+}
+
+impl ClientContext<'_> {
     /// Resets an external client's connection. In-flight frames may be lost.
     pub(in crate::simulator) fn break_external(&mut self, client: usize) {
         let known = self.clients[client].external.as_ref();
@@ -110,8 +71,8 @@ impl Simulator {
     pub(in crate::simulator) fn break_connection(&mut self, id: ConnectionId) {
         let connection = &self.clients.external_mut().connections[&id];
         let (link, client) = (connection.link, connection.client);
-        let node = self.client_node(client);
-        self.net.close(&mut self.queue, self.now, link, node);
+        let node = self.servers.client_node(client);
+        self.net.close(self.queue, self.now, link, node);
         self.remove_external_connection(id);
         self.clients
             .external_mut()
@@ -122,20 +83,20 @@ impl Simulator {
     /// Drops a connection whose client's machine lost power. The server is not notified.
     pub(in crate::simulator) fn abandon_connection(&mut self, id: ConnectionId) {
         let client = self.clients.external_mut().connections[&id].client;
-        let node = self.client_node(client);
+        let node = self.servers.client_node(client);
         self.net
-            .terminate(&mut self.queue, self.now, node, Termination::Machine);
+            .terminate(self.queue, self.now, node, Termination::Machine);
         self.remove_external_connection(id);
     }
 
     /// Adds an entry to the trace under this client.
     fn record_external(&mut self, client: usize, entry: &Entry<'_>) {
-        self.record(Actor::Client(self.clients[client].id.0), entry);
+        self.observer().record(actor_of(client), entry);
     }
 
     /// Forwards the held frames that the connection's state allows.
     pub(in crate::simulator) fn forward_held_frames(&mut self, id: ConnectionId) {
-        if self.is_stalled(id) {
+        if self.clients.is_stalled(id) {
             return;
         }
         loop {
@@ -169,7 +130,7 @@ impl Simulator {
             connection.client = client;
             external.unused.push(former);
             self.clients.processes[former].link = None;
-            let node = self.client_node(client);
+            let node = self.servers.client_node(client);
             self.net.hand_over(link, node);
             self.clients.processes[client].link = Some(link);
         }
@@ -285,17 +246,19 @@ impl Simulator {
         let Effect::Send(frame) = effect else {
             unreachable!("the effect is a send");
         };
-        let (node, item) = (self.client_node(client), Item::ToServer(Box::new(frame)));
-        self.net.send(&mut self.queue, self.now, link, node, item);
+        let (node, item) = (
+            self.servers.client_node(client),
+            Item::ToServer(Box::new(frame)),
+        );
+        self.net.send(self.queue, self.now, link, node, item);
     }
 
     /// Closes a connection at the client's end.
     pub(super) fn close_external(&mut self, id: ConnectionId) {
         let connection = self.clients.external_mut().connections.get(&id);
         if let Some((link, client)) = connection.map(|found| (found.link, found.client)) {
-            let node = self.client_node(client);
-            self.net
-                .close_gracefully(&mut self.queue, self.now, link, node);
+            let node = self.servers.client_node(client);
+            self.net.close_gracefully(self.queue, self.now, link, node);
             self.remove_external_connection(id);
         }
     }
@@ -307,50 +270,6 @@ impl Simulator {
             external.end = now;
             let open: Vec<ConnectionId> = external.connections.keys().copied().collect();
             open.into_iter().for_each(|id| self.close_external(id));
-        }
-    }
-
-    /// Handles an arrival at the client's end of an external connection.
-    pub(in crate::simulator) fn arrive_at_external(&mut self, arrival: Arrival) {
-        let external = self.clients.external_mut();
-        let Some(&id) = external.by_link.get(&arrival.link) else {
-            return;
-        };
-        let connection = external
-            .connections
-            .get_mut(&id)
-            .expect("the connection is open");
-        let client = connection.client;
-        match arrival.item {
-            Item::Accepted => {
-                connection.state = State::AwaitingConnect;
-                self.record_external(client, &Entry::ClientInput(&Input::Connected));
-                self.on_program_connected(client, id);
-                self.forward_held_frames(id);
-            }
-            Item::Refused | Item::Broken => {
-                self.record_external(client, &Entry::ClientInput(&Input::Disconnected));
-                self.remove_external_connection(id);
-                let output = match self.net.ends_with_reset(arrival.link) {
-                    true => ExternalOutput::Broken(id),
-                    false => ExternalOutput::Closed(id),
-                };
-                self.clients.external_mut().outputs.push(output);
-            }
-            Item::ToClient(frame) => {
-                let input = Input::Frame(*frame);
-                self.record_external(client, &Entry::ClientInput(&input));
-                let Input::Frame(frame) = input else {
-                    unreachable!("the input is a frame");
-                };
-                let frame = self.record_server_frame(id, frame);
-                self.clients
-                    .external_mut()
-                    .outputs
-                    .push(ExternalOutput::Frame(id, frame));
-                self.forward_held_frames(id);
-            }
-            item => unreachable!("a client should never receive {item:?}"),
         }
     }
 
@@ -374,8 +293,8 @@ impl Simulator {
         if process.external.as_deref().is_some_and(is_unused) {
             self.clients.external_mut().unused.push(client);
         }
-        self.on_program_disconnected(client);
-        self.end_early_expiry_span(client);
+        self.clients.on_program_disconnected(self.now, client);
+        self.clients.end_early_expiry_span(self.now, client);
     }
 
     /// Records a request that never left the closed connection `id`. Only the history shows it, so
@@ -452,6 +371,185 @@ impl Simulator {
         self.session_changed(client, session, change);
     }
 
+    /// Handles the server's response to `Connect`.
+    fn handle_connect_reply(
+        &mut self,
+        id: ConnectionId,
+        request: &ConnectRequest,
+        reply: &ConnectReply,
+    ) {
+        let connection = self.clients.external_mut().connections.get_mut(&id);
+        let connection = connection.expect("the connection is open");
+        let (client, server) = (connection.client, connection.server);
+        let known = self.clients[client].external.as_ref();
+        let known = known.expect("the client is external");
+        let former = known.connection;
+        if reply.session == SessionId::NONE || reply.timeout_ms == 0 {
+            // A wrong password or a session from another run gets the same response as an expiry,
+            // so record an expiry only if the client owns the session.
+            let is_owned = request.session != SessionId::NONE
+                && request.session == known.session
+                && request.password == known.password;
+            self.clients.set_state(id, State::Detached);
+            if is_owned {
+                former.into_iter().for_each(|id| self.detach_session(id));
+                self.record_session_change(client, SessionChange::Expired);
+                self.clients.end_external_session(client);
+            }
+            return;
+        }
+        // A client has only one connection at a time, so detach the session from its previous
+        // connection if that is still open.
+        former.into_iter().for_each(|id| self.detach_session(id));
+        let reattached = request.session != SessionId::NONE;
+        self.clients.set_state(id, State::Attached);
+        let known = self.clients.processes[client].external.as_mut();
+        let known = known.expect("the client is external");
+        known.session = reply.session;
+        known.password = reply.password;
+        known.server = Some(server);
+        known.connection = Some(id);
+        known.connections += 1;
+        let change = SessionChange::Connected {
+            server,
+            conn: known.connections,
+            timeout_ms: reply.timeout_ms,
+            reattached,
+            read_only: reply.read_only,
+        };
+        self.clients
+            .external_mut()
+            .by_session
+            .insert(reply.session, client);
+        self.record_session_change(client, change);
+        // An empty list tells the history checks that the new connection starts without the
+        // session's earlier watches and credentials.
+        self.record_session_change(client, SessionChange::WatchesNamed(Box::default()));
+    }
+}
+
+impl Simulator {
+    /// Opens a connection to `server`. As its placeholder client, the connection reuses a client
+    /// that has no session, or else gets a new one. `program` is the program that owns the
+    /// connection, if any.
+    pub(super) fn open_external(&mut self, server: ServerId, program: Option<ProgramId>) {
+        let clients = &self.clients.processes;
+        let is_owned = |client: &usize| {
+            let external = clients[*client].external.as_ref();
+            external.is_some_and(|external| external.program == program)
+        };
+        let unused = self
+            .clients
+            .external
+            .as_mut()
+            .map(|external| &mut external.unused);
+        let unused = unused.and_then(|unused| {
+            let index = unused.iter().rposition(is_owned)?;
+            Some(unused.remove(index))
+        });
+        let client = unused.or_else(|| self.client_context().reuse_ended_client(program));
+        let client = match client {
+            Some(client) => {
+                // An active fault on all clients may not have been applied to the reused client
+                // yet.
+                if program.is_none() {
+                    self.inject(|injector| injector.disrupt_new_client(client));
+                }
+                client
+            }
+            None => self.new_external_client(program),
+        };
+        let (node, to) = (self.servers.client_node(client), Node::from(server.0) - 1);
+        let kind = LinkKind::External;
+        let link = self.net.connect(&mut self.queue, self.now, kind, node, to);
+        self.clients.processes[client].link = Some(link);
+        self.client_context()
+            .record_external(client, &Entry::ClientEffect(&Effect::Connect { server }));
+        let external = self.clients.external_mut();
+        external.opened_count += 1;
+        let id = ConnectionId(external.opened_count);
+        external.by_link.insert(link, id);
+        let connection = Connection {
+            link,
+            server,
+            client,
+            state: State::Opening,
+            held: VecDeque::new(),
+            pending: VecDeque::new(),
+        };
+        external.connections.insert(id, connection);
+    }
+
+    /// Adds an external client, applies the active faults to it, and returns its index.
+    fn new_external_client(&mut self, program: Option<ProgramId>) -> usize {
+        let client = self.client_context().new_client();
+        self.clients.processes[client].external = Some(Box::new(ExternalClient::new(program)));
+        // Treat the client like a test's client, for which the simulator opens no session by
+        // itself.
+        self.clients.processes[client].is_test_client = true;
+        let (node, link_us) = (
+            self.servers.client_node(client),
+            self.clients.external_mut().settings.link_us,
+        );
+        self.net.set_latency(node, link_us);
+        self.faults.add_client();
+        match program {
+            Some(program) => {
+                self.faults
+                    .impair_new_client(&mut self.net, &self.servers, program, client)
+            }
+            None => self.inject(|injector| injector.disrupt_new_client(client)),
+        }
+        client
+    }
+
+    /// Handles an arrival at the client's end of an external connection.
+    pub(in crate::simulator) fn arrive_at_external(&mut self, arrival: Arrival) {
+        let external = self.clients.external_mut();
+        let Some(&id) = external.by_link.get(&arrival.link) else {
+            return;
+        };
+        let connection = external
+            .connections
+            .get_mut(&id)
+            .expect("the connection is open");
+        let client = connection.client;
+        match arrival.item {
+            Item::Accepted => {
+                connection.state = State::AwaitingConnect;
+                self.client_context()
+                    .record_external(client, &Entry::ClientInput(&Input::Connected));
+                self.clients.on_program_connected(client, id);
+                self.client_context().forward_held_frames(id);
+            }
+            Item::Refused | Item::Broken => {
+                self.client_context()
+                    .record_external(client, &Entry::ClientInput(&Input::Disconnected));
+                self.client_context().remove_external_connection(id);
+                let output = match self.net.ends_with_reset(arrival.link) {
+                    true => ExternalOutput::Broken(id),
+                    false => ExternalOutput::Closed(id),
+                };
+                self.clients.external_mut().outputs.push(output);
+            }
+            Item::ToClient(frame) => {
+                let input = Input::Frame(*frame);
+                self.client_context()
+                    .record_external(client, &Entry::ClientInput(&input));
+                let Input::Frame(frame) = input else {
+                    unreachable!("the input is a frame");
+                };
+                let frame = self.record_server_frame(id, frame);
+                self.clients
+                    .external_mut()
+                    .outputs
+                    .push(ExternalOutput::Frame(id, frame));
+                self.client_context().forward_held_frames(id);
+            }
+            item => unreachable!("a client should never receive {item:?}"),
+        }
+    }
+
     /// Records a server's frame in the history and returns it with the client's own xid.
     fn record_server_frame(&mut self, id: ConnectionId, frame: ServerFrame) -> ServerFrame {
         let connection = &self.clients.external_mut().connections[&id];
@@ -459,7 +557,8 @@ impl Simulator {
         if let State::Attaching(request) = &connection.state {
             let request = request.clone();
             if let ServerFrame::Connected(reply) = &frame {
-                self.handle_connect_reply(id, &request, reply);
+                self.client_context()
+                    .handle_connect_reply(id, &request, reply);
             }
             return frame;
         }
@@ -477,14 +576,13 @@ impl Simulator {
                     conn,
                     event: notification,
                 };
-                self.record_history(client, kind);
-                self.fire_client_triggers(client, |client| crate::faults::EventKind::Notified {
-                    client,
-                });
+                self.client_context().record_history(client, kind);
+                self.fire_client_trigger(Some(ClientTrigger::Notified(client)));
                 ServerFrame::Event { zxid, event }
             }
             ServerFrame::WatchesSet { zxid } => {
-                if let Some(PendingFrame::SetWatches { relative }) = self.pop_pending_frame(id)
+                if let Some(PendingFrame::SetWatches { relative }) =
+                    self.clients.pop_pending_frame(id)
                     && is_attached
                 {
                     let change = SessionChange::WatchesSet {
@@ -492,21 +590,16 @@ impl Simulator {
                         zxid,
                         conn,
                     };
-                    self.record_session_change(client, change);
+                    self.client_context().record_session_change(client, change);
                 }
                 frame
             }
             ServerFrame::Pong { .. } => {
-                self.pop_pending_frame(id);
+                self.clients.pop_pending_frame(id);
                 frame
             }
             ServerFrame::Connected(_) | ServerFrame::Event { .. } => frame,
         }
-    }
-
-    fn pop_pending_frame(&mut self, id: ConnectionId) -> Option<PendingFrame> {
-        let connection = self.clients.external_mut().connections.get_mut(&id)?;
-        connection.pending.pop_front()
     }
 
     /// Records a response in the history and returns it with the client's own xid. `conn` numbers
@@ -547,93 +640,19 @@ impl Simulator {
                 zxid,
                 result: normalized,
             };
-            self.complete_call(client, call, outcome);
+            self.client_context().complete_call(client, call, outcome);
+            self.fire_client_trigger(Some(ClientTrigger::Reply(client)));
         }
         if closes_session && call.is_some() && result == Ok(Reply::Closed) {
-            self.lose_external_requests(id);
-            self.record_session_change(client, SessionChange::Closed);
-            self.end_external_session(client);
+            self.client_context().lose_external_requests(id);
+            self.client_context()
+                .record_session_change(client, SessionChange::Closed);
+            self.clients.end_external_session(client);
         }
         ServerFrame::Reply {
             xid: client_xid,
             zxid,
             result,
         }
-    }
-
-    /// Handles the server's response to `Connect`.
-    fn handle_connect_reply(
-        &mut self,
-        id: ConnectionId,
-        request: &ConnectRequest,
-        reply: &ConnectReply,
-    ) {
-        let connection = self.clients.external_mut().connections.get_mut(&id);
-        let connection = connection.expect("the connection is open");
-        let (client, server) = (connection.client, connection.server);
-        let known = self.clients[client].external.as_ref();
-        let known = known.expect("the client is external");
-        let former = known.connection;
-        if reply.session == SessionId::NONE || reply.timeout_ms == 0 {
-            // A wrong password or a session from another run gets the same response as an expiry,
-            // so record an expiry only if the client owns the session.
-            let is_owned = request.session != SessionId::NONE
-                && request.session == known.session
-                && request.password == known.password;
-            self.set_state(id, State::Detached);
-            if is_owned {
-                former.into_iter().for_each(|id| self.detach_session(id));
-                self.record_session_change(client, SessionChange::Expired);
-                self.end_external_session(client);
-            }
-            return;
-        }
-        // A client has only one connection at a time, so detach the session from its previous
-        // connection if that is still open.
-        former.into_iter().for_each(|id| self.detach_session(id));
-        let reattached = request.session != SessionId::NONE;
-        self.set_state(id, State::Attached);
-        let known = self.clients.processes[client].external.as_mut();
-        let known = known.expect("the client is external");
-        known.session = reply.session;
-        known.password = reply.password;
-        known.server = Some(server);
-        known.connection = Some(id);
-        known.connections += 1;
-        let change = SessionChange::Connected {
-            server,
-            conn: known.connections,
-            timeout_ms: reply.timeout_ms,
-            reattached,
-            read_only: reply.read_only,
-        };
-        self.clients
-            .external_mut()
-            .by_session
-            .insert(reply.session, client);
-        self.record_session_change(client, change);
-        // An empty list tells the history checks that the new connection starts without the
-        // session's earlier watches and credentials.
-        self.record_session_change(client, SessionChange::WatchesNamed(Box::default()));
-    }
-
-    fn set_state(&mut self, id: ConnectionId, state: State) {
-        if let Some(connection) = self.clients.external_mut().connections.get_mut(&id) {
-            connection.state = state;
-        }
-    }
-
-    /// Retires a client whose session has ended. The next session is a new client, even in the same
-    /// program.
-    fn end_external_session(&mut self, client: usize) {
-        let Some(external) = &mut self.clients.processes[client].external else {
-            return;
-        };
-        external.server = None;
-        let (session, connection) = (external.session, external.connection.take());
-        if let Some(id) = connection {
-            self.set_state(id, State::Detached);
-        }
-        self.clients.external_mut().by_session.remove(&session);
     }
 }

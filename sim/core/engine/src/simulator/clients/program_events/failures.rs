@@ -5,7 +5,7 @@ use crate::environment::end_reason::fingerprint_text;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::record::trace::describe_program_event;
-use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
 use zabsim_collections::CompactSort;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::run::{CheckKind, Class, Finding, Role, Verdict};
@@ -87,16 +87,16 @@ impl CrashLoop {
     }
 }
 
-impl Simulator {
+impl Clients {
     /// Returns everything that went wrong with any program, the most likely cause first.
-    pub(crate) fn program_findings(&self) -> Vec<Finding> {
+    pub(crate) fn program_findings(&self, now: Time) -> Vec<Finding> {
         let mut all = Vec::from_iter(self.failed_programs().chain(self.crash_loops()));
         all.compact_sort_by_key(|finding| finding.at.as_ms());
         // An exit after a deadlock may be its consequence.
         let follows_deadlock = (all.first()).is_some_and(|first| self.has_deadlock_by(first.at));
         let mut unmet = Vec::from_iter(self.programs().iter().filter_map(unmet_requirement));
         unmet.compact_sort_by_key(|finding| finding.at);
-        let mut outages = Vec::from_iter(self.outages());
+        let mut outages = Vec::from_iter(self.outages(now));
         outages.compact_sort_by_key(|finding| finding.at.as_ms());
         let mut others = unmet.into_iter().chain(outages);
         if follows_deadlock {
@@ -139,8 +139,8 @@ impl Simulator {
     }
 
     /// Returns a finding for each program that stayed unhealthy or never listened.
-    fn outages(&self) -> impl Iterator<Item = Finding> {
-        self.programs().iter().filter_map(|program| {
+    fn outages(&self, now: Time) -> impl Iterator<Item = Finding> {
+        self.programs().iter().filter_map(move |program| {
             let event = program.outage.as_ref()?;
             let problem = describe_program_event(&event.clone().into());
             let mut message = format!("{} {problem}", program.name);
@@ -150,7 +150,7 @@ impl Simulator {
                 let reason = exit.and_then(|it| it.reason.as_ref());
                 message.extend(reason.map(|it| format!(": {it}")));
                 message += "\nhint: if it is meant to finish, set its `kind` to \"job\"";
-                ("never-listened", exit.map_or(self.now, |it| it.at))
+                ("never-listened", exit.map_or(now, |it| it.at))
             } else {
                 ("unhealthy", program.unhealthy_since)
             };
@@ -200,7 +200,7 @@ impl Simulator {
 
     /// Forgets the failures after which a later restart might have succeeded.
     pub(super) fn forget_unconfirmed_failures(&mut self) {
-        for program in &mut self.clients.programs {
+        for program in &mut self.programs {
             (program.last_failure).take_if(|_| program.failures_since_heal < FAILURES_MAX);
         }
     }

@@ -7,6 +7,7 @@
 use crate::environment::client_process::ClientProcess;
 use crate::environment::executor::{SimulatorView, StepCounter};
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::TestChannel;
 use zabsim_client::ReadyList;
 use zabsim_types::Time;
@@ -44,17 +45,19 @@ fn set_clocks(clients: &[ClientProcess], test: Option<&TestChannel>, now: Time) 
     }
 }
 
-impl Simulator {
+impl Clients {
     /// Lets the tasks that are about to run read the current time.
     #[inline]
-    pub(in crate::simulator::clients) fn update_test_clocks(&self) {
-        if let Some(driver) = &self.clients.test_driver
+    pub(in crate::simulator::clients) fn update_test_clocks(&self, now: Time) {
+        if let Some(driver) = &self.test_driver
             && driver.mode.has_exact_clocks
         {
-            set_clocks(&self.clients.processes, Some(&driver.channel), self.now);
+            set_clocks(&self.processes, Some(&driver.channel), now);
         }
     }
+}
 
+impl Simulator {
     /// Advances the executor's clock to the next event, or to `until` if that is earlier.
     ///
     /// If a timer wakes a task before then, stops at that time, runs the tasks and returns `true`.

@@ -1,6 +1,9 @@
 //! Injects the faults that a test's code requests.
 
+use crate::environment::external::Injected;
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::Caller;
 use crate::spec::{Action, ProgramFault, TEST_FAULT_PREFIX};
 use zabsim_client::Client;
@@ -14,7 +17,29 @@ fn place(caller: Caller) -> String {
     })
 }
 
-impl Simulator {
+impl Clients {
+    /// Returns the one-based number by which faults refer to a test's client, or `None` if the
+    /// client is not part of this run.
+    pub(in crate::simulator::clients) fn client_number(&self, client: &Client) -> Option<u32> {
+        let mut clients = (1..).zip(self.iter());
+        let found = clients.find(|(_, process)| client.belongs_to(&process.port));
+        found.map(|(number, _)| number)
+    }
+
+    fn is_control_run(&self) -> bool {
+        (self.test_driver.as_ref()).is_some_and(|driver| driver.mode.is_control)
+    }
+
+    /// Returns the label of the fault that the test has requested last.
+    pub(in crate::simulator::clients) fn latest_test_label(&mut self) -> String {
+        format!(
+            "{TEST_FAULT_PREFIX}{}",
+            self.test_driver().requested_fault_count
+        )
+    }
+}
+
+impl ClientContext<'_> {
     /// Returns whether all `servers` exist. Otherwise fails the test at the line of the `caller`.
     pub(super) fn require_servers(&mut self, servers: Vec<ServerId>, caller: Caller) -> bool {
         let known = self.servers.ids();
@@ -27,7 +52,9 @@ impl Simulator {
         ));
         false
     }
+}
 
+impl Simulator {
     /// Like [`Self::inject_for_test`], and notes a partition from the `caller` that separates
     /// nothing.
     pub(super) fn inject_requested(
@@ -39,7 +66,8 @@ impl Simulator {
         let is_partition = matches!(action, Action::Partition { .. });
         let effect = self.inject_for_test(action, lasts_us);
         if is_partition && effect.is_none() && caller.is_some() {
-            self.test_driver()
+            self.clients
+                .test_driver()
                 .record
                 .idle_partitions
                 .push(place(caller));
@@ -57,6 +85,7 @@ impl Simulator {
         // Give an unknown client a number that matches no target. An empty list would instead
         // select other clients.
         let number = self
+            .clients
             .client_number(client)
             .unwrap_or(self.clients.len() as u32 + 1);
         self.inject_for_test(fault.on_clients(vec![number])?, lasts_us)
@@ -70,9 +99,9 @@ impl Simulator {
         fault: ProgramFault,
         lasts_us: Option<u64>,
     ) -> Option<String> {
-        let action = match number.checked_rem(self.programs().len()) {
+        let action = match number.checked_rem(self.clients.programs().len()) {
             Some(index) => Action::Program {
-                programs: vec![self.programs()[index].name().to_string()],
+                programs: vec![self.clients.programs()[index].name().to_string()],
                 fault,
             },
             None => {
@@ -87,39 +116,21 @@ impl Simulator {
         self.inject_for_test(action, lasts_us)
     }
 
-    /// Returns the one-based number by which faults refer to a test's client, or `None` if the
-    /// client is not part of this run.
-    pub(in crate::simulator::clients) fn client_number(&self, client: &Client) -> Option<u32> {
-        let mut clients = (1..).zip(self.clients.iter());
-        let found = clients.find(|(_, process)| client.belongs_to(&process.port));
-        found.map(|(number, _)| number)
-    }
-
     /// Expires a client's session. Returns a description, or `None` if that is not possible now.
     pub(super) fn expire_for_test(&mut self, client: &Client) -> Option<String> {
         let number = self
+            .clients
             .client_number(client)
-            .filter(|_| !self.is_control_run())?;
+            .filter(|_| !self.clients.is_control_run())?;
         let what = self.expire_session_now(client.session())?;
         self.recorder.add_fault(FaultRecord {
             at_ms: self.now.as_ms(),
             kind: "client-expire".to_string(),
             what: what.clone(),
         });
-        self.log_text(Topic::Fault, "", format!("{what} of c{number}"));
+        self.recorder
+            .log_text(self.now, Topic::Fault, "", format!("{what} of c{number}"));
         Some(what)
-    }
-
-    fn is_control_run(&self) -> bool {
-        (self.clients.test_driver.as_ref()).is_some_and(|driver| driver.mode.is_control)
-    }
-
-    /// Returns the label of the fault that the test has requested last.
-    pub(in crate::simulator::clients) fn latest_test_label(&mut self) -> String {
-        format!(
-            "{TEST_FAULT_PREFIX}{}",
-            self.test_driver().requested_fault_count
-        )
     }
 
     /// Injects a test's fault. Returns its effect or the reason for a refusal, or `None` if it had
@@ -129,14 +140,15 @@ impl Simulator {
         action: Action,
         lasts_us: Option<u64>,
     ) -> Option<String> {
-        if self.is_control_run() {
+        if self.clients.is_control_run() {
             return Some("is skipped in a control run".into());
         }
-        let test_driver = self.test_driver();
+        let test_driver = self.clients.test_driver();
         test_driver.requested_fault_count += 1;
         test_driver.needs_heal = true;
-        let label = self.latest_test_label();
-        let result = self.inject_unplanned(label, action, lasts_us)?;
-        Some(result.unwrap_or_else(|reason| reason))
+        let label = self.clients.latest_test_label();
+        let (Injected::Applied(text) | Injected::Refused(text)) =
+            self.inject_unplanned(label, action, lasts_us)?;
+        Some(text)
     }
 }

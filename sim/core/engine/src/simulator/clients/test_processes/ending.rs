@@ -8,7 +8,12 @@
 use crate::record::holders::{Holders, Resource};
 use crate::record::test_record::TestCheck;
 use crate::record::waits::Wait;
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
+use crate::simulator::faults::Faults;
+use crate::simulator::recorder::Recorder;
+use crate::spec::Plan;
 use crate::spec::Signal;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::facts::ClaimName;
@@ -40,110 +45,55 @@ const WAITS_MAX: usize = 3;
 /// if it fails.
 pub(crate) type ControlRun<'a> = &'a dyn Fn(Time) -> Option<Holders>;
 
-impl Simulator {
+impl Faults {
     /// Whether the period of faults is over, and so is each fault that has a duration.
-    pub(super) fn have_faults_ended(&self) -> bool {
-        let end = Time(self.plan.safety_us);
-        let is_waiting = || self.now < end.plus(PATIENCE_US) && !self.untriggered().is_empty();
-        self.now >= end.max(self.faults.last_end()) && (self.faults.are_healed() || !is_waiting())
+    pub(super) fn have_faults_ended(&self, now: Time, plan: &Plan) -> bool {
+        let end = Time(plan.safety_us);
+        let is_waiting = || now < end.plus(PATIENCE_US) && !self.untriggered(plan).is_empty();
+        now >= end.max(self.last_end()) && (self.are_healed() || !is_waiting())
     }
+}
 
-    /// Heals all faults, unless none has been injected since the last heal.
-    pub(crate) fn heal_test(&mut self) {
-        let needs_heal = std::mem::take(&mut self.test_driver().needs_heal);
-        if needs_heal || !self.faults.are_healed() {
-            self.heal();
-            self.run_programs();
-        }
-    }
-
+impl Clients {
     fn unfinished(&self) -> impl Iterator<Item = usize> {
-        let all = self.clients.test_processes.all.iter().enumerate();
+        let all = self.test_processes.all.iter().enumerate();
         all.filter_map(|(index, process)| (!process.has_finished).then_some(index))
     }
 
-    /// Runs until `is_done` holds, all processes have finished or the run halts.
-    fn run_phase(&mut self, is_done: impl Fn(&Simulator) -> bool) {
-        let is_over = |simulator: &Simulator| simulator.unfinished().next().is_none();
-        while !self.control.is_halted() && !is_over(self) && !is_done(self) {
-            let end = self.now.plus(STEP_US);
-            if !self.run_test_until(end, is_over) {
-                self.now = end;
-            }
-        }
-    }
-
-    fn holders(&self, since: Time) -> Holders {
+    fn holders(&self, recorder: &Recorder, since: Time) -> Holders {
         let names = self
             .unfinished()
             .map(|index| self.programs()[index].name().to_string());
-        let mut holders = Holders::of(self.recorder.history(), names.collect(), since);
+        let mut holders = Holders::of(recorder.history(), names.collect(), since);
         holders.has_waiter = holders.has_abandoned()
             && self
                 .unfinished()
-                .any(|index| self.process_wait(index).is_some());
+                .any(|index| self.process_wait(recorder, index).is_some());
         holders
     }
 
-    fn process_wait(&self, index: usize) -> Option<Wait> {
-        let client = self.clients.test_processes.all[index].clients.first()?;
-        self.wait_of(self.clients[*client].id)
-    }
-
-    /// Runs the phases and stops the processes. Returns their claims. Without a `control_run`,
-    /// every vacancy counts.
-    pub(crate) fn finish_processes(&mut self, control_run: Option<ControlRun<'_>>) -> Holders {
-        self.run_phase(Simulator::have_faults_ended);
-        if self.control.is_halted() {
-            return Holders::default();
-        }
-        self.heal_test();
-        let timeout_ms = self
-            .plan
-            .ensemble
-            .granted_timeout_ms(self.plan.session_timeout_ms);
-        let (timeout_us, healed_at) = (u64::from(timeout_ms) * 1_000, self.faults.healed_at());
-        let settled_at = healed_at.plus(SETTLING_TIMEOUTS * timeout_us);
-        self.run_phase(|simulator| simulator.now >= settled_at);
-        let (since, limit_us) = (self.now, RECOVERY.0 + RECOVERY.1 * timeout_us);
-        let quiet_us = SETTLING_TIMEOUTS * timeout_us;
-        self.run_phase(|simulator| {
-            simulator.now >= since.plus(limit_us)
-                || (simulator.failing(quiet_us).next().is_none()
-                    && simulator.holders(since).vacant().next().is_none())
-        });
-        self.require_recovery(since, quiet_us);
-        let holders = self.holders(since);
-        if !self.control.is_halted() {
-            let check @ (CheckReport { examined, .. }, _) =
-                self.check_holders(&holders, limit_us, control_run);
-            if examined > 0 {
-                self.test_driver().checks.push(Box::new(|| check));
-            }
-            self.test_driver().record.end = self.now;
-            for index in Vec::from_iter(self.unfinished()) {
-                self.finish_process(index);
-            }
-            self.run_programs();
-        }
-        holders
+    fn process_wait(&self, recorder: &Recorder, index: usize) -> Option<Wait> {
+        let client = self.test_processes.all[index].clients.first()?;
+        self.wait_of(recorder, self[*client].id)
     }
 
     /// Iterates over the unfinished processes that have returned an error in the last `quiet_us`.
-    fn failing(&self, quiet_us: u64) -> impl Iterator<Item = usize> {
+    fn failing(&self, now: Time, quiet_us: u64) -> impl Iterator<Item = usize> {
         self.unfinished().filter(move |index| {
-            let last = self.clients.test_processes.all[*index].errors.last();
-            last.is_some_and(|(at, _)| self.now < at.plus(quiet_us))
+            let last = self.test_processes.all[*index].errors.last();
+            last.is_some_and(|(at, _)| now < at.plus(quiet_us))
         })
     }
+}
 
+impl ClientContext<'_> {
     /// Fails the test if a process has kept returning errors from `since` until now.
     fn require_recovery(&mut self, since: Time, quiet_us: u64) {
-        let message = self.failing(quiet_us).find_map(|index| {
+        let message = self.clients.failing(self.now, quiet_us).find_map(|index| {
             let errors = &self.clients.test_processes.all[index].errors;
             let late = errors.iter().filter(|(at, _)| *at >= since);
             let (_, error) = errors.last().filter(|_| late.count() >= ERRORS_MIN)?;
-            let name = self.programs()[index].name();
+            let name = self.clients.programs()[index].name();
             Some(format!(
                 "{name} keeps returning an error after the faults have ended: {error}"
             ))
@@ -163,7 +113,7 @@ impl Simulator {
         let mut vacant = Vec::from_iter(holders.vacant().filter(|_| self.faults.has_any_fired()));
         if let (Some((what, _)), Some(control_run)) = (vacant.first(), control_run) {
             let control = control_run(self.faults.healed_at());
-            self.test_driver().record.unchecked_vacancy =
+            self.clients.test_driver().record.unchecked_vacancy =
                 control.is_none().then(|| what.to_string());
             vacant.retain(|resource| {
                 (control.as_ref())
@@ -194,11 +144,16 @@ impl Simulator {
             self.faults.healed_at(),
             resource.claimed_at
         )];
-        let mut waiters = Vec::from_iter(self.unfinished());
-        let name_of = |index: usize| self.programs()[index].name();
+        let mut waiters = Vec::from_iter(self.clients.unfinished());
+        let name_of = |index: usize| self.clients.programs()[index].name();
         waiters.sort_by_key(|index| !resource.is_wanted_by(name_of(*index)));
-        let waits = (waiters.into_iter())
-            .filter_map(|index| Some(self.process_wait(index)?.describe(name_of(index))));
+        let waits = (waiters.into_iter()).filter_map(|index| {
+            Some(
+                self.clients
+                    .process_wait(self.recorder, index)?
+                    .describe(name_of(index)),
+            )
+        });
         clauses.extend(waits.take(WAITS_MAX));
         diagnosis!("vacant", "{}", clauses.join(CLAUSE_SEPARATOR))
             .about(ClaimName(what))
@@ -206,5 +161,78 @@ impl Simulator {
             .with("claim", what)
             .with_context("progress-us", since.0)
             .with_presentation(|shown| shown.condensed = Some(clauses.join("\n  ")))
+    }
+}
+
+impl Simulator {
+    /// Heals all faults, unless none has been injected since the last heal.
+    pub(crate) fn heal_test(&mut self) {
+        let needs_heal = std::mem::take(&mut self.clients.test_driver().needs_heal);
+        if needs_heal || !self.faults.are_healed() {
+            self.heal();
+            self.run_programs();
+        }
+    }
+
+    /// Runs until `is_done` holds, all processes have finished or the run halts.
+    fn run_phase(&mut self, is_done: impl Fn(&Simulator) -> bool) {
+        let is_over = |simulator: &Simulator| simulator.clients.unfinished().next().is_none();
+        while !self.control.is_halted() && !is_over(self) && !is_done(self) {
+            let end = self.now.plus(STEP_US);
+            if !self.run_test_until(end, is_over) {
+                self.now = end;
+            }
+        }
+    }
+
+    /// Runs the phases and stops the processes. Returns their claims. Without a `control_run`,
+    /// every vacancy counts.
+    pub(crate) fn finish_processes(&mut self, control_run: Option<ControlRun<'_>>) -> Holders {
+        self.run_phase(|simulator| {
+            (simulator.faults).have_faults_ended(simulator.now, &simulator.plan)
+        });
+        if self.control.is_halted() {
+            return Holders::default();
+        }
+        self.heal_test();
+        let timeout_ms = self
+            .plan
+            .ensemble
+            .granted_timeout_ms(self.plan.session_timeout_ms);
+        let (timeout_us, healed_at) = (u64::from(timeout_ms) * 1_000, self.faults.healed_at());
+        let settled_at = healed_at.plus(SETTLING_TIMEOUTS * timeout_us);
+        self.run_phase(|simulator| simulator.now >= settled_at);
+        let (since, limit_us) = (self.now, RECOVERY.0 + RECOVERY.1 * timeout_us);
+        let quiet_us = SETTLING_TIMEOUTS * timeout_us;
+        self.run_phase(|simulator| {
+            simulator.now >= since.plus(limit_us)
+                || (simulator
+                    .clients
+                    .failing(simulator.now, quiet_us)
+                    .next()
+                    .is_none()
+                    && simulator
+                        .clients
+                        .holders(&simulator.recorder, since)
+                        .vacant()
+                        .next()
+                        .is_none())
+        });
+        self.client_context().require_recovery(since, quiet_us);
+        let holders = self.clients.holders(&self.recorder, since);
+        if !self.control.is_halted() {
+            let check @ (CheckReport { examined, .. }, _) =
+                self.client_context()
+                    .check_holders(&holders, limit_us, control_run);
+            if examined > 0 {
+                self.clients.test_driver().checks.push(Box::new(|| check));
+            }
+            self.clients.test_driver().record.end = self.now;
+            for index in Vec::from_iter(self.clients.unfinished()) {
+                self.finish_process(index);
+            }
+            self.run_programs();
+        }
+        holders
     }
 }

@@ -5,7 +5,9 @@ use crate::environment::executor::NodeStatus;
 use crate::environment::host_event::NetworkOrder;
 use crate::environment::network::Termination;
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::executor_process;
+use crate::simulator::servers::Servers;
 use crate::spec::{Action, HostTarget, ProgramFault, Target};
 
 /// The labels of the active faults that follow the state of a node.
@@ -24,53 +26,12 @@ pub(super) struct BlockedPath {
     ends: (usize, usize),
 }
 
-impl Simulator {
+impl Clients {
     fn node_status(&mut self, index: usize) -> NodeStatus {
-        let nodes = self.clients.executor.nodes();
+        let nodes = self.executor.nodes();
         nodes.map_or_else(Default::default, |nodes| {
             nodes.status(executor_process(index))
         })
-    }
-
-    /// Crashes a process whose tasks madsim has dropped. It stays down as long as its node does.
-    pub(super) fn follow_killed_node(&mut self, index: usize) {
-        let is_killed = self.node_status(index).is_killed;
-        let crash = Action::Program {
-            programs: vec![self.programs()[index].name().to_string()],
-            fault: ProgramFault::Crash,
-        };
-        // The shortest crash stands for a node that the test has already restarted.
-        self.inject_for_test(crash, (!is_killed).then_some(1));
-        self.process(index).node_faults.kill = is_killed.then(|| self.latest_test_label());
-        // A control run skips the fault, but cannot bring the tasks back.
-        self.crash_process(index, Termination::Process);
-        self.update_process(index);
-    }
-
-    /// Starts and ends the faults that follow the state of the nodes.
-    pub(super) fn follow_nodes(&mut self) {
-        if self.clients.executor.nodes().is_none() {
-            return;
-        }
-        for index in 0..self.programs().len() {
-            let status = self.node_status(index);
-            let mut faults = std::mem::take(&mut self.process(index).node_faults);
-            if let Some(label) = faults.kill.take_if(|_| !status.is_killed) {
-                self.end_node_fault(label);
-            }
-            for (label, is_clogged, is_outbound) in [
-                (&mut faults.outbound, status.cannot_send, true),
-                (&mut faults.inbound, status.cannot_receive, false),
-            ] {
-                if let Some(label) = label.take_if(|_| !is_clogged) {
-                    self.end_node_fault(label);
-                } else if is_clogged && label.is_none() {
-                    self.inject_for_test(self.one_way(index, is_outbound), None);
-                    *label = Some(self.latest_test_label());
-                }
-            }
-            self.process(index).node_faults = faults;
-        }
     }
 
     /// Returns the fault that cuts one direction between a process and the servers.
@@ -85,16 +46,11 @@ impl Simulator {
         Action::OneWay { from, to }
     }
 
-    fn end_node_fault(&mut self, label: String) {
-        let label = Some(label.into());
-        self.inject_for_test(Action::End { label }, None);
-    }
-
     /// Reconnects the nodes. Call it after all faults have been undone.
     pub(in crate::simulator) fn heal_nodes(&mut self) {
-        for index in 0..self.clients.test_processes.all.len() {
+        for index in 0..self.test_processes.all.len() {
             self.process(index).node_faults = NodeFaults::default();
-            if let Some(nodes) = self.clients.executor.nodes() {
+            if let Some(nodes) = self.executor.nodes() {
                 nodes.unclog(executor_process(index));
             }
         }
@@ -102,8 +58,12 @@ impl Simulator {
 
     /// Applies the start or the end of a partition to the paths between processes. madsim cannot
     /// delay or reset a single path.
-    pub(in crate::simulator) fn order_nodes(&mut self, order: &NetworkOrder<'_>) {
-        let (servers, blocked) = (self.servers.len(), &mut self.clients.test_processes.blocked);
+    pub(in crate::simulator) fn order_nodes(
+        &mut self,
+        servers: &Servers,
+        order: &NetworkOrder<'_>,
+    ) {
+        let (servers, blocked) = (servers.len(), &mut self.test_processes.blocked);
         let changed = match *order {
             NetworkOrder::Impair {
                 injection,
@@ -120,12 +80,61 @@ impl Simulator {
             }
             _ => return,
         };
-        let Some(nodes) = self.clients.executor.nodes() else {
+        let Some(nodes) = self.executor.nodes() else {
             return;
         };
         for (from, to) in changed {
             let is_blocked = blocked.iter().any(|path| path.ends == (from, to));
             nodes.set_blocked(executor_process(from), executor_process(to), is_blocked);
         }
+    }
+}
+
+impl Simulator {
+    /// Crashes a process whose tasks madsim has dropped. It stays down as long as its node does.
+    pub(super) fn follow_killed_node(&mut self, index: usize) {
+        let is_killed = self.clients.node_status(index).is_killed;
+        let crash = Action::Program {
+            programs: vec![self.clients.programs()[index].name().to_string()],
+            fault: ProgramFault::Crash,
+        };
+        // The shortest crash stands for a node that the test has already restarted.
+        self.inject_for_test(crash, (!is_killed).then_some(1));
+        self.clients.process(index).node_faults.kill =
+            is_killed.then(|| self.clients.latest_test_label());
+        // A control run skips the fault, but cannot bring the tasks back.
+        self.crash_process(index, Termination::Process);
+        self.update_process(index);
+    }
+
+    /// Starts and ends the faults that follow the state of the nodes.
+    pub(super) fn follow_nodes(&mut self) {
+        if self.clients.executor.nodes().is_none() {
+            return;
+        }
+        for index in 0..self.clients.programs().len() {
+            let status = self.clients.node_status(index);
+            let mut faults = std::mem::take(&mut self.clients.process(index).node_faults);
+            if let Some(label) = faults.kill.take_if(|_| !status.is_killed) {
+                self.end_node_fault(label);
+            }
+            for (label, is_clogged, is_outbound) in [
+                (&mut faults.outbound, status.cannot_send, true),
+                (&mut faults.inbound, status.cannot_receive, false),
+            ] {
+                if let Some(label) = label.take_if(|_| !is_clogged) {
+                    self.end_node_fault(label);
+                } else if is_clogged && label.is_none() {
+                    self.inject_for_test(self.clients.one_way(index, is_outbound), None);
+                    *label = Some(self.clients.latest_test_label());
+                }
+            }
+            self.clients.process(index).node_faults = faults;
+        }
+    }
+
+    fn end_node_fault(&mut self, label: String) {
+        let label = Some(label.into());
+        self.inject_for_test(Action::End { label }, None);
     }
 }

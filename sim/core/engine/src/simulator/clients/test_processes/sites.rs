@@ -3,8 +3,13 @@
 
 use crate::faults::Ends;
 use crate::faults::aimed::{Aimer, CopyState, Site, Situation};
+use crate::simulator::ClientContext;
 use crate::simulator::Simulator;
+use crate::simulator::clients::Clients;
 use crate::simulator::clients::claims::{Claimant, Terms};
+use crate::simulator::faults::Faults;
+use crate::simulator::recorder::Recorder;
+use crate::spec::Plan;
 use crate::spec::{Aim, EventPattern, FaultSelection, Trigger};
 use std::sync::Arc;
 use zabsim_client::Effect;
@@ -26,15 +31,42 @@ enum Due {
     Aimed(Box<Aim>),
 }
 
-impl Simulator {
+impl Clients {
     /// Makes the run aim random faults at the test's processes, if it starts any.
-    pub(crate) fn aim_at_processes(&mut self, selection: FaultSelection, replaces_faults: bool) {
-        self.clients.test_processes.aiming = Aiming {
-            aimer: Some(Box::new(Aimer::new(&self.plan, self.seed, selection))),
+    pub(crate) fn aim_at_processes(
+        &mut self,
+        seed: u64,
+        plan: &Plan,
+        selection: FaultSelection,
+        replaces_faults: bool,
+    ) {
+        self.test_processes.aiming = Aiming {
+            aimer: Some(Box::new(Aimer::new(plan, seed, selection))),
             replaces_faults,
         };
     }
 
+    fn aimer(&mut self, faults: &Faults) -> Option<&mut Aimer> {
+        let aimer = self.test_processes.aiming.aimer.as_deref_mut();
+        aimer.filter(|_| !faults.are_healed())
+    }
+
+    pub(super) fn observe_process_start(&mut self, faults: &Faults, index: usize) {
+        if let Some(aimer) = self.aimer(faults) {
+            aimer.usage.observe_start(index);
+        }
+    }
+
+    /// Passes the run's opportunities for faults to a guided search.
+    pub(crate) fn capture_process_opportunities(&mut self, recorder: &Recorder) {
+        if let Some(aimer) = &mut self.test_processes.aiming.aimer {
+            let capture = &recorder.trace().capture;
+            capture.update(|captured| captured.opportunities = aimer.take_opportunities());
+        }
+    }
+}
+
+impl ClientContext<'_> {
     /// Makes a new process a target.
     ///
     /// The plan was generated before the test showed that it has processes. Its faults would hide
@@ -43,39 +75,41 @@ impl Simulator {
     pub(super) fn aim_at_process(&mut self, name: &str) {
         let aiming = &mut self.clients.test_processes.aiming;
         if let Some(aimer) = &mut aiming.aimer {
-            aimer.usage.add_process(&self.plan, name);
+            aimer.usage.add_process(self.plan, name);
         }
         if std::mem::take(&mut aiming.replaces_faults) {
-            let is_replaced = self.faults.cancel_generated(&mut self.queue);
-            self.test_driver().record.has_replaced_faults = is_replaced;
+            let is_replaced = self.faults.cancel_generated(self.queue);
+            self.clients.test_driver().record.has_replaced_faults = is_replaced;
         }
     }
 
-    fn aimer(&mut self) -> Option<&mut Aimer> {
-        let aimer = self.clients.test_processes.aiming.aimer.as_deref_mut();
-        aimer.filter(|_| !self.faults.are_healed())
-    }
-
-    pub(super) fn observe_process_start(&mut self, index: usize) {
-        if let Some(aimer) = self.aimer() {
-            aimer.usage.observe_start(index);
+    /// Ends a claim of `client`. The process at `index` holds the resource until all its clients
+    /// have released it.
+    pub(in crate::simulator::clients) fn release_in_process(
+        &mut self,
+        index: usize,
+        client: usize,
+        what: Arc<str>,
+    ) {
+        let claims = &mut self.clients.process(index).claims;
+        claims.retain(|(owner, name)| (*owner, name) != (client, &what));
+        if !claims.iter().any(|(_, name)| *name == what) && !self.clients.is_retired(client) {
+            self.release(
+                Claimant::Named(self.clients.programs()[index].name().clone()),
+                what,
+            );
         }
     }
+}
 
-    /// Passes the run's opportunities for faults to a guided search.
-    pub(crate) fn capture_process_opportunities(&mut self) {
-        if let Some(aimer) = &mut self.clients.test_processes.aiming.aimer {
-            let capture = &self.recorder.trace().capture;
-            capture.update(|captured| captured.opportunities = aimer.take_opportunities());
-        }
-    }
-
+impl Simulator {
     /// Schedules an aimed fault if one is due.
     pub(super) fn aim_timed_process_fault(&mut self) {
-        let (now_us, count) = (self.now.0, self.programs().len());
+        let (now_us, count) = (self.now.0, self.clients.programs().len());
         let has_traffic = (self.clients.executor.nodes()).is_some_and(|nodes| nodes.has_traffic());
         let Some(aimer) = self
-            .aimer()
+            .clients
+            .aimer(&self.faults)
             .filter(|aimer| count > 0 && aimer.due_us() <= now_us)
         else {
             return;
@@ -105,7 +139,7 @@ impl Simulator {
                 change: SessionChange::Connected { timeout_ms, .. },
                 ..
             } => {
-                if let Some(aimer) = self.aimer() {
+                if let Some(aimer) = self.clients.aimer(&self.faults) {
                     aimer.usage.observe_handshake(index, *timeout_ms);
                 }
                 None
@@ -113,7 +147,10 @@ impl Simulator {
             _ => None,
         };
         self.at_process_site(client, site, |simulator| {
-            simulator.perform_client_effect(client, effect);
+            let trigger = simulator
+                .client_context()
+                .perform_client_effect(client, effect);
+            simulator.fire_client_trigger(trigger);
         });
     }
 
@@ -125,32 +162,22 @@ impl Simulator {
         what: Arc<str>,
         terms: Terms,
     ) {
-        if self.is_retired(client) {
+        if self.clients.is_retired(client) {
             return;
         }
-        if let (ClaimEnd::After(lease_us), Some(aimer)) = (terms.end, self.aimer()) {
+        if let (ClaimEnd::After(lease_us), Some(aimer)) =
+            (terms.end, self.clients.aimer(&self.faults))
+        {
             aimer.usage.observe_lease(index, lease_us);
         }
-        self.process(index).claims.push((client, what.clone()));
-        let who = Claimant::Named(self.programs()[index].name().clone());
+        self.clients
+            .process(index)
+            .claims
+            .push((client, what.clone()));
+        let who = Claimant::Named(self.clients.programs()[index].name().clone());
         self.at_process_site(client, Some(Site::of_claim(&what)), |simulator| {
-            simulator.claim(who, what, terms);
+            simulator.client_context().claim(who, what, terms);
         });
-    }
-
-    /// Ends a claim of `client`. The process at `index` holds the resource until all its clients
-    /// have released it.
-    pub(in crate::simulator::clients) fn release_in_process(
-        &mut self,
-        index: usize,
-        client: usize,
-        what: Arc<str>,
-    ) {
-        let claims = &mut self.process(index).claims;
-        claims.retain(|(owner, name)| (*owner, name) != (client, &what));
-        if !claims.iter().any(|(_, name)| *name == what) && !self.is_retired(client) {
-            self.release(Claimant::Named(self.programs()[index].name().clone()), what);
-        }
     }
 
     /// Calls `perform` for a step of `client`, and fires the faults before and after its site.
@@ -162,8 +189,8 @@ impl Simulator {
         perform: impl FnOnce(&mut Simulator),
     ) {
         let index = self.clients[client].test_process.unwrap_or_default();
-        let may_fire = !self.faults.are_healed() && self.programs()[index].is_up();
-        let mut due = match site.filter(|_| may_fire && !self.is_retired(client)) {
+        let may_fire = !self.faults.are_healed() && self.clients.programs()[index].is_up();
+        let mut due = match site.filter(|_| may_fire && !self.clients.is_retired(client)) {
             Some(site) => self.process_faults_at(index, &site),
             None => Vec::new(),
         };
@@ -183,16 +210,22 @@ impl Simulator {
             EventPattern::Site { site: name, .. } => *name == site.name,
             _ => false,
         };
-        let listed = self.count_program_event(index, is_site).into_iter();
+        let listed = self
+            .faults
+            .count_program_event(self.now, &self.clients, index, is_site)
+            .into_iter();
         let mut due = Vec::from_iter(listed.map(|fault| {
             let trigger = &self.plan.faults[fault].trigger;
             let is_before = matches!(trigger, Trigger::On { event, .. } if event.is_before());
             (is_before, Due::Listed(fault))
         }));
-        if self.aimer().is_none() {
+        if self.clients.aimer(&self.faults).is_none() {
             return due;
         }
-        let is_holder = !self.claims_of(self.programs()[index].name()).is_empty();
+        let is_holder = !self
+            .clients
+            .claims_of(self.now, self.clients.programs()[index].name())
+            .is_empty();
         let (now_us, faults) = (self.now.0, &self.faults);
         if let Some(aimer) = &mut self.clients.test_processes.aiming.aimer
             && aimer.observe(now_us, (index, is_holder), site, |label| {
@@ -219,8 +252,8 @@ impl Simulator {
             }
             Due::Aimed(aim) => {
                 let now = self.now;
-                self.add_aimed_faults(index, &aim);
-                self.test_driver().record.aims.push((now, *aim));
+                self.inject(|injector| injector.add_aimed_faults(index, &aim));
+                self.clients.test_driver().record.aims.push((now, *aim));
             }
         }
         self.clients.test_processes.is_at_site = was_at_site;
@@ -231,12 +264,17 @@ impl Simulator {
         &mut self,
         choose: impl FnOnce(&mut Aimer, &Situation<'_>) -> Option<Aim>,
     ) -> Option<Aim> {
-        let processes = self.clients.test_processes.all.iter().zip(self.programs());
+        let processes = self
+            .clients
+            .test_processes
+            .all
+            .iter()
+            .zip(self.clients.programs());
         let copies = processes.map(|(process, program)| CopyState {
             is_running: !process.clients.is_empty() && !process.is_paused,
             is_restarting: process.clients.is_empty() && !process.has_finished,
             will_fail: false,
-            claims: self.claims_of(program.name()),
+            claims: self.clients.claims_of(self.now, program.name()),
             server: (process.clients.iter()).find_map(|client| self.clients[*client].attached_to()),
         });
         let copies = copies.collect();
